@@ -11,11 +11,11 @@ import re
 import tomllib
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from difflib import get_close_matches
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
+from zktui.core.frozen import frozen
 from zktui.core.overrides import WORDS, Rule, override
 from zktui.core.text import homely, printable
 from zktui.secrecy import without_secrets
@@ -30,7 +30,7 @@ _UNFINISHED = "(at end of document)"
 """How tomllib ends its words about a text that more lines might repair."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class _Expected:
     words: str
     fits: Callable[[object], bool]

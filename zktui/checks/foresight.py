@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Protocol
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.store import natural
 from zktui.maintenance.model.run import GateName, Options, Plan, Standing
@@ -26,7 +26,7 @@ class Reviewing(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Foresight:
     """Plans for the nodes that carry members, as they would be made now."""
 

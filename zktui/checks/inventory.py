@@ -9,6 +9,7 @@ from typing import Generic, TypeVar
 from zktui.checks.foresight import Foresight
 from zktui.checks.places import Places
 from zktui.core.documents import Document, objects, text
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Executed, Refused, Reply
 from zktui.core.rounds import Round
@@ -51,7 +52,7 @@ Commands = Mapping[str, Known[Executed]]
 """By the name of what was asked for."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Inside:
     """What was read in one member's container, each a command's outcome by the name of what was asked for."""
 
@@ -71,7 +72,7 @@ class Inside:
         return Known(ran.value.out.rstrip("\n"), "")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Inventory:
     """Facts of one ensemble for the rules. What was not asked for is unknown, with the reason "not asked"."""
 

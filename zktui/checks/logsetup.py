@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+
+from zktui.core.frozen import frozen
 
 LEVELS = ("ALL", "TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF")
 """From the one that prints everything to the one that prints nothing."""
@@ -12,7 +13,7 @@ LEVELS = ("ALL", "TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF")
 _VARIABLE = re.compile(r"\$\{(?:sys:|env:)?(?P<key>[\w.]+)(?::-(?P<default>[^}]*))?\}")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Setup:
     """What one member's logging is set to."""
 

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TYPE_CHECKING
+
+from zktui.core.frozen import frozen
 
 if TYPE_CHECKING:
     from zktui.checks.inventory import Inventory
@@ -61,7 +63,7 @@ class Result(enum.StrEnum):
         return ("pass", "warn", "unknown", "fail").index(self.value)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Evidence:
     """What was seen of one member, or (member empty) of the ensemble as a whole."""
 
@@ -71,7 +73,7 @@ class Evidence:
     """One line: the value that was found, and against what it was held."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Check:
     code: str
     """Stable, for programs: `identity.myid`, `discovery.publish-not-ready`."""
@@ -102,7 +104,7 @@ Rule = Callable[["Inventory"], Iterable[Check]]
 """Judges one subject of one chapter. Pure."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Skipped:
     """A check that was not made, and is therefore neither passed nor failed."""
 
@@ -115,7 +117,7 @@ class Skipped:
     """False: it says nothing of an ensemble like this one."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Report:
     """All checks of one ensemble, in the order of the chapters."""
 

@@ -10,9 +10,9 @@ from __future__ import annotations
 import enum
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 from zktui.core.documents import Document, mapping, number, text, texts
+from zktui.core.frozen import frozen
 
 _TUTORIAL = re.compile(r"\bzookeeper-ready\s+\d+$")
 """The tutorial's script, in its image's /usr/bin; it takes the port and nothing else."""
@@ -42,7 +42,7 @@ class Asks(enum.StrEnum):
     UNKNOWN = "what it tests is not known"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Probe:
     asks: Asks
     command: str

@@ -5,9 +5,9 @@ what `id` says of a command that is run in its container is then true of that co
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 
 from zktui.checks.inventory import Inside, Known
+from zktui.core.frozen import frozen
 from zktui.core.processes import Process, processes_in, servers_of
 
 _ID = re.compile(
@@ -17,7 +17,7 @@ _EACH = re.compile(r"(\d+)(?:\(([^)]*)\))?")
 _STATUS = re.compile(r"^(?P<key>Uid|Gid|Groups):[ \t]*(?P<values>[\d \t]*)$", re.MULTILINE)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Whom:
     uid: str
     """As a number; empty where only the name is known."""

@@ -15,7 +15,7 @@ import signal
 import subprocess
 import sys
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +25,7 @@ from zktui.cluster import wire
 from zktui.cluster.kubeconfig import Chosen
 from zktui.cluster.kubefile import Cluster, Exec
 from zktui.cluster.times import epoch
+from zktui.core.frozen import frozen
 from zktui.core.text import printable
 from zktui.errors import CredentialsRefused, UsageError
 from zktui.secrecy import remember, without_secrets
@@ -39,7 +40,7 @@ _LOG_IN = "Log in again with the tool that it belongs to."
 _SEQUENCE = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)?)")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Credential:
     token: str = field(default="", repr=False)
     certificate: str = ""

@@ -10,13 +10,14 @@ import random
 import threading
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from zktui.cluster import wire
 from zktui.cluster.handover import Outbox
 from zktui.cluster.loglines import LogBlocks, since_time
 from zktui.cluster.resources import PODS
 from zktui.cluster.transport import Query, Stream, StreamBroken, Transport
+from zktui.core.frozen import frozen
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
 from zktui.core.ports import LogBatch, Past, Refused, Unanswered
@@ -27,7 +28,7 @@ BATCHES = 64
 """Blocks that may wait for a slow reader; then the stream is left unread, and TCP holds the server back."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LogRhythm:
     """Seconds."""
 

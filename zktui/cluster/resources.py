@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Generic, TypeVar
 
 from zktui.cluster import decoding, wire
 from zktui.cluster.transport import path_of
 from zktui.core import kube
+from zktui.core.frozen import frozen
 from zktui.core.overrides import SILENT, Rule, ruled
 from zktui.core.recogniser import server_of
 
@@ -17,7 +18,7 @@ F_co = TypeVar("F_co", covariant=True)
 Workload = TypeVar("Workload", kube.Pod, kube.StatefulSet)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Resource(Generic[W, F_co]):
     """One resource of the API: its group's root, its plural, its type on the wire, and what it becomes."""
 

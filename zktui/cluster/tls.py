@@ -7,16 +7,17 @@ import ssl
 import tempfile
 from collections.abc import Generator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 from typing import NoReturn
 
 from zktui.cluster.execplugin import Credential
 from zktui.cluster.kubeconfig import Chosen
+from zktui.core.frozen import frozen
 from zktui.errors import CredentialsRefused, UsageError
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Material:
     """All that a context is made of: connections last as long as this stays the same."""
 

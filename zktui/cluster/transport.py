@@ -11,7 +11,7 @@ import contextlib
 import json
 import threading
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, TypeVar
 from urllib.parse import quote, urlencode
 
@@ -21,6 +21,7 @@ from urllib3 import exceptions as http
 
 from zktui.cluster import outcomes, wire
 from zktui.cluster.access import Access
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Clock, Refused, Reply, Unanswered
 from zktui.errors import ZktuiError
 from zktui.secrecy import without_secrets
@@ -42,7 +43,7 @@ PATIENCE = 25.0
 Query = Mapping[str, str | int | bool]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Timeouts:
     """Seconds."""
 

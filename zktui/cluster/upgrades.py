@@ -11,12 +11,12 @@ import re
 import socket
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 from zktui.cluster import heads, outcomes
 from zktui.cluster.access import Access
 from zktui.cluster.websocket import accept_of, new_key
+from zktui.core.frozen import frozen
 from zktui.core.ports import DialError
 from zktui.core.text import printable
 from zktui.errors import ZktuiError
@@ -26,7 +26,7 @@ IN_VAIN = 30.0
 _OF_PROTOCOL = re.compile(r"upgrad|protocol|websocket|spdy", re.IGNORECASE)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Way:
     """A protocol to ask for. `offered` are its versions, the first the best."""
 
@@ -38,7 +38,7 @@ class Way:
         return self.name == "SPDY"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class _No:
     """Why a way is closed."""
 

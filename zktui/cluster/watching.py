@@ -10,7 +10,7 @@ from __future__ import annotations
 import random
 import threading
 from collections.abc import AsyncGenerator
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any
 
 import msgspec
@@ -22,6 +22,7 @@ from zktui.cluster.heartbeat import Beat, Heartbeat
 from zktui.cluster.resources import Resource
 from zktui.cluster.transport import PATIENCE, Stream, StreamBroken, Transport
 from zktui.core.deltas import Alive, Batch, Delta, Fact, Kind, Lost, Reset
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Unanswered
 from zktui.core.tasks import contained
 
@@ -29,7 +30,7 @@ SHORT = 1.0
 """Seconds: a watch that ends sooner, having said nothing, counts as a failure, or it would spin."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Rhythm:
     """Seconds."""
 

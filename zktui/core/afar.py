@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from zktui.core.frozen import frozen
 from zktui.core.joining import Joined, same_ensemble, united
 from zktui.core.quorum import Health, Quorum, judge, members_of
 from zktui.core.text import listed
@@ -12,7 +13,7 @@ from zktui.core.votes import left
 from zktui.core.zookeeper import Count, EnsembleConfig, Member, MemberReport, Server
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Afar:
     """One of them."""
 

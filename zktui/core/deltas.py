@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass
 from typing import Protocol
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Budget, Claim, Node, Pod, StatefulSet, Volume
 from zktui.core.zookeeper import EnsembleConfig, EnsembleKey, MemberReport
 
@@ -34,7 +34,7 @@ class Identified(Protocol):
 Fact = Node | Pod | StatefulSet | Budget | Claim | Volume
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Reset:
     """A full list: whatever is not in it is gone. Ends staleness."""
 
@@ -43,21 +43,21 @@ class Reset:
     seen_at: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Upsert:
     kind: Kind
     item: Fact
     seen_at: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Remove:
     kind: Kind
     uid: str
     seen_at: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Alive:
     """A heartbeat: nothing changed, and the connection is known to live (a bookmark, or an answer)."""
 
@@ -65,7 +65,7 @@ class Alive:
     seen_at: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Lost:
     """The source does not speak any more. What it said is kept, and marked stale."""
 
@@ -78,7 +78,7 @@ class Lost:
     """Seconds for which it is worth waiting, where it has not spoken yet."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Polled:
     """One round of asking members of one ensemble."""
 
@@ -87,7 +87,7 @@ class Polled:
     seen_at: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Configured:
     """The ensemble's running configuration, or why it could not be read (`config` None)."""
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterable
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Budget, Pod
 
 
@@ -25,7 +25,7 @@ class Allowance(enum.StrEnum):
     """500: more than one budget covers the pod."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class BudgetVerdict:
     allowance: Allowance
     why: str

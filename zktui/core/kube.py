@@ -7,9 +7,10 @@ immutable and known by its UID: a pod that comes back under its old name is anot
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import NamedTuple
 
+from zktui.core.frozen import frozen
 from zktui.core.labels import Labels, Requirement, Selector, no_labels
 from zktui.core.overrides import SILENT, Override
 
@@ -31,7 +32,7 @@ class PodKey(NamedTuple):
     uid: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Owner:
     """The controlling owner reference (`controller: true`)."""
 
@@ -41,7 +42,7 @@ class Owner:
     api_version: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Toleration:
     key: str = ""
     operator: str = "Equal"
@@ -59,14 +60,14 @@ class Toleration:
         return self.operator == "Exists" or (self.operator == "Equal" and self.value == taint.value)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Taint:
     key: str
     effect: str
     value: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AffinityTerm:
     """A required pod (anti-)affinity term. `namespaces` empty means the pod's own namespace."""
 
@@ -89,7 +90,7 @@ class AffinityTerm:
         return True if len(named) == len(self.namespace_selector.requirements) else None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SpreadConstraint:
     """A `topologySpreadConstraints` entry with whenUnsatisfiable DoNotSchedule."""
 
@@ -118,7 +119,7 @@ class HostPort(NamedTuple):
         return same and (self.port, self.protocol) == (other.port, other.protocol)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Container:
     name: str
     image: str = ""
@@ -133,7 +134,7 @@ class Container:
     """(volume name, mountPath). None: only those of all containers together are known."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PodSpec:
     """The part of a pod's specification that decides where it can run and what a drain does to its data."""
 
@@ -171,7 +172,7 @@ class PodSpec:
         return self.mounts if found is None else found
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Pod:
     namespace: str
     name: str
@@ -243,7 +244,7 @@ class Pod:
         return self.reason or self.phase
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Node:
     name: str
     uid: str
@@ -265,7 +266,7 @@ class Node:
     """Conditions other than Ready that are True, such as DiskPressure."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Budget:
     """A PodDisruptionBudget."""
 
@@ -299,7 +300,7 @@ class Budget:
         return self.selector.matches(pod.labels)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class StatefulSet:
     namespace: str
     name: str
@@ -343,7 +344,7 @@ class StatefulSet:
         )
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Claim:
     """A PersistentVolumeClaim."""
 
@@ -356,7 +357,7 @@ class Claim:
     capacity: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Volume:
     """A PersistentVolume; `node_affinity` as in PodSpec: None means it can be mounted on any node."""
 
@@ -371,7 +372,7 @@ class Volume:
     """Namespace and name of the claim that it is bound to."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AttachLimits:
     """A CSINode: how many volumes of each driver can be attached to the node at once, where the driver says so."""
 
@@ -379,7 +380,7 @@ class AttachLimits:
     drivers: Mapping[str, int] = field(default_factory=dict[str, int])
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Lease:
     """A coordination.k8s.io/v1 Lease. Times are seconds since the epoch."""
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from types import MappingProxyType
+
+from zktui.core.frozen import frozen
 
 Labels = Mapping[str, str]
 
@@ -16,7 +17,7 @@ def no_labels() -> Labels:
     return NO_LABELS
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Requirement:
     """One entry of `matchExpressions` (or of a node selector term).
 
@@ -54,7 +55,7 @@ def _compares(value: str | None, operator: str, values: tuple[str, ...]) -> bool
     return left > right if operator == "Gt" else left < right
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Selector:
     """A `LabelSelector`. An empty one matches every object; use None for "no selector", which matches nothing."""
 

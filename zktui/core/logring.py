@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import NamedTuple
 
 from zktui.core.fifo import Fifo, small_numbers
+from zktui.core.frozen import frozen
 
 
 class LogLine(NamedTuple):
@@ -21,7 +21,7 @@ class LogLine(NamedTuple):
     """A line that zktui put in: a pod was reborn, the stream was cut, lines were dropped."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LogCursor:
     """Where a stream stood: resume from `stamp`, dropping the `seen` lines that carry that very stamp."""
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 from pathlib import PurePosixPath
+
+from zktui.core.frozen import frozen
 
 SERVERS = ("QuorumPeerMain", "ZooKeeperServerMain", "ZooKeeperStarter", "HQuorumPeer")
 """Main classes: ZooKeeper's own, for an ensemble and for one server; of some releases of Pulsar; and HBase's."""
@@ -29,7 +30,7 @@ _LINE = re.compile(
 )
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Process:
     user: str
     pid: int

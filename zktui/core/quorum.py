@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.leading import with_leader
 from zktui.core.text import listed
@@ -23,7 +24,7 @@ class Health(enum.StrEnum):
     UNKNOWN = "unknown"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Weighed:
     """What groups and weights make of an ensemble."""
 
@@ -35,7 +36,7 @@ class Weighed:
     """Servers of which any one may go now."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Quorum:
     """The state of quorum at one moment, and what it rests on.
 
@@ -125,7 +126,7 @@ def count_of(member: Member, config: EnsembleConfig) -> Count:
     return Count(why=f"it counts {size} voters, and does not say which")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Parting:
     """Whether a member may go, judged by those who stay."""
 

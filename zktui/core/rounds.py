@@ -5,12 +5,11 @@ The tutorial's sanity test (`create /hello world` on one member, `get /hello` on
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
+from zktui.core.frozen import frozen
 from zktui.core.zookeeper import Zxid
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Trouble:
     """Why a step of a round has failed."""
 
@@ -21,7 +20,7 @@ class Trouble:
     the way; that says nothing of the member."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Write:
     """One znode that was to be created through one member."""
 
@@ -35,7 +34,7 @@ class Write:
     trouble: Trouble | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Read:
     """One member's look, after a `sync`, at what was written through another."""
 
@@ -54,7 +53,7 @@ class Read:
     trouble: Trouble | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Round:
     """Everything of one round, in the order of the members."""
 
@@ -67,7 +66,7 @@ class Round:
     """Seconds until such a session expires, once nothing is heard of it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Found:
     """A znode as one member has it, after a `sync` with its leader."""
 

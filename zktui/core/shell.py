@@ -14,13 +14,13 @@ import os
 import shlex
 from collections.abc import Generator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from pathlib import Path
 
+from zktui.core.frozen import frozen
 from zktui.core.ports.cluster import Place
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Reach:
     """What a line needs to get to one cluster from a shell. Empty: nothing, a bare one leads there."""
 

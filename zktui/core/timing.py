@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from zktui.core.frozen import frozen
 
 TICK_TIME, INIT_LIMIT, SYNC_LIMIT = 3000, 10, 5
 
@@ -25,7 +27,7 @@ _SETTING = re.compile(
 _COMMENT = re.compile(r"^\s*#.*$", re.MULTILINE)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Timing:
     """None is what nobody has told."""
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 from zktui.core.afar import Afar
 from zktui.core.deltas import Kind
 from zktui.core.disruption import budgets_of
+from zktui.core.frozen import frozen
 from zktui.core.kube import Budget, Claim, Node, Pod, StatefulSet, Volume
 from zktui.core.quorum import Quorum, differences
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, EnsembleKey, Member
@@ -25,7 +25,7 @@ class SourceState(enum.StrEnum):
     """Lost for good: not permitted."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Freshness:
     state: SourceState
     since: float
@@ -37,7 +37,7 @@ class Freshness:
     """Seconds since then for which its first word is worth waiting for."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class EnsembleView:
     ensemble: Ensemble
     members: tuple[Member, ...]
@@ -68,7 +68,7 @@ class EnsembleView:
         return tuple(m for m in self.members if m.pod.node == node)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class View:
     """All facts at one revision. `at` is monotonic, `wall` seconds since the epoch, both when it was built."""
 

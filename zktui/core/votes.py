@@ -8,8 +8,8 @@ versions do not start.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.zookeeper import Count, Server, ServerRole
 
 
@@ -42,7 +42,7 @@ def fewest(count: Count) -> int:
     return -left(count, ())
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class _Group:
     """Voters that decide together. Weights are the heaviest first."""
 

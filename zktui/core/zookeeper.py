@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from typing import NamedTuple
 
+from zktui.core.frozen import frozen
 from zktui.core.hosts import names_pod
 from zktui.core.kube import Owner, Pod, PodKey, StatefulSet
 from zktui.core.makers import made_by
@@ -59,7 +60,7 @@ class Zxid(int):
         return f"{self.epoch:x}:{self.counter:08x}"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class MemberDetail:
     """What `mntr` or the AdminServer adds when they are open. None means not told."""
 
@@ -77,7 +78,7 @@ class MemberDetail:
     """How many voters this server counts."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class MemberReport:
     """One answer, or the lack of one, of one pod's ZooKeeper server."""
 
@@ -122,7 +123,7 @@ class MemberReport:
         return self.mode.serving and self.fresh(now)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class MemberSessions:
     """What a member tells of its clients' sessions where `conf`, `cons` and `dump` are open. None means not told."""
 
@@ -139,7 +140,7 @@ class ServerRole(enum.StrEnum):
     OBSERVER = "observer"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Server:
     """One `server.N=` line of the running configuration."""
 
@@ -157,7 +158,7 @@ class Server:
         return names_pod(self.host, pod) or any(names_pod(host, pod) for host in self.more_hosts)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Count:
     """The membership by which one server counts a quorum. Another member may count by another one: each has it from
     the file that it was started with, or from the leader that it followed first."""
@@ -202,7 +203,7 @@ def _no_seats() -> dict[Seat, int]:
     return {}
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class EnsembleConfig:
     """The ensemble's configuration as its members run it, never the replica count.
 
@@ -292,7 +293,7 @@ class EnsembleKey(NamedTuple):
     uid: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Ensemble:
     """ZooKeeper servers that are one ensemble, whatever makes their pods.
 
@@ -382,7 +383,7 @@ class Ensemble:
         return pod.owner is not None and pod.owner.uid == self.statefulset.uid
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Stat:
     """A znode's stat structure. Times are milliseconds since the epoch, as ZooKeeper gives them."""
 
@@ -399,7 +400,7 @@ class Stat:
     pzxid: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Children:
     """Names of a znode's children, sorted, with the parent's stat at the same moment."""
 
@@ -418,7 +419,7 @@ Reports = Mapping[str, MemberReport]
 """Pod UID to that pod's newest report."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Member:
     """A pod of an ensemble with what is known of its server."""
 

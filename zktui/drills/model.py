@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 
 from zktui.core.documents import Document
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.ports import Clock, Cluster, Executor, Members, Objects, Rounds
 from zktui.core.processes import Process
@@ -18,7 +19,7 @@ Tell = Callable[[Event], None]
 """Given each event of a drill once it stands in its journal."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DrillPorts:
     """What drills ask, and change."""
 
@@ -32,7 +33,7 @@ class DrillPorts:
     """Others' leases that were watched."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProcessReview:
     """Whether one member's server could be ended now."""
 
@@ -66,7 +67,7 @@ class ProcessReview:
         return self.member
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProcessOutcome:
     """What followed. Times are seconds since the server was told to end; None for what was not seen."""
 
@@ -96,7 +97,7 @@ class ProcessOutcome:
         return self.rejoined is not None and not self.why
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class StorageReview:
     """Whether the StatefulSet could be deleted and applied again now."""
 
@@ -119,7 +120,7 @@ class StorageReview:
         return self.ensemble.name
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class StorageOutcome:
     """What followed. Times are seconds since the deletion was sent; None for what was not seen."""
 

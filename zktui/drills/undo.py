@@ -12,12 +12,12 @@ import json
 import os
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 from typing import cast
 
 from zktui.core import shell
 from zktui.core.documents import Document, as_json, child, flag, mapping, text
+from zktui.core.frozen import frozen
 from zktui.core.ports import Place
 from zktui.core.shell import Reach
 from zktui.maintenance.model.refusals import CannotBegin
@@ -40,7 +40,7 @@ OF_THE_SERVER = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Undo:
     """What it takes to bring a storage drill to its end."""
 

@@ -14,9 +14,10 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 
+from zktui.core.frozen import frozen
 from zktui.core.hosts import names_nobody
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Clock, Dialer, LogSource, Reply, Unanswered
@@ -57,7 +58,7 @@ _LIVE = "as of now"
 """Stands for the version of a membership that was told without one."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Told:
     """What one server has told."""
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
-from dataclasses import dataclass
 from typing import cast
 
+from zktui.core.frozen import frozen
 from zktui.core.zookeeper import Server
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Identity:
     """What one start of a server has told of its id."""
 

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import NamedTuple
 
+from zktui.core.frozen import frozen
 from zktui.core.hosts import names_nobody
 from zktui.core.kube import Pod
 from zktui.core.timing import UNTOLD, timing_in
@@ -36,7 +37,7 @@ def closed(text: str) -> str:
     return text.strip() if _CLOSED.match(text) else ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ServerStatus:
     """What `srvr` says, or why it says nothing: UNKNOWN with an `error`, or LOOKING."""
 

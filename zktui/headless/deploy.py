@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
 from zktui.core import shell
+from zktui.core.frozen import frozen
 from zktui.core.text import count, printable
 from zktui.errors import (
     EXIT_BLOCKED,
@@ -36,7 +37,7 @@ from zktui.workload.manifest import Wanted, as_yaml
 from zktui.workload.reading import Snapshot
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Request:
     wanted: Wanted
     """Its namespace is filled in by where the session looks."""

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 from datetime import datetime
 from typing import Literal, TypeVar
 
+from zktui.core.frozen import frozen
 from zktui.core.text import printable
 from zktui.drills.desk import Drills
 from zktui.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
@@ -27,7 +27,7 @@ Output = Literal["text", "jsonl"]
 T = TypeVar("T")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProcessRequest:
     member: str
     yes: bool = False
@@ -140,7 +140,7 @@ def outcome_words(outcome: ProcessOutcome) -> str:
 # --- the StatefulSet deleted and applied again ------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class StorageRequest:
     name: str = ""
     orphan: bool = True

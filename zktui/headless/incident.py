@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal
 
+from zktui.core.frozen import frozen
 from zktui.core.text import count, printable
 from zktui.core.view import EnsembleView
 from zktui.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN, UsageError
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 Output = Literal["text", "json"]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class IncidentRequest:
     """What the command line asked for."""
 

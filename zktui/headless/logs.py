@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import aclosing, suppress
-from dataclasses import dataclass
 from typing import Literal
 
 from zktui import streams
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.logring import LogCursor, LogLine
 from zktui.core.ports import Past
@@ -43,7 +43,7 @@ MARGIN = 5.0
 Output = Literal["text", "json"]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LogsRequest:
     """What the command line asked for."""
 
@@ -62,7 +62,7 @@ class LogsRequest:
     output: Output = "text"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class _Span:
     """What is wanted of the past."""
 

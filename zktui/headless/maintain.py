@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import datetime
 from typing import Literal
 
 from zktui.core import shell
+from zktui.core.frozen import frozen
 from zktui.core.text import printable
 from zktui.errors import (
     EXIT_BLOCKED,
@@ -50,7 +51,7 @@ QUIET = 10.0
 Output = Literal["text", "json", "jsonl"]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Request:
     """What the command line asked for. `hold` None: ask where there is a terminal, with --yes go on at once."""
 

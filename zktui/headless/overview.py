@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from zktui.core.deltas import Kind
+from zktui.core.frozen import frozen
 from zktui.core.kube import Node
 from zktui.core.ports import Place
 from zktui.drills.undo import Undo, elsewhere, unfinished
@@ -18,7 +17,7 @@ from zktui.maintenance.resume.unfinished import Lookout, describe, matters
 from zktui.session import Session
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Overview:
     place: Place
     runs: tuple[Unfinished, ...] = ()

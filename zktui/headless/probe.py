@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
 from datetime import datetime
 from typing import Literal
 
 from zktui import streams
+from zktui.core.frozen import frozen
 from zktui.core.ports import Probe, ProbeGap, ProbeSummary
 from zktui.core.text import count, printable, span
 from zktui.errors import EXIT_BLOCKED, EXIT_DONE, UsageError, ZktuiError
@@ -26,7 +26,7 @@ Output = Literal["text", "jsonl"]
 Document = dict[str, JsonValue]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProbeRequest:
     """What the command line asked for. `seconds` None: until it is interrupted."""
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
 from typing import Literal
 
 from zktui.core import shell
+from zktui.core.frozen import frozen
 from zktui.core.text import printable
 from zktui.errors import EXIT_DONE, EXIT_FAILED, Blocked, NotPermitted, UsageError
 from zktui.headless.console import interactive, read_line
@@ -23,7 +23,7 @@ LOOK_EVERY = 1.0
 """Seconds between two looks at a lease that is watched until it has expired."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Taking:
     """What the command line asked for. `typed` is the id given with --take-over; `run` may be empty if there is one."""
 

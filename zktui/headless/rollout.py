@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import signal
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from zktui.core import shell
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused
 from zktui.core.text import count, printable
 from zktui.core.zookeeper import Ensemble
@@ -48,7 +49,7 @@ QUESTIONS = {
 }
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Request:
     verb: str
     """status, history, undo, restart, pause, resume, set-resources."""

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 from typing import Literal
 
+from zktui.core.frozen import frozen
 from zktui.core.text import printable, span
 from zktui.errors import EXIT_DONE, EXIT_FAILED, UsageError
 from zktui.headless.output import say, say_json, table, warn
@@ -21,7 +21,7 @@ from zktui.maintenance.report.runs import PastRun, find_runs, list_runs
 Output = Literal["text", "json", "jsonl"]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RunsRequest:
     """What the command line asked for; `run` empty lists them."""
 

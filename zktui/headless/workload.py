@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import signal
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass
 from datetime import datetime
 from typing import Literal, TypeVar
 
 from zktui.core import shell
 from zktui.core.deltas import Kind
 from zktui.core.discovery import recognise
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Unanswered
 from zktui.core.text import listed, printable
 from zktui.core.zookeeper import Ensemble
@@ -50,7 +50,7 @@ ERRORS: dict[Code, type[ZktuiError]] = {
 """What stands in the way, by the error that it is; anything else is Blocked."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Changing:
     """Options of every verb that replaces members."""
 

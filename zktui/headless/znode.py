@@ -8,12 +8,13 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import CancelledError
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from zktui import streams
 from zktui.core import shell
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.ports.trees import TreeError
 from zktui.core.ports.znodes import Access, Link, LinkLost, Why, ZnodeError
@@ -49,7 +50,7 @@ PATIENCE = 5.0
 _PROGRESS = 0.5
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Request:
     """What every subcommand has."""
 

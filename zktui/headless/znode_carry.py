@@ -6,10 +6,10 @@ import difflib
 from collections import Counter
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
 
+from zktui.core.frozen import frozen
 from zktui.core.ports.znodes import Create
 from zktui.core.text import count, printable
 from zktui.errors import EXIT_BLOCKED, EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN, Blocked
@@ -48,7 +48,7 @@ def export_tree(desk: Desk, path: str, file: str, *, acls: bool = True, without:
     return EXIT_FORBIDDEN if unread else EXIT_DONE
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Importing:
     overwrite: bool = False
     delete: bool = False

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.ports.znodes import Acl, Create, Delete, Done, Link, Mode, Why, Write, ZnodeError
 from zktui.core.text import clock, count, printable
 from zktui.core.zookeeper import Stat
@@ -24,7 +24,7 @@ from zktui.znodes.transfer import transfer
 from zktui.znodes.undo import undo
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Sure:
     """What a person has said ahead."""
 

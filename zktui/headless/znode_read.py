@@ -5,9 +5,9 @@ from __future__ import annotations
 import queue
 import re
 import time
-from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from zktui.core.frozen import frozen
 from zktui.core.ordering import in_order
 from zktui.core.ports import Znode
 from zktui.core.ports.trees import TreeError
@@ -177,7 +177,7 @@ def _complete(pace: Pace) -> int:
     return EXIT_FORBIDDEN
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class _Event:
     what: Happening
     path: str

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
+from zktui.core.frozen import frozen
 from zktui.core.logring import LogLine
 
 EVIDENCE = 50
 """Lines kept behind one entry; `count` says of how many."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Happening:
     wall: float
     """When it began, in seconds since the epoch."""

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from zktui.core.documents import Document
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, LogSource, Objects, Past, Refused
 from zktui.core.view import EnsembleView
 from zktui.incident.fromevents import EVENTS, HOME, from_events
@@ -26,7 +27,7 @@ RUNS = 50
 """Past maintenances that are looked through."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Sources:
     """Who is asked."""
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.text import count, listed
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Sign:
     kind: str
     key: str

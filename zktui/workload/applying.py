@@ -8,11 +8,12 @@ from __future__ import annotations
 import asyncio
 import enum
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import cast
 
 from zktui.core.documents import Document, mapping, text
 from zktui.core.documents import objects as objects_in
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Objects, Refused, Reply, Where
 from zktui.maintenance.model.run import JsonValue
 from zktui.workload.differences import Difference, differences
@@ -44,7 +45,7 @@ class Verdict(enum.StrEnum):
         return self in (Verdict.CREATE, Verdict.CONFIGURE, Verdict.UNCHANGED)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Conflict:
     """A field that another manager owns, and has set to another value than ours."""
 
@@ -63,7 +64,7 @@ class Conflict:
         return f"{self.field} is set otherwise by {'an earlier change of zktui' if self.ours else self.manager}"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Outcome:
     """What applying one object does (in a dry run: would do)."""
 

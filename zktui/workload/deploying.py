@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from zktui.core.discovery import recognise
+from zktui.core.frozen import frozen
 from zktui.core.kube import StatefulSet
 from zktui.core.ports import Answer, Refused, why_not
 from zktui.core.text import count
@@ -20,7 +21,7 @@ from zktui.workload.rolling import MEMBER_TIMEOUT, STATEFULSETS, End, Rolling, T
 from zktui.workload.watching import hindrances, is_whole, until_whole
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Deployment:
     """What a deployment would do, and what stands in its way."""
 
@@ -53,7 +54,7 @@ class Deployment:
         return self.wanted.name if self.obstacles else ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Deployed:
     """How a deployment ended."""
 

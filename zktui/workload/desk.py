@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from zktui.core import shell
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Reply, why_not
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.model.refusals import CannotBegin, ReadOnlyError, WordMissing
@@ -24,7 +25,7 @@ from zktui.workload.updating import Review, Update, Verb, is_open, would
 READ_ONLY = Obstacle(Code.READ_ONLY, "zktui is read-only here", "Start it without --read-only.")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Look:
     """How the members are, and what their template was before."""
 

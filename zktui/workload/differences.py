@@ -9,17 +9,17 @@ from __future__ import annotations
 import difflib
 import json
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from typing import Any, cast
 
 from zktui.core.documents import Document
+from zktui.core.frozen import frozen
 
 _KEYS = ("name", "containerPort", "port", "mountPath", "topologyKey", "key", "uid")
 _SERVER_S = frozenset({"managedFields", "resourceVersion", "generation", "uid", "creationTimestamp", "selfLink"})
 _ABSENT = object()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Difference:
     """One field. `before` or `after` is None where it is not there; else a string as YAML would have it on one line."""
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 import importlib.resources
 import re
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, cast
 
@@ -13,6 +12,7 @@ import yaml
 
 from zktui.core import shell
 from zktui.core.documents import Document, objects, text, texts
+from zktui.core.frozen import frozen
 from zktui.core.heap import heap_of
 from zktui.core.quantities import amount, canonical
 
@@ -31,7 +31,7 @@ _IMAGE = re.compile(r"[A-Za-z0-9][\w.:/@-]*")
 _FLAG = {"servers": r"--servers=\d+", "heap": r"--heap=\S+"}
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Wanted:
     """What a deployment is to be; empty or None leaves it as the manifest has it."""
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.ports import Refused, Unanswered, why_not
 from zktui.core.quorum import Health, needed
 from zktui.maintenance.model.refusals import CannotBegin, LeaseDenied
@@ -42,7 +42,7 @@ ACCEPTABLE = frozenset({Code.UNKNOWN, Code.QUORUM, Code.MEMBERS, Code.OUTAGE, Co
 """What the ensemble's name, typed, goes past."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Obstacle:
     """Why a change of the workload may not begin."""
 

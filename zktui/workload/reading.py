@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
 from zktui.core.availability import not_yet_available
+from zktui.core.frozen import frozen
 from zktui.core.kube import StatefulSet
 from zktui.core.ports import Answer, Clock, Cluster, Members, Objects, why_not
 from zktui.core.quorum import Health, Quorum, caught_up, judge, may_go, members_of
@@ -16,7 +17,7 @@ LOOKS, LOOK_AGAIN = 3, 0.5
 """How often an ensemble is asked before it counts as not whole, and the seconds between."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Ports:
     """What changing a workload needs."""
 
@@ -30,7 +31,7 @@ class Ports:
     """Others' leases that were watched."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Snapshot:
     """`at` is monotonic, before the first question. `why` says what could not be read; the rest is then incomplete."""
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from zktui.core.documents import Document, mapping, objects, text, texts
+from zktui.core.frozen import frozen
 from zktui.core.heap import heap_of
 from zktui.core.quantities import amount, canonical
 
@@ -16,7 +17,7 @@ class BadQuantity(ValueError):
     """What was given is no `cpu=…,memory=…` of quantities; the message is for people."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Wish:
     """What is to be set, by `cpu` and `memory`; what is not named stays as it is."""
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from zktui.core.documents import Document, mapping, number, objects, text
+from zktui.core.frozen import frozen
 from zktui.core.kube import StatefulSet
 from zktui.core.ports import Answer, Objects, Refused, Reply, Where
 from zktui.workload.differences import Difference, differences
@@ -14,7 +14,7 @@ REVISIONS = Where("/apis/apps/v1", "controllerrevisions")
 CAUSE = "kubernetes.io/change-cause"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Revision:
     number: int
     name: str

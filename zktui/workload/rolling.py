@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 
 from zktui.core import shell
 from zktui.core.documents import Document, number, text
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Where, why_not
 from zktui.core.text import count
 from zktui.core.zookeeper import Ensemble, Member, Mode, ordinal
@@ -60,7 +61,7 @@ class Status(enum.StrEnum):
     FAILED = "failed"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Told:
     """One line of what goes on. `member` empty: about the whole."""
 
@@ -69,7 +70,7 @@ class Told:
     member: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class End:
     """How it ended; figures are of the readings, about one each second."""
 

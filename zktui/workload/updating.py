@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from datetime import UTC, datetime
 
 from zktui.core import shell
 from zktui.core.documents import Document, mapping, text
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Reply
 from zktui.core.zookeeper import Ensemble
 from zktui.workload.differences import differences
@@ -33,7 +34,7 @@ class Verb(enum.StrEnum):
     RESOURCES = "set-resources"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Update:
     """What is asked for."""
 
@@ -46,7 +47,7 @@ class Update:
     """RESOURCES; empty: ZooKeeper's."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Review:
     """What a change would do, and what stands in its way."""
 

@@ -10,8 +10,8 @@ import enum
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Collection, Iterator, Sequence
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.ordering import order_of
 from zktui.core.zookeeper import Stat
 
@@ -216,7 +216,7 @@ class Branch:
         return self._open.get(name)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Spot:
     """What stands in a row: a znode, or with `note` what there is to say about a branch's children."""
 

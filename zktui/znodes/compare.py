@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.znodes.acls import same
 from zktui.znodes.paths import steps
 from zktui.znodes.records import Record
@@ -23,7 +23,7 @@ class Differs(enum.StrEnum):
     """One side could not be read, so nobody knows."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Difference:
     path: str
     what: tuple[Differs, ...]

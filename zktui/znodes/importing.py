@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from itertools import islice
 
+from zktui.core.frozen import frozen
 from zktui.core.ports.znodes import Acl, Acls, Change, Create, Link, Value, Why, Write, ZnodeError
 from zktui.znodes.acls import OPEN, same
 from zktui.znodes.guard import closed
@@ -27,7 +27,7 @@ class Verdict(enum.StrEnum):
     """Ephemeral znodes belong to a session, ZooKeeper's own to itself, and what was not read can't be written."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Planned:
     path: str
     verdict: Verdict

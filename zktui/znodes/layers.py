@@ -10,8 +10,8 @@ import lzma
 import re
 import zlib
 from collections.abc import Callable
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.znodes.binary import java_rows, protobuf_rows
 
 MOST = 16 << 20
@@ -31,7 +31,7 @@ _MARKS = (
 _HBASE = re.compile(rb"\xff(.{4})", re.DOTALL)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Peeled:
     """A value without its layers."""
 

@@ -11,10 +11,10 @@ import base64
 import binascii
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from itertools import islice
 from typing import cast
 
+from zktui.core.frozen import frozen
 from zktui.core.ports.znodes import Acl, Acls, Link, Why, ZnodeError
 from zktui.core.zookeeper import Stat
 from zktui.znodes.acls import OPEN, NotAnAcl, parse_all, told
@@ -34,7 +34,7 @@ class NotAnExport(ValueError):
     """The message is one sentence for people."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Record:
     """A znode apart from any server. `path` is as seen from the top of what was exported, which is / itself."""
 

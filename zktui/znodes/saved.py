@@ -12,11 +12,11 @@ import os
 import time
 from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import cast
 
+from zktui.core.frozen import frozen
 from zktui.core.ports.znodes import Acl, Change, Check, Create, Delete, Done, Write
 from zktui.core.zookeeper import Stat
 from zktui.znodes.acls import told
@@ -33,7 +33,7 @@ class CanNotSave(Exception):
     """Nothing was sent, since what it replaces could not be kept. The message is one phrase."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Saved:
     """One file. Its name without the ending is the change's id."""
 
@@ -59,7 +59,7 @@ class Saved:
         self.file.with_suffix(".undone").touch()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Step:
     """One change of a batch, and what it replaced."""
 

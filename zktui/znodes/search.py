@@ -8,12 +8,13 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from zktui.core.frozen import frozen
 from zktui.znodes.kinds import Kind, kind_of, session_of
 from zktui.znodes.paths import inside, name_of
 from zktui.znodes.walk import Found
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Wanted:
     """All that is given has to fit."""
 

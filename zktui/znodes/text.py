@@ -6,9 +6,9 @@ import enum
 import json
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from zktui.core.frozen import frozen
 from zktui.core.ports import Znode
 from zktui.core.text import span
 from zktui.core.zookeeper import Stat, Zxid
@@ -36,7 +36,7 @@ class Form(enum.StrEnum):
         return order[(order.index(self) + 1) % len(order)]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Document:
     """Rows to show, and what they turned out to be."""
 

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Protocol
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
 from zktui.core.ports.replies import Reply
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Place:
     """Where the program is connected to, for the banner and for messages."""
 
@@ -25,7 +26,7 @@ class Place:
     """All that the kubeconfig has."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Evicted:
     """201: the server granted the eviction. The pod is gone only when it is absent or has another UID."""
 

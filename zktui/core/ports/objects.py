@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Protocol
 
 from zktui.core.documents import Document
+from zktui.core.frozen import frozen
 from zktui.core.kube import PodKey
 from zktui.core.ports.replies import Reply
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Executed:
     """What a command in a container wrote, and how it ended."""
 
@@ -33,7 +33,7 @@ class Executor(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Where:
     """A collection of the API: `root` such as /api/v1 or /apis/apps/v1, and its plural."""
 
@@ -74,7 +74,7 @@ class Objects(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Notice:
     """A Kubernetes Event to be written about an object, for anyone who asks `kubectl describe` for it."""
 

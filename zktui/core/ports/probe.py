@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Protocol
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.zookeeper import Ensemble
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProbeGap:
     """A stretch without an answer that one session of the probe has felt."""
 
@@ -28,7 +29,7 @@ class ProbeGap:
     """What the first operation that failed has said."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProbeSession:
     """One session of the probe."""
 
@@ -50,7 +51,7 @@ class ProbeSession:
     """Why it may not write; empty when it may, or was not asked to."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProbeSummary:
     """What client sessions felt: one session for each member, reading (and when asked writing) all the while."""
 

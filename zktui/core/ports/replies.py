@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
+from zktui.core.frozen import frozen
+
 T_co = TypeVar("T_co", covariant=True)
 
 
@@ -19,7 +21,7 @@ class Answer(Generic[T_co]):
     warnings: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Cause:
     """One entry of a Status's details.causes."""
 
@@ -28,7 +30,7 @@ class Cause:
     field: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Refused:
     """The server answered with a Status that is not success; nothing was changed by this request.
 
@@ -55,7 +57,7 @@ class Refused:
         return self.code == 403
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Unanswered:
     """No answer: the request may or may not have been carried out (`sent`), or never left (`sent` False)."""
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from dataclasses import dataclass
 from typing import Protocol
 
 from zktui.core.deltas import Batch, Kind
+from zktui.core.frozen import frozen
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
 
@@ -20,7 +20,7 @@ class Source(Protocol):
     def open(self) -> AsyncIterator[Batch]: ...
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LogBatch:
     """Lines of one pod in the order written, and where to resume. `ended` says why the stream is over, if it is."""
 
@@ -33,7 +33,7 @@ class LogBatch:
     """It ended for want of a right."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Past:
     """How much of a log that was written is wanted."""
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Protocol
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.zookeeper import Children, Ensemble, Stat
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Znode:
     path: str
     data: bytes | None

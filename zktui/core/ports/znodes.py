@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import NamedTuple, Protocol
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.ports.trees import TreeError
 from zktui.core.zookeeper import Ensemble, Stat
@@ -50,7 +51,7 @@ class LinkLost(TreeError):
         self.sent = sent
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Login:
     scheme: str
     """digest or sasl."""
@@ -58,7 +59,7 @@ class Login:
     password: str = field(repr=False)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Tls:
     """Names of PEM files; each may be empty."""
 
@@ -70,7 +71,7 @@ class Tls:
     """The key's."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Access:
     """How a client makes itself known."""
 
@@ -111,7 +112,7 @@ class Mode(enum.IntEnum):
     TTL_SEQUENTIAL = 6
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Create:
     path: str
     data: bytes | None
@@ -121,20 +122,20 @@ class Create:
     """Milliseconds."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Write:
     path: str
     data: bytes | None
     version: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Delete:
     path: str
     version: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Check:
     """Changes nothing: those beside it are made only if the znode has this version."""
 

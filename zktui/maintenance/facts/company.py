@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import HOSTNAME_TOPOLOGY, AffinityTerm, Node, Pod, SpreadConstraint
 from zktui.maintenance.facts.nodefit import is_domain
 from zktui.maintenance.facts.terrain import Ask, Terrain
@@ -18,7 +18,7 @@ Domain = tuple[str, str]
 """A topology key, and the value that its nodes have in common."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Spread:
     rule: SpreadConstraint
     counts: Mapping[str, int]
@@ -31,7 +31,7 @@ class Spread:
         return self.counts.get(domain, 0) + self.own - least > self.rule.max_skew
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Company:
     pod: Pod
     kept_apart: Mapping[Domain, Pod]

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, StatefulSet, Volume
 from zktui.core.labels import Selector
 from zktui.core.ports import Answer, Refused, Reply
@@ -63,7 +64,7 @@ Ask = tuple[str, Selector]
 """Pods by namespace and labels; an empty namespace stands for all of them."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class OwnerKey:
     """Names a controller whose existence was asked for."""
 
@@ -72,7 +73,7 @@ class OwnerKey:
     name: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Facts:
     """Everything one decision rests on. A key that is missing from a mapping was not asked for."""
 

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import chain, islice
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.ports import Cluster
 from zktui.maintenance.facts.company import wanted_lists
@@ -25,7 +26,7 @@ BATCHES = 3
 """How often a gate asks for as many more: its evidence is good for 2 s."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Rooms:
     """What is looked for."""
 

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from zktui.core.disruption import Allowance, budgets_of, judge_eviction
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod, PodSpec
 from zktui.core.labels import Selector
 from zktui.core.overrides import SILENT
@@ -39,7 +40,7 @@ USUAL_DATA_DIRS = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Selected:
     """A node's pods by what becomes of them."""
 

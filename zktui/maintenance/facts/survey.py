@@ -12,6 +12,7 @@ from itertools import islice
 from typing import TypeVar
 
 from zktui.core.discovery import discover
+from zktui.core.frozen import frozen
 from zktui.core.kube import Budget, Pod, StatefulSet
 from zktui.core.leading import leads_unsaid, with_leader
 from zktui.core.ports import Answer, Clock, Cluster, Members, Reply
@@ -30,7 +31,7 @@ K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Scope:
     """What to read. The ensembles' pods, their budgets and their members' answers are always read."""
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Node, Pod, Taint, Volume
 from zktui.maintenance.facts.fresh import Ask, Facts
 
@@ -13,7 +14,7 @@ UNSCHEDULABLE = Taint("node.kubernetes.io/unschedulable", "NoSchedule")
 NOT_READ = "its pods were not looked at"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Terrain:
     nodes: Mapping[str, Node]
     pods: tuple[Pod, ...]

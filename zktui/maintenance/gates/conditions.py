@@ -7,9 +7,10 @@ they come from are in docs/maintenance.md; each function names its own.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
 from zktui.core.disruption import Allowance, judge_eviction
+from zktui.core.frozen import frozen
 from zktui.core.kube import Lease, Pod, PodKey
 from zktui.core.quorum import Health, may_go, most_spared, needed, without_pod
 from zktui.core.text import count
@@ -36,7 +37,7 @@ RECENT = 60.0
 """Seconds after which a Ready member is no newcomer: readiness came up to 40 s before serving (docs/maintenance.md)."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Moved:
     """A member that this run has moved, as far as it has come."""
 
@@ -48,7 +49,7 @@ class Moved:
     """UID."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Asked:
     """Who would go, and what the run knows beside the facts."""
 

@@ -5,15 +5,14 @@ Nobody tells who is in quorum with whom there: what is left is that never two of
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod, PodKey
 from zktui.core.recogniser import server_of
 
 CODE = "unknown-zookeeper"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Lineage:
     """Of one such server: who makes pods like it, and which there were before it went."""
 

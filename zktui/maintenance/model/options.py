@@ -6,7 +6,9 @@ Standard library alone: the command line is read before anything else is loaded.
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass, field
+from dataclasses import field
+
+from zktui.core.frozen import frozen
 
 
 class HoldKind(enum.StrEnum):
@@ -18,7 +20,7 @@ class HoldKind(enum.StrEnum):
     """Leave the node cordoned, as kubectl drain does, and say so. Only for the last node of a plan."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Hold:
     """What happens once a node is drained and the operator may work on it."""
 
@@ -26,7 +28,7 @@ class Hold:
     seconds: float = 0.0
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Options:
     """kubectl drain's options under their own names, and zktui's."""
 
@@ -76,7 +78,7 @@ class Kind(enum.Enum):
     HOLD = enum.auto()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Option:
     field: str
     """Its name in `Options`."""

@@ -6,8 +6,8 @@ Times named `at` and `since` are monotonic seconds of the program's clock; `wall
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import PodKey
 from zktui.core.zookeeper import EnsembleKey, Mode
 from zktui.maintenance.model.options import Options
@@ -39,7 +39,7 @@ POWERED_OFF = "powered off"
 """What must be typed before a node is declared out of service."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Action:
     """The one thing that would open a gate or settle a finding, which the wizard offers on a key."""
 
@@ -68,7 +68,7 @@ class Needs(enum.StrEnum):
         return self in (Needs.OPTION, Needs.WORD)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Finding:
     """Something a review says. `unblock` is what would change it: an option, a command, an act."""
 
@@ -94,7 +94,7 @@ class Verdict(enum.StrEnum):
     """Would be evicted, but a rule forbids it with these options."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PodVerdict:
     """What a drain would do with one pod, by kubectl drain's own filters, with every finding kept."""
 
@@ -103,7 +103,7 @@ class PodVerdict:
     findings: tuple[Finding, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Landing:
     """Which nodes could take a member, while this plan's step runs; none means that it waits for the uncordon."""
 
@@ -125,7 +125,7 @@ class Landing:
         return not self.nodes
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PlannedMember:
     ensemble: EnsembleKey
     pod: PodKey
@@ -147,7 +147,7 @@ class PlannedMember:
     """Its gates as of the review: most of them will look otherwise when its turn comes."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class NodePlan:
     name: str
     uid: str
@@ -179,7 +179,7 @@ class PlanAct(enum.StrEnum):
     UNCORDON = "uncordon"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PlanStep:
     """One step of the run as simulated. Figures are of the budget, and of the ensemble, of the pod that moves."""
 
@@ -219,7 +219,7 @@ class PlanStep:
         return f"{self.serving}, {f'quorum, {self.spare} to spare' if self.spare >= 0 else 'no quorum'}"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Plan:
     """Nodes in the order in which they will be drained."""
 
@@ -302,7 +302,7 @@ class Standing(enum.StrEnum):
     """Closed until somebody does something."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Gate:
     """One condition before one pod may go, with what it rests on."""
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import enum
 import re
-from dataclasses import dataclass
 from typing import Any
 
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Evicted, Refused, Reply
 
 _DENIED = re.compile(r"""admission webhook "([^"]+)" denied|ValidatingAdmissionPolicy '([^']+)' .*denied request""")
@@ -48,7 +48,7 @@ class Outcome(enum.StrEnum):
     NOT_SENT = "not-sent"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Judged:
     outcome: Outcome
     words: str

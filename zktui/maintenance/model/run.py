@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import PodKey
 from zktui.core.zookeeper import EnsembleKey
 from zktui.maintenance.model.lineage import Lineage
@@ -180,7 +181,7 @@ class PodStep(enum.StrEnum):
         return self.left or self in (PodStep.SKIPPED, PodStep.STAYS)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PodRun:
     pod: PodKey
     member: bool
@@ -204,7 +205,7 @@ class PodRun:
     """Only of a member whose successor has another name: what that is known by."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class NodeRun:
     name: str
     uid: str
@@ -219,7 +220,7 @@ class NodeRun:
     note: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Run:
     """The whole state of a run: what the engine steps, what a reader paints."""
 
@@ -285,7 +286,7 @@ class CommandKind(enum.StrEnum):
     """Carry out an Action that is on offer: OUT_OF_SERVICE, DISCARD_MEMBER."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Command:
     """What the operator tells a run. `gate` and `typed` (the pod's name) only for OVERRIDE."""
 
@@ -300,7 +301,7 @@ class Command:
     """Only for NOTE; empty takes the note away."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Unfinished:
     """A run that is not over, or that ended and left something cordoned, as its Lease tells. Times are wall seconds."""
 
@@ -337,7 +338,7 @@ class Unfinished:
     """Its journal is in our own state folder."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Event:
     """One line of the journal. Appended before the effect that it announces is carried out."""
 
@@ -355,7 +356,7 @@ class Event:
     data: Mapping[str, JsonValue] = field(default_factory=dict[str, JsonValue])
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class BudgetSample:
     """A budget's figures as read at one moment of a run; `at` is monotonic, when it was asked for."""
 

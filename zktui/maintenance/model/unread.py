@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from zktui.core.deltas import Kind
+from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Reply
 from zktui.core.view import SourceState, View
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Unread:
     what: str
     """In words: `leases in default`, `nodes`."""

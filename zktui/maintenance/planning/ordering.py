@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from itertools import permutations
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.quorum import needed
 from zktui.core.store import natural
@@ -16,7 +16,7 @@ MOST_TRIED = 7
 """Nodes with members up to which every order is tried: 5,040 of them. With more, the rule of thumb stands alone."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Order:
     names: tuple[str, ...]
     reasons: tuple[str, ...]

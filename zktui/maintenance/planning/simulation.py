@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from zktui.core.disruption import Allowance, budgets_of, judge_eviction
+from zktui.core.frozen import frozen
 from zktui.core.kube import Budget, Pod
 from zktui.core.quorum import count_of
 from zktui.core.votes import fewest, left
@@ -17,7 +18,7 @@ from zktui.maintenance.facts.terrain import Terrain, terrain_of
 from zktui.maintenance.model.run import HoldKind, Landing, Options, PlanAct, PlanStep, Verdict
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Move:
     """One member's move off one node."""
 
@@ -31,7 +32,7 @@ class Move:
     """disruptionsAllowed right before it; None where no single budget covers it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Visit:
     """What happens on one node."""
 

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import PodKey
 from zktui.maintenance.model.jsonvalues import text_of
 from zktui.maintenance.model.run import Event
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Earlier:
     """One pod whose eviction was sent. Wall seconds; None where it did not come to that."""
 

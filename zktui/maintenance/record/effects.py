@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Budget, Claim, Lease, Node, PodKey, Taint
 from zktui.core.ports import Evicted, Reply
 from zktui.maintenance.facts.fresh import Facts
@@ -12,14 +13,14 @@ from zktui.maintenance.facts.survey import Scope
 from zktui.maintenance.model.run import Command, Event
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Survey:
     """Read; answered by Surveyed. Changes nothing."""
 
     scope: Scope
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class CordonNode:
     """Cordon or uncordon the node as it was read, and change its annotations in the same request."""
 
@@ -28,25 +29,25 @@ class CordonNode:
     annotations: Mapping[str, str | None] = field(default_factory=dict[str, str | None])
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class EvictPod:
     pod: PodKey
     grace: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class CreateLease:
     lease: Lease
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class UpdateLease:
     """Take, renew or release, by the resourceVersion in `lease`."""
 
     lease: Lease
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AnnotateNode:
     """Set annotations of this very node, or remove them with None."""
 
@@ -54,7 +55,7 @@ class AnnotateNode:
     annotations: Mapping[str, str | None]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class TaintNode:
     """Put a taint on the node as it was read, or take it off, and change its annotations in the same request."""
 
@@ -64,17 +65,17 @@ class TaintNode:
     annotations: Mapping[str, str | None] = field(default_factory=dict[str, str | None])
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class CreateBudget:
     budget: Budget
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DeleteClaim:
     claim: Claim
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DeletePod:
     pod: PodKey
 
@@ -86,14 +87,14 @@ Change = CordonNode | AnnotateNode | EvictPod | CreateLease | UpdateLease | Mend
 """Sent once, never cancelled, answered by Replied; announced in the journal by the Record before it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Record:
     """Append to the journal. Number and wall time are given by whoever appends."""
 
     event: Event
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Wake:
     """Tell Woken at this monotonic time; replaces an earlier one."""
 
@@ -103,17 +104,17 @@ class Wake:
 Effect = Survey | Change | Record | Wake
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Begin:
     """Start the run."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Surveyed:
     facts: Facts
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Replied:
     """The outcome of a change."""
 
@@ -121,19 +122,19 @@ class Replied:
     reply: Reply[Evicted] | Reply[Node] | Reply[Lease] | Reply[object]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Told:
     """The operator's word."""
 
     command: Command
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Woken:
     pass
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Unrecorded:
     """The journal refused a line; what it announced was not carried out."""
 

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, fields, replace
+from dataclasses import fields, replace
 from typing import Any, get_type_hints
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Lease, PodKey
 from zktui.core.zookeeper import EnsembleKey
 from zktui.maintenance.model.lineage import Lineage
@@ -47,7 +48,7 @@ class NewerRecord(RecordError):
     """It was written by a newer zktui, which is left to go on with it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Record:
     """What `from_record` found. Times are seconds since the epoch."""
 

@@ -9,9 +9,9 @@ writes on the node who did (`zktui/out-of-service`), and the one that takes it o
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 
 from zktui.core import shell
+from zktui.core.frozen import frozen
 from zktui.core.kube import Node, Taint
 from zktui.maintenance.model.run import Action, ActionKind, Finding, Level
 from zktui.maintenance.record.effects import TaintNode
@@ -22,7 +22,7 @@ MARK = "zktui/out-of-service"
 """On a node that zktui took out of service: the id of the run, or who it was outside of a run."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class OutOfService:
     """A node that zktui took out of service, and that is so still."""
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.facts.fresh import Facts
@@ -50,7 +51,7 @@ Intent = tuple[str, str]
 """A change that is about to be sent: (what, of what), such as ("evict", UID) or ("cordon", node)."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Seen:
     """What one reading showed of an ensemble's quorum."""
 
@@ -61,7 +62,7 @@ class Seen:
     """Monotonic seconds between which the members were asked."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Good:
     """A member that serves and has caught up, seen so without a break. Monotonic seconds."""
 
@@ -72,7 +73,7 @@ class Good:
     """It was also Ready then."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Reason:
     """Something for which a run pauses once, or which it mentions once. Two are the same whatever their words say."""
 
@@ -82,7 +83,7 @@ class Reason:
     text: str = field(compare=False)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class State:
     """Everything a decision depends on beside its input. `run` is what readers see."""
 

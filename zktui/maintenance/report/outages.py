@@ -7,9 +7,9 @@ one, and at most from the last good one before it to the first good one after it
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import groupby
 
+from zktui.core.frozen import frozen
 from zktui.core.quorum import Health
 from zktui.core.votes import majority
 from zktui.maintenance.model.jsonvalues import number_of, pair_of, text_of
@@ -20,7 +20,7 @@ LEADERLESS = "without a leader"
 UNKNOWN = "not known"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class QuorumSeen:
     """Who served, from one reading to the next that showed something else."""
 
@@ -39,7 +39,7 @@ class QuorumSeen:
     """Those who served were a quorum, if one of them led."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Election:
     wall: float
     ensemble: str
@@ -48,7 +48,7 @@ class Election:
     epoch: int | None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Outage:
     """A stretch of readings that showed an ensemble below majority, without a leader, or not at all."""
 

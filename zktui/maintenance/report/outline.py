@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from datetime import datetime
 
+from zktui.core.frozen import frozen
 from zktui.core.ports import ProbeSession
 from zktui.core.quorum import Health
 from zktui.core.text import count, span
@@ -40,7 +40,7 @@ class Look(enum.Enum):
     LEADER = enum.auto()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Cell:
     """Raw: the cluster may have said it."""
 
@@ -48,7 +48,7 @@ class Cell:
     look: Look = Look.PLAIN
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Line:
     """Raw as well. `wall` is when it was, where that is known."""
 
@@ -57,7 +57,7 @@ class Line:
     look: Look = Look.PLAIN
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Section:
     title: str
     heads: tuple[str, ...] = ()

@@ -6,10 +6,11 @@ import json
 import os
 import stat
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import cast
 
+from zktui.core.frozen import frozen
 from zktui.maintenance.model.run import Event, JsonValue
 from zktui.maintenance.record.journal import from_json, is_written, journals, part_of
 from zktui.maintenance.report.as_json import to_jsonl
@@ -24,7 +25,7 @@ LARGEST = 64_000_000
 """Bytes of a journal that are read."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PastRun:
     """One run as its journals tell it."""
 

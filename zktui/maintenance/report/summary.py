@@ -6,8 +6,9 @@ Times are wall seconds.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
+from zktui.core.frozen import frozen
 from zktui.core.ports import ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.jsonvalues import number_of, objects_of, text_of, texts_of
 from zktui.maintenance.model.run import Event, JsonValue, RunStatus
@@ -28,7 +29,7 @@ WORDS = ("pause", "resume", "abort", "override", "note", "failed")
 """Kinds of events that are told as they are: what stopped the run, and what people said."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Said:
     """One line of the journal."""
 
@@ -39,7 +40,7 @@ class Said:
     pod: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Move:
     """One pod that the run evicted, and what became of a member. Times are None where it did not come to that."""
 
@@ -57,7 +58,7 @@ class Move:
     answers: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class NodePart:
     """What was done with one node."""
 
@@ -69,7 +70,7 @@ class NodePart:
     verified: float | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class BudgetPoint:
     wall: float
     budget: str
@@ -79,7 +80,7 @@ class BudgetPoint:
     expected: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Report:
     run_id: str
     who: str

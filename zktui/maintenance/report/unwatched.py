@@ -7,13 +7,13 @@ program's probe had felt is lost where it was killed.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.text import count, span
 from zktui.maintenance.model.run import Event
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Unwatched:
     """Wall seconds, by the clock of the machine that wrote the journals."""
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 import contextlib
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
+from zktui.core.frozen import frozen
 from zktui.core.ports import Place
 from zktui.core.shell import Reach
 from zktui.maintenance.model.run import Event, JsonValue, NodeRun, RunStatus
@@ -23,7 +23,7 @@ from zktui.maintenance.resume.resuming import is_ours
 OVER = ".over"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Remembered:
     """One such run."""
 

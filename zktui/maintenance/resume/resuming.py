@@ -7,8 +7,9 @@ about to be sent has been, and may still arrive: such an eviction is in doubt, a
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Node
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts
@@ -24,7 +25,7 @@ IN_DOUBT = 60.0
 server gives up on a request after so long (kube-apiserver --request-timeout, one minute by default)."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Circumstances:
     """What a run is resumed with."""
 

@@ -10,10 +10,11 @@ from __future__ import annotations
 import asyncio
 import shlex
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 from zktui.core import shell
+from zktui.core.frozen import frozen
 from zktui.core.kube import Lease, Node
 from zktui.core.ports import Answer, Clock, Cluster, Place, Refused, Reply
 from zktui.core.zookeeper import EnsembleKey
@@ -51,7 +52,7 @@ REMEMBERED = 5
 """Runs, the newest ones, whose journals are looked through for namespaces and for states whose lease is gone."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Found:
     """A run on its lease, and what of it is here."""
 
@@ -73,7 +74,7 @@ class Found:
     """There is no record because a newer zktui has written it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Sight:
     """What one look has shown, and what it could not show."""
 

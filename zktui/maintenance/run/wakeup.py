@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Collection, Hashable
 from contextlib import AbstractAsyncContextManager
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.view import View
 from zktui.core.zookeeper import EnsembleKey
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Watched:
     """The store, as far as a run needs it."""
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar, Self
 
@@ -14,6 +13,7 @@ from textual.containers import Horizontal
 from textual.message import Message
 
 from zktui.checks.model import Chapter, Check, Skipped
+from zktui.core.frozen import frozen
 from zktui.core.text import span
 from zktui.core.view import EnsembleView
 from zktui.core.zookeeper import EnsembleKey
@@ -32,7 +32,7 @@ WIDE = 110
 """Columns from which list and detail stand side by side; below, one above the other."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Running:
     """What is being looked at now."""
 

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from textual.content import Content
 
+from zktui.core.frozen import frozen
 from zktui.core.quorum import Health, Quorum
 from zktui.ui.kit.oneline import GAP, Line, Part, laid_out
 from zktui.ui.kit.text import Piece, fit, printable, width
@@ -41,7 +40,7 @@ def rank(quorum: Quorum) -> int:
     return 2 * order.index(quorum.health) + bool(quorum.can_lose)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Healths(Line):
     """`ensembles` are labels and quorums, in their order; `shown` is the label of the one on the screen."""
 

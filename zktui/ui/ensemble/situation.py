@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from zktui.core.deltas import Kind
+from zktui.core.frozen import frozen
 from zktui.core.ports import Place
 from zktui.core.view import SourceState, View
 from zktui.settings import Settings
@@ -14,7 +13,7 @@ FIRST = (Kind.STATEFULSETS, Kind.PODS, Kind.NODES, Kind.BUDGETS)
 """Sources without which the first screen has nothing to show, the most telling first."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Situation:
     """A sentence in place of the panes, with the lines below it that say what to do."""
 

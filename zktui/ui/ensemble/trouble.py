@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 
 from zktui.core.deltas import Kind
+from zktui.core.frozen import frozen
 from zktui.core.quorum import Health
 from zktui.core.text import listed
 from zktui.core.view import EnsembleView, SourceState, View
@@ -21,7 +21,7 @@ SERVER = (Kind.STATEFULSETS, Kind.PODS, Kind.NODES, Kind.BUDGETS, Kind.CLAIMS, K
 """What the API server tells."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Trouble:
     """`about` are the subjects whose onsets say since when it is so: the latest of them."""
 
@@ -33,7 +33,7 @@ class Trouble:
     """To be read to its end: a login's plugin tells there where to log in again."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Helpers:
     """Runs that may have members out: the one under way here, and members that unfinished ones have moved."""
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.ui.kit.text import Align
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Column:
     """One column. It is `least` cells wide and grows with what it shows, up to `most`."""
 
@@ -21,7 +21,7 @@ class Column:
     """Columns of the highest number go first when there is no room; 0 stays, and is cut if it must be."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Placed:
     """A column in view: its index among all columns, and its width in cells."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import ClassVar
 
 from rich.segment import Segment
@@ -14,6 +14,7 @@ from textual.geometry import Size
 from textual.message import Message
 from textual.strip import Strip
 
+from zktui.core.frozen import frozen
 from zktui.ui.kit.columns import Column, Placed, place
 from zktui.ui.kit.lines import LineView
 from zktui.ui.kit.text import Piece, Tone, fit, plain, printable, segments, width
@@ -27,7 +28,7 @@ MARGIN = 1
 """Cells after the last column, so that right-aligned figures do not touch the pane beside."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Cell:
     """What one column shows of one row; the texts may be raw. Equal cells look the same.
 
@@ -46,7 +47,7 @@ def cell(text: str, tone: Tone = Tone.PLAIN, rank: float | None = None) -> Cell:
     return Cell((Piece(text, tone),), rank)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Row:
     """One row, known by UID; a cell for each column."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import cast
 
 from textual import events
@@ -13,6 +13,7 @@ from textual.screen import Screen
 from textual.signal import Signal
 from textual.widget import Widget
 
+from zktui.core.frozen import frozen
 from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece, content, width
 from zktui.ui.kit.theme import Tone
@@ -43,7 +44,7 @@ SPARED = ("Sort",)
 """Keys that give way before any other: a click on a heading sorts too."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Key:
     """One action with the keys that start it."""
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import groupby
 
+from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.quorum import without_pod
 from zktui.core.text import count, listed
@@ -26,7 +26,7 @@ class Help(enum.Enum):
     LOGS = ("2", "logs")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Missing:
     """A member that does not serve. `one` and `many` say why, of it alone and of several."""
 

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from textual.content import Content
 from textual.widget import Widget
 
+from zktui.core.frozen import frozen
 from zktui.ui.kit.text import Piece, content, fit, printable, width
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Part:
     """Pieces that are shown together or not at all. Parts of the highest priority go first when there is no room.
 
@@ -33,7 +34,7 @@ class Part:
         return replace(self, pieces=(*self.pieces[:at], shortened, *self.pieces[at + 1 :]))
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Line:
     """One line: parts from the left edge, and parts that end at the right one."""
 

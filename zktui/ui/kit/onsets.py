@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 from collections.abc import Hashable
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.quorum import Health
 from zktui.core.text import clock
 from zktui.core.view import SourceState, View
@@ -17,7 +17,7 @@ COUNTS = ("counts",)
 """With an ensemble's key: its members count different voters."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Onset:
     """When a subject was last well, or was first seen."""
 

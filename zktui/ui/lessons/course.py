@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
 from zktui.checks.model import Chapter
+from zktui.core.frozen import frozen
 from zktui.core.quorum import Health
 from zktui.core.view import EnsembleView
 from zktui.core.zookeeper import Mode
@@ -31,7 +31,7 @@ class Seen(NamedTuple):
     """A maintenance ended well during this lesson."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Step:
     """`do` has its keys in backticks. With a `cause`, the key ! does that to the cluster first."""
 

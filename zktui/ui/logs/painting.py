@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 from rich.segment import Segment
 from rich.style import Style as RichStyle
 
+from zktui.core.frozen import frozen
 from zktui.core.logring import LogLine
 from zktui.logs.events import Level, read
 from zktui.logs.moments import Clock
@@ -49,7 +49,7 @@ class Stamps(enum.Enum):
         return fit(shown[11:23], 12) + " "
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Look:
     """How lines are shown at the moment."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -12,6 +12,7 @@ from textual.containers import Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Static
 
+from zktui.core.frozen import frozen
 from zktui.maintenance.model.options import BY_FIELD, Hold, HoldKind, Options
 from zktui.maintenance.model.selectors import parse_selector
 from zktui.ui.kit import grid
@@ -27,7 +28,7 @@ COLUMNS = (Column("OPTION", 28), Column("VALUE", 16, 44))
 MOST_DIGITS = 6
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Choice:
     """How one option is changed: the options that follow and precede, and, where seconds or words can be typed, how."""
 

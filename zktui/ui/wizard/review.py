@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from functools import partial
 from typing import ClassVar
 
@@ -11,6 +11,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Vertical
 
+from zktui.core.frozen import frozen
 from zktui.core.text import count, listed
 from zktui.maintenance.model.lineage import word_of
 from zktui.maintenance.model.refusals import CannotBegin
@@ -33,7 +34,7 @@ from zktui.ui.wizard.options import OptionsScreen
 from zktui.ui.wizard.standing import Answer, Light
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Wanted:
     """What is kept from one review to the next."""
 

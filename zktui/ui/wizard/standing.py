@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Sequence
-from dataclasses import dataclass
 
+from zktui.core.frozen import frozen
 from zktui.core.quorum import Health, Quorum
 from zktui.core.text import listed
 from zktui.core.zookeeper import EnsembleKey
@@ -23,7 +23,7 @@ class Light(enum.StrEnum):
     IDLE = "idle"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Answer:
     light: Light
     sign: str
@@ -34,7 +34,7 @@ class Answer:
 LOST = ("more may", "be lost")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Safety:
     """How many more voters may be lost, and whether that is as it should be; two short lines say what it counts."""
 

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from zktui.core.frozen import frozen
 from zktui.core.tasks import begin
 from zktui.ui.kit.page import Row
 
@@ -14,7 +15,7 @@ Tell = Callable[[float, str], None]
 """Seconds since the epoch, and what is told then; the words may be raw."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Prepared:
     """What was read before the question."""
 
@@ -30,7 +31,7 @@ class Prepared:
     """Nothing was ever to be done: it is there to be read."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Ending:
     done: bool
     text: str
