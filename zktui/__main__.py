@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+import atexit
+import os
 import signal
 import sys
+from contextlib import suppress
+
+from zktui import memory
 
 
 def main() -> int:
     """Run the command line; returns its exit code. Ctrl-C is told in one line, during imports too."""
+    code: int | None = None
     try:
+        atexit.register(lambda: code is None or _leave(code))  # the first to be registered is the last to run
+        memory.start()
         from zktui import cli  # noqa: PLC0415  # here a Ctrl-C is heard meanwhile
 
         code = cli.main()
@@ -16,8 +24,16 @@ def main() -> int:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
     except KeyboardInterrupt:
         sys.stderr.write("zktui: interrupted.\n")
-        return 130
+        code = 130
     return code
+
+
+def _leave(code: int) -> None:
+    """Skip the C libraries' exit handlers: OpenSSL's frees what a daemon thread may still use, which crashes."""
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(OSError, ValueError, AttributeError):
+            stream.flush()
+    os._exit(code)
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from dataclasses import replace
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from zktui import streams
+from zktui import memory, streams
 from zktui.core import shell
 from zktui.core.clock import SystemClock
 from zktui.core.deltas import Kind, Lost
@@ -53,6 +53,7 @@ def with_session(settings: Settings, command: Callable[[Session], Awaitable[int]
     async def carry_out(_: Faults) -> int:
         async with open_session(settings, connection, config, poll=poll) as session:
             session.begin()
+            memory.started()
             return await command(session)
 
     return _run(settings, carry_out)
@@ -78,6 +79,7 @@ def with_servers(
         except NotAnAddress as error:
             raise UsageError(str(error)) from None
 
+    memory.started()
     return _run(settings, lambda _: _awaited(command(way)))
 
 
@@ -90,6 +92,7 @@ def run_interactive(settings: Settings, breaker: Breaker | None = None) -> int:
 
     On a rehearsal cluster a `breaker` breaks what the operator wants to see broken.
     """
+    memory.use_one_heap()
     if settings.plain:
         from zktui.headless.plain import Dialogue
 
@@ -129,6 +132,7 @@ def _on_screen(
             await asyncio.to_thread(import_module, "zktui.ui.app")
             from zktui.ui.app import ZktuiApp
 
+            memory.started()
             app = ZktuiApp(session, faults.add, breaker)
             # What went wrong unseen leaves a screen that can't be trusted.
             faults.listen(app.exit)
