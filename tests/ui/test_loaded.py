@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import gc
 import subprocess
 import sys
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+
+from textual._styles_cache import StylesCache
 
 from tests.ui.fakes import World
 from tests.ui.pilots import painted
@@ -42,3 +45,18 @@ async def test_the_first_screen_makes_nothing_that_acts_or_checks(tmp_path: Path
     async with ZktuiApp(looking).run_test(size=(160, 48)) as pilot:
         await painted(pilot)
     assert made == []
+
+
+async def test_closed_screens_leave_no_painted_lines_behind(session):
+    async def held_after(times):
+        for _ in range(times):
+            await pilot.press("question_mark")
+            await pilot.press("escape")
+        await pilot.pause()
+        gc.collect()
+        return sum(type(each) is StylesCache for each in gc.get_objects())
+
+    async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
+        await painted(pilot)
+        before = await held_after(2)
+        assert await held_after(8) < before + 8

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import ClassVar, cast
 
 from rich.console import RenderableType
 from textual import events
 from textual._compositor import CompositorUpdate
+from textual._styles_cache import StylesCache
 from textual.actions import ActionParseResult
 from textual.app import SystemCommand
 from textual.binding import Binding, BindingType
@@ -113,6 +114,7 @@ class ZktuiApp(Keyboard):
 
     def on_ready(self) -> None:
         self.app_resume_signal.subscribe(self, self._resumed)  # pyright: ignore[reportUnknownMemberType]  # App[Unknown]
+        self.screen_change_signal.subscribe(self, _forget_closed_screens)  # pyright: ignore[reportUnknownMemberType]
         self.theme_changed_signal.subscribe(self, self._theme_chosen)
         if (theme := self.session.config.screen.theme) and theme not in self.available_themes:
             self.notify(f"config.toml: there is no theme {theme!a}. : lists them.", severity="warning", markup=False)
@@ -297,6 +299,12 @@ class ZktuiApp(Keyboard):
 
     def _shoot(self) -> None:
         self.deliver_screenshot()
+
+
+def _forget_closed_screens(_: object) -> None:
+    """Textual caches a method by its instance, and so keeps the painted lines of the last thousand widgets."""
+    with suppress(AttributeError):  # a later Textual may not
+        StylesCache.get_inner_outer.cache_clear()
 
 
 def _is_hasty(event: events.Key) -> bool:
