@@ -228,3 +228,19 @@ async def test_a_click_moves_the_cursor_and_a_click_on_a_heading_sorts() -> None
         assert grid.cursor_uid == "uid-a"
         await pilot.click(Grid, offset=(3, 0))
         assert [row.uid for row in grid.rows] == ["uid-a", "uid-b"]
+
+
+async def test_the_first_paint_has_its_columns():
+    painted = []
+
+    class Recording(Grid):
+        def paint_line(self, y):
+            painted.append(super().paint_line(y))
+            return painted[-1]
+
+        def on_mount(self):
+            self.set_rows(rows("a-long-one"))
+
+    async with GridApp(Recording((NAMES, COUNT, STATE))).run_test() as pilot:
+        await pilot.pause()
+    assert "a-long-one" in painted[1].text

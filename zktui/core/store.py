@@ -44,6 +44,8 @@ class Store:
         self._roll = Roll()
         self._revision = 0
         self._view: View | None = None
+        self._nodes: tuple[Node, ...] | None = None
+        """In order; None after one has changed."""
         self._waiters: set[asyncio.Event] = set()
 
     @property
@@ -115,6 +117,8 @@ class Store:
             case Configured(key, _, _, seen_at):
                 self._configs[key.uid] = self._kept_config(delta)
                 self._heard(Kind.CONFIG, seen_at)
+        if isinstance(delta, (Reset, Upsert, Remove)) and delta.kind is Kind.NODES:
+            self._nodes = None
         if isinstance(delta, (Reset, Remove)) and delta.kind in (Kind.PODS, Kind.SERVERS):
             self._forget_reports()
 
@@ -158,7 +162,9 @@ class Store:
         found = self._joined()
         wanted = [self._only is None or self._only(joined.ensemble) for joined in found]
         views = tuple(self._ensemble_view(joined, found, budgets, now) for joined in compress(found, wanted))
-        nodes = sorted(cast(Iterable[Node], self._values(Kind.NODES)), key=lambda node: natural(node.name))
+        if self._nodes is None:
+            nodes = cast(Iterable[Node], self._values(Kind.NODES))
+            self._nodes = tuple(sorted(nodes, key=lambda node: natural(node.name)))
         claims = cast(Iterable[Claim], self._values(Kind.CLAIMS))
         volumes = cast(Iterable[Volume], self._values(Kind.VOLUMES))
         return View(
@@ -167,7 +173,7 @@ class Store:
             wall=self._clock.wall(),
             sources=dict(self._sources),
             ensembles=views,
-            nodes=tuple(nodes),
+            nodes=self._nodes,
             pods=tuple(m.pod for v in views for m in v.members),
             statefulsets=tuple(c.statefulset for v in views for c in v.ensemble.parts if c.maker is None),
             budgets=budgets,
@@ -225,7 +231,7 @@ def in_order(pod: Pod) -> tuple[tuple[tuple[int, int | str], ...], float]:
     return natural(pod.name), pod.created_at or 0
 
 
-@lru_cache(maxsize=16384)  # each view sorts every node of the cluster
+@lru_cache(maxsize=16384)  # a change of one node sorts them all
 def natural(name: str) -> tuple[tuple[int, int | str], ...]:
     """A sort key in which node-2 comes before node-10."""
     parts: list[tuple[int, int | str]] = []

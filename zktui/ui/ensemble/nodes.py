@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from zktui.core.deltas import Kind
 from zktui.core.kube import Node
 from zktui.core.text import span
@@ -33,9 +35,14 @@ def node_row(node: Node, members: Members, age: str, stale: bool) -> Row:
             cell(node.name, Tone.STALE if stale else Tone.STRONG),
             members_cell(members),
             Cell(state_pieces(node, stale)),
-            cell(age, Tone.DIM, None if node.created_at is None else -node.created_at),
+            _age_cell(age, None if node.created_at is None else -node.created_at),
         ),
     )
+
+
+@lru_cache(maxsize=256)  # the nodes of a pool are of one age
+def _age_cell(age: str, rank: float | None) -> Cell:
+    return cell(age, Tone.DIM, rank)
 
 
 def members_by_node(ensemble: EnsembleView | None) -> dict[str, Members]:
@@ -101,6 +108,10 @@ class NodesPane(GridPane):
             age = NOT_TOLD if node.created_at is None else span(view.wall - node.created_at)
             of = (node, on.get(node.name, ()), age, stale)
             known = before.get(node.uid)
-            kept = known is not None and known[0] is node and known[1:4] == of[1:]
-            self._made[node.uid] = known if known is not None and kept else (*of, node_row(*of))
+            if known is None or known[0] is not node or known[1] != of[1] or known[3] != stale:
+                known = (*of, node_row(*of))
+            elif known[2] != age:
+                *same, older = known[4].cells
+                known = (*of, Row(node.uid, (*same, _age_cell(age, older.rank))))
+            self._made[node.uid] = known
         return [made[4] for made in self._made.values()]

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import field
 from typing import ClassVar
 
 from rich.segment import Segment
 from textual import events
 from textual.binding import Binding, BindingType
-from textual.geometry import Size
+from textual.geometry import Region, Size
 from textual.message import Message
 from textual.strip import Strip
 
@@ -138,6 +138,7 @@ class Grid(LineView, inherit_bindings=False):
         self._measured = time.monotonic()
         self._placed: tuple[Placed, ...] = ()
         self._gap = 2
+        self._room = 0
         self._painted: dict[str, tuple[Row, Strip]] = {}
 
     # -- what it holds
@@ -170,7 +171,7 @@ class Grid(LineView, inherit_bindings=False):
             return
         old = {row.uid: row for row in self._all}
         self._all = new
-        self._measure(row for row in new if old.get(row.uid) is not row)
+        self._measure(new, old)
         present = {row.uid for row in new}
         if not self._marks <= present:
             self._set_marks(self._marks & present)
@@ -212,18 +213,23 @@ class Grid(LineView, inherit_bindings=False):
         now = time.monotonic()
         if now - self._measured >= SETTLE:
             self._measured, self._seen, self._recent = now, self._recent, [width(c.title) for c in self.columns]
-            self._measure(self._all)
+            self._measure(self._all, {})
             self._layout()
 
-    def _measure(self, rows: Iterable[Row]) -> None:
-        grew = False
+    def _measure(self, rows: Iterable[Row], measured: Mapping[str, Row]) -> None:
+        new = set[tuple[int, tuple[Piece, ...]]]()
         for row in rows:
-            for index, one in enumerate(row.cells):
-                needed = sum(width(printable(piece.text)) for piece in one.pieces)
-                self._recent[index] = max(needed, self._recent[index])
-                if needed > self._seen[index]:
-                    self._seen[index] = needed
-                    grew = True
+            if (old := measured.get(row.uid)) is not row:
+                for index, one in enumerate(row.cells):
+                    if old is None or one is not old.cells[index]:
+                        new.add((index, one.pieces))
+        grew = False
+        for index, pieces in new:
+            needed = sum(width(printable(piece.text)) for piece in pieces)
+            self._recent[index] = max(needed, self._recent[index])
+            if needed > self._seen[index]:
+                self._seen[index] = needed
+                grew = True
         if grew:
             self._layout()
 
@@ -254,8 +260,8 @@ class Grid(LineView, inherit_bindings=False):
         return (0, one.rank, "") if one.rank is not None else (1, 0.0, one.text.casefold())
 
     def _layout(self) -> None:
-        room = self.scrollable_content_region.width - GUTTER - MARGIN
-        placed, gap = place(self.columns, self._seen, max(1, room))
+        self._room = self.scrollable_content_region.width
+        placed, gap = place(self.columns, self._seen, max(1, self._room - GUTTER - MARGIN))
         if (placed, gap) != (self._placed, self._gap):
             self._placed, self._gap = placed, gap
             self._painted.clear()
@@ -273,6 +279,11 @@ class Grid(LineView, inherit_bindings=False):
         self._resize()
 
     # -- painting
+
+    def render_lines(self, crop: Region) -> list[Strip]:
+        if self._room != self.scrollable_content_region.width:  # Textual paints first and reports the size after
+            self._layout()
+        return super().render_lines(crop)
 
     def _refresh_row(self, line: int) -> None:
         self.refresh_line(line + 1)

@@ -125,6 +125,8 @@ class MainScreen(Fed, Screen[None]):
         self._situation: Situation | None = None
         self._tab = self._before_checks = "ensemble"
         self._unfinished: tuple[Unfinished, ...] = ()
+        self._stands = False
+        """The first frame was drawn."""
         self._looked = False
         """Somebody was asked for unfinished runs."""
         self._shown = False
@@ -135,7 +137,7 @@ class MainScreen(Fed, Screen[None]):
         flag(self._banner, session.config.care(session.place.context).banner)
         self._tabs = TabLine(TABS, id="tabs")
         self._words = Static(id="situation", markup=False)
-        self._top = Horizontal(id="top")
+        self._top = Horizontal(id="top", classes="-shown")
         self._ensemble_pane = EnsemblePane(session.config.screen.columns)
         self._nodes_pane = NodesPane()
         self._log_pane = LogPane(session, id="logs")
@@ -170,7 +172,13 @@ class MainScreen(Fed, Screen[None]):
         if warnings := self._session.config.warnings:
             more = f"\n{len(warnings) - 1} more: zktui status names them." if warnings[1:] else ""
             self.notify(f"{warnings[0]}{more}", severity="warning", timeout=20, markup=False)
-        self.call_after_refresh(self.guarded(self._tell_of_drills))
+        self.call_after_refresh(self.guarded(self._fill))
+
+    def _fill(self) -> None:
+        """The members stand. Logs, znodes and unfinished runs each load code, and would have held them up."""
+        self._stands = True
+        self._paint(self._painter.view)
+        self._tell_of_drills()
 
     # -- which ensemble
 
@@ -203,7 +211,7 @@ class MainScreen(Fed, Screen[None]):
         with self.containing("paint the banner"):
             self._paint_banner(view, ensemble)
         # What drives runs is loaded for it: the members come first.
-        if not self._looked and view.ensembles and all(map(_asked, view.ensembles)):
+        if self._stands and not self._looked and view.ensembles and all(map(_asked, view.ensembles)):
             self._looked = True
             self._look_soon()
         self._say(situation(view, session.place, session.settings))
@@ -212,6 +220,9 @@ class MainScreen(Fed, Screen[None]):
             self._ensemble_pane.show(view, ensemble, figures=not self.has_class("-tabbed"))
         with self._nodes_pane.containing("show"):
             self._nodes_pane.show(view, ensemble)
+        self._fit_top(view)
+        if not self._stands:
+            return
         with self._log_pane.containing("show"):
             old = old_logs(view, self._onsets)
             self._log_pane.show(ensemble, old, silences(view, ensemble, self._onsets))
@@ -219,7 +230,6 @@ class MainScreen(Fed, Screen[None]):
             self._znode_pane.show(ensemble, old_znodes(view, ensemble, self._onsets) if ensemble else "")
         with self._checks_pane.containing("show"):
             self._checks_pane.show(ensemble)
-        self._fit_top(view)
         self._teach()
 
     def on_screen_suspend(self) -> None:
@@ -300,8 +310,10 @@ class MainScreen(Fed, Screen[None]):
                 words = f"A storage drill of {which.namespace}/{which.name} was cut off. : offers its end."
                 self.notify(words, severity="warning", timeout=20, markup=False)
 
-    def on_screen_resume(self) -> None:
+    def on_screen_resume(self, event: events.ScreenResume) -> None:
         """Something was closed: a run may have been resumed, or left."""
+        if not self._stands:
+            event.refresh_styles = False  # they were applied a moment ago
         if self._looked:
             self._look_soon()
 
