@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 from zktui.cluster import wire
 from zktui.cluster.access import Access
@@ -13,7 +14,7 @@ from zktui.cluster.logs import PodLogs
 from zktui.cluster.objects import KubeObjects
 from zktui.cluster.portforward import PortForward
 from zktui.cluster.requests import KubeCluster
-from zktui.cluster.resources import BUDGETS, CLAIMS, MEMBERS, NODES, STATEFULSETS, VOLUMES, obeying, servers
+from zktui.cluster.resources import BUDGETS, CLAIMS, MEMBERS, NODES, STATEFULSETS, VOLUMES, Resource, obeying, servers
 from zktui.cluster.transport import Patience, Timeouts, Transport
 from zktui.cluster.watching import Rhythm, WatchSource
 from zktui.core.clock import SystemClock
@@ -38,13 +39,7 @@ class Connection:
         self.reach: Reach = access.reach
         """What a command line needs to lead to this cluster."""
         self._rules = tuple(rule for rule in rules if rule.holds_in(self.place.context))
-        self.cluster = KubeCluster(
-            self._transport,
-            self._rules,
-            lambda kind, resource, namespace: WatchSource(
-                self._transport, self._heartbeat, kind, resource, namespace or None, rhythm
-            ),
-        )
+        self.cluster = KubeCluster(self._transport, self._rules, self._watch)
         self.announcer = EventWriter(self._transport)
         self.logs = PodLogs(self._transport)
         self.dialer = PortForward(access)
@@ -106,10 +101,11 @@ class Connection:
             Kind.VOLUMES: VOLUMES,
             Kind.SERVERS: servers(self._rules),
         }
-        return tuple(
-            WatchSource(self._transport, self._heartbeat, kind, resource, namespace, self._rhythm)
-            for kind, resource in watched.items()
-        )
+        where = namespace or ""
+        return tuple(self.cluster.share(each, where, self._watch(kind, each, where)) for kind, each in watched.items())
+
+    def _watch(self, kind: Kind, resource: Resource[Any, Any], namespace: str, version: str = "") -> Source:
+        return WatchSource(self._transport, self._heartbeat, kind, resource, namespace or None, self._rhythm, version)
 
     def close(self) -> None:
         """End the threads that are idle; those in the middle of a request end with it, and hold nothing up."""

@@ -12,7 +12,7 @@ from typing import Any, TypeVar, cast
 import msgspec
 
 from zktui.cluster import decoding, wire
-from zktui.cluster.kept import KeptLists
+from zktui.cluster.kept import KeptLists, Listed
 from zktui.cluster.resources import (
     BUDGETS,
     CLAIMS,
@@ -28,7 +28,7 @@ from zktui.cluster.resources import (
 )
 from zktui.cluster.taints import taint_patch
 from zktui.cluster.transport import JSON_PATCH, MERGE_PATCH, Patience, Transport, path_of
-from zktui.core.deltas import Kind
+from zktui.core.deltas import Fact, Kind
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
 from zktui.core.overrides import Rule
 from zktui.core.ports import Answer, Evicted, Refused, Reply, Source, Unanswered
@@ -57,7 +57,7 @@ class KubeCluster:
         self,
         transport: Transport,
         rules: Sequence[Rule] = (),
-        watch: Callable[[Kind, Resource[Any, Any], str], Source] | None = None,
+        watch: Callable[[Kind, Resource[Any, Any], str, str], Source] | None = None,
     ) -> None:
         """`rules`: what the user says of workloads. With `watch`, what changes seldom is not listed again and again."""
         self._transport = transport
@@ -76,6 +76,10 @@ class KubeCluster:
         self._changers = Threads("zktui-change", CHANGERS)
         self._unclaimed: dict[asyncio.Future[Any], str] = {}
         self._discovered: dict[str, Mapping[str, wire.ApiResource]] = {}
+
+    def share(self, resource: Resource[Any, Any], namespace: str, source: Source) -> Source:
+        """Let a watch that runs anyway answer for its list. Not one of pods: those leave out what is of no interest."""
+        return source if resource.wire is wire.Pod else self._kept.share(_key(resource, namespace), source)
 
     async def node(self, name: str) -> Reply[Node]:
         return self._noted(await self._one(NODES, "", name))
@@ -123,8 +127,10 @@ class KubeCluster:
         read: Callable[[float], Iterable[Pod | Node]] = lambda _: (),
     ) -> Reply[tuple[T, ...]]:
         """From a watch once it is asked for again: it holds as of a question that the server answers now."""
-        watch, path = self._watch, f"{resource.path(namespace)}?{resource.chosen}"
-        kept = self._kept.watch(path, lambda: watch(kind, resource, namespace)) if watch is not None else None
+        watch, path = self._watch, _key(resource, namespace)
+        kept = self._kept.shared(path) or self._kept.shared(_key(resource, ""))
+        if kept is None and watch is not None:
+            kept = self._kept.watch(path, lambda version: watch(kind, resource, namespace, version))
         if kept is not None:
             with suppress(TimeoutError):
                 async with asyncio.timeout(READ_LIMIT):
@@ -132,6 +138,8 @@ class KubeCluster:
                     at = await self._answered()
                     found = await kept.tell(read)
                     if at is not None and found is not None:
+                        if namespace:  # the watch may be of all namespaces
+                            found = tuple(each for each in found if getattr(each, "namespace", "") == namespace)
                         return Answer(cast("tuple[T, ...]", found), at)
         return await self._all(resource, namespace)
 
@@ -291,13 +299,15 @@ class KubeCluster:
         return await self._read(lambda patience: self._transport.get(path, decode, patience=patience))
 
     async def _all(self, resource: Resource[W, T], namespace: str = "") -> Reply[tuple[T, ...]]:
-        def ask(patience: Patience) -> Reply[tuple[T, ...]]:
-            reply = self._transport.pages(
-                resource.path(namespace), resource.wire, resource.fact, resource.chosen, patience
-            )
-            return Answer(tuple(reply.value[0]), reply.at) if isinstance(reply, Answer) else reply
-
-        return await self._read(ask)
+        path = resource.path(namespace)
+        reply = await self._read(
+            lambda patience: self._transport.pages(path, resource.wire, resource.fact, resource.chosen, patience)
+        )
+        if not isinstance(reply, Answer):
+            return reply
+        items, version = tuple(reply.value[0]), reply.value[1]
+        self._kept.note(_key(resource, namespace), Listed(cast("tuple[Fact, ...]", items), version, reply.at))
+        return Answer(items, reply.at)
 
     async def _patch_node(self, node: Node, body: object, what: str, kind: str = MERGE_PATCH) -> Reply[Node]:
         path, decode = NODES.path(name=node.name), _decoder(wire.Node, decoding.node)
@@ -348,6 +358,10 @@ class KubeCluster:
         if not isinstance(reply, Unanswered) and reply.not_found:
             return Answer(False, reply.at)
         return reply
+
+
+def _key(resource: Resource[Any, Any], namespace: str) -> str:
+    return f"{resource.path(namespace)}?{resource.chosen}"
 
 
 def _decoder(kind: type[S], fact: Callable[[S], T]) -> Callable[[bytes], T]:

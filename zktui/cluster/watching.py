@@ -88,8 +88,10 @@ class WatchSource:
         resource: Resource[Any, Fact | None],
         namespace: str | None,
         rhythm: Rhythm,
+        version: str = "",
     ) -> None:
-        self._parts = (transport, kind, resource, namespace, rhythm)
+        """With the `version` of a list that the reader has, it begins with Alive instead of Reset."""
+        self._parts = (transport, kind, resource, namespace, rhythm, version)
         self._heartbeat = heartbeat
         self._kind = kind
 
@@ -123,6 +125,7 @@ class _Watch:
         resource: Resource[Any, Fact | None],
         namespace: str | None,
         rhythm: Rhythm,
+        version: str,
     ) -> None:
         self._outbox = outbox
         self._transport = transport
@@ -138,7 +141,7 @@ class _Watch:
         self._live = False
         self._cut = ""
         self._pause = rhythm.first_pause
-        self._version = ""
+        self._version = version
         self._relisted = False
 
     def start(self) -> None:

@@ -240,8 +240,9 @@ async def _sorting(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
         if p.owner is not None and p.owner.kind == "DaemonSet"
     }
     async with asyncio.TaskGroup() as group:
-        more = group.create_task(_statefulsets(cluster, sets - facts.statefulsets.keys()))
-        budgets = group.create_task(_budgets(cluster, {p.namespace for p in pods} - facts.budgets.keys()))
+        more = group.create_task(_statefulsets(cluster, sets - facts.statefulsets.keys(), waiting=scope.waits))
+        unread = {p.namespace for p in pods} - facts.budgets.keys()
+        budgets = group.create_task(_budgets(cluster, unread, waiting=scope.waits))
         owners = group.create_task(
             _keyed(
                 {
