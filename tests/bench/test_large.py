@@ -14,7 +14,7 @@ from tests.bench.terminal import Watched
 from tests.bench.test_rest import Rest, add_rest, at_rest
 from tests.scenarios.stage import Stage
 
-ROUNDS, COMMANDS = 3, 2
+ROUNDS, COMMANDS = 3, 7
 EVERYWHERE = "--all-namespaces"
 PART = "10,000 pods on 1,000 nodes"
 BARE = (sys.executable, "-m", "tests.bench.bare")

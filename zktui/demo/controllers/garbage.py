@@ -32,6 +32,11 @@ class GarbageCollector(Controller):
                 self.store.create("serviceaccounts", {"metadata": {"name": "default", "namespace": space}})
         return None
 
+    def _changed(self, kind: str, resource: str, obj: Object) -> None:
+        """Most changes make no garbage, and a look at everything is slow among thousands of pods."""
+        if kind == "DELETED" or resource in ("namespaces", "pods") or self._orphaned(obj):
+            super()._changed(kind, resource, obj)
+
     def _collect_lost_pods(self) -> None:
         """Pods of a node whose object is gone, as the pod garbage collector does (there after some 40 s)."""
         nodes = {name_of(node) for node in self.store.list("nodes")[0]}

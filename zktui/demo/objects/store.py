@@ -42,10 +42,6 @@ def thaw(obj: Object) -> Object:
     return copy.deepcopy(obj)
 
 
-def _place(pair: tuple[tuple[str, str], Object]) -> tuple[str, str]:
-    return pair[0]
-
-
 def _holds_content(info: Resource, obj: Object) -> bool:
     """A namespace stays until its own finalizer is taken away, after everything in it is gone."""
     return info.key == "namespaces" and bool(children(obj, "spec", "finalizers"))
@@ -99,8 +95,11 @@ class Store:
             objects = self.history.rewind(resource, objects, at)
         by_label = selectors.label_selector(label_selector)
         by_field = selectors.field_selector(resource, field_selector)
-        held = [pair for pair in objects.items() if not ns or pair[0][0] == ns]
-        found = [obj for _, obj in sorted(held, key=_place) if by_label(labels_of(obj)) and by_field(obj)]
+        found = [objects[place] for place in sorted(place for place in objects if not ns or place[0] == ns)]
+        if label_selector:
+            found = [obj for obj in found if by_label(labels_of(obj))]
+        if field_selector:
+            found = list(filter(by_field, found))
         return found, str(self.version if at is None else at)
 
     def everything(self) -> list[tuple[str, Object]]:
