@@ -5,24 +5,19 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Iterable, Sequence
-from contextlib import aclosing
 from dataclasses import replace
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
+from zktui.core.logend import read_end
 from zktui.core.ports import LogSource
 from zktui.core.zookeeper import Ensemble, Member, Mode
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
     from zktui.core.kube import Pod
-    from zktui.core.ports import LogBatch
 
 SOURCE = "its log"
 PATIENCE = 1.5
 """Seconds for a log's end."""
-_QUIET = 0.2
-"""Seconds of silence after which it has come."""
 _TAIL = 300
 MOST = 9
 """Logs that are read at once."""
@@ -79,18 +74,5 @@ def _noted(member: Member, cause: str) -> Member:
 
 
 async def _last(logs: LogSource, pod: Pod, container: str) -> list[str]:
-    lines: list[str] = []
-    stream = cast("AsyncGenerator[LogBatch]", logs.follow(pod.key, container, tail=_TAIL))
-    patience = PATIENCE
-    now = asyncio.get_running_loop().time
-    end = now() + PATIENCE  # a busy server's log never falls quiet
-    async with aclosing(stream):
-        while now() < end:
-            try:
-                async with asyncio.timeout(patience):
-                    batch = await anext(stream)
-            except (TimeoutError, StopAsyncIteration):
-                return lines
-            lines += [line.text for line in batch.lines if not line.marker]
-            patience = _QUIET
-    return lines
+    batches = await read_end(logs, pod.key, container, _TAIL, PATIENCE)
+    return [line.text for batch in batches for line in batch.lines if not line.marker]

@@ -9,6 +9,7 @@ from contextlib import aclosing
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 from zktui.core.kube import PodKey
+from zktui.core.logend import read_end
 from zktui.core.ports import LogBatch, LogSource
 from zktui.core.zookeeper import Mode
 from zktui.ensemble.identity import UNTOLD, Identity
@@ -22,8 +23,6 @@ PATIENCE = 2.0
 _TAIL = 300
 _LONG_TAIL = 5000
 """Lines: a role is told when it begins, and may last for months."""
-_QUIET = 0.2
-"""Seconds of silence after which the end of a log has come."""
 _AGAIN = 15.0
 """Seconds until a log is read again for its server's role."""
 _MYID = re.compile(r"(?:\[myid:|\[?QuorumPeer\[myid=|Starting quorum peer, myid=)(\d{1,9})\b")
@@ -63,23 +62,13 @@ class LastRoles:
 
 async def read_role(logs: LogSource, pod: PodKey, container: str) -> Logged:
     """The role that its container's log told last."""
-    stream = cast("AsyncGenerator[LogBatch]", logs.follow(pod, container, tail=_LONG_TAIL))
-    found, patience = Logged(), PATIENCE
-    now = asyncio.get_running_loop().time
-    end = now() + PATIENCE  # a busy server's log never falls quiet
-    async with aclosing(stream):
-        while now() < end:
-            try:
-                async with asyncio.timeout(patience):
-                    batch = await anext(stream)
-            except (TimeoutError, StopAsyncIteration):
-                return found
-            told = [match for line in batch.lines if not line.marker and (match := _ROLE.search(line.text))]
-            if told:
-                found = Logged(_ROLES[(told[-1][1] or told[-1][2]).lower()], "")
-            elif batch.ended and not batch.lines and found.why:
-                return Logged(why=f"its log, which shows its role, can't be read: {printable(batch.ended, 160)}")
-            patience = _QUIET
+    found = Logged()
+    for batch in await read_end(logs, pod, container, _LONG_TAIL, PATIENCE):
+        told = [match for line in batch.lines if not line.marker and (match := _ROLE.search(line.text))]
+        if told:
+            found = Logged(_ROLES[(told[-1][1] or told[-1][2]).lower()], "")
+        elif batch.ended and not batch.lines and found.why:
+            return Logged(why=f"its log, which shows its role, can't be read: {printable(batch.ended, 160)}")
     return found
 
 
