@@ -41,8 +41,10 @@ class Handler(BaseHTTPRequestHandler):
         if url.path.endswith("/log"):
             code, kind, chunks = 200, "text/plain", self._log(dict(parse_qsl(url.query)))
         else:
-            headers = {**dict(access.headers()), "Accept": self.headers.get("Accept", "*/*")}
-            reply = access.pool.request("GET", access.server + self.path, headers=headers, preload_content=False)
+            headers = dict(access.headers()) | {key: self.headers.get(key, "*/*") for key in ("Accept", "Content-Type")}
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
+            target = access.server + self.path
+            reply = access.pool.request(self.command, target, body=body, headers=headers, preload_content=False)
             code, kind, chunks = reply.status, reply.headers.get("Content-Type", ""), reply.stream()
         self.send_response(code)
         self.send_header("Content-Type", kind)
@@ -51,6 +53,10 @@ class Handler(BaseHTTPRequestHandler):
         with suppress(OSError):
             for chunk in itertools.chain(filter(None, chunks), [b""]):
                 self.wfile.write(b"%x\r\n%b\r\n" % (len(chunk), chunk))
+
+    def do_POST(self):
+        """k9s asks what it may do."""
+        self.do_GET()
 
     def _log(self, query):
         def joined(some):

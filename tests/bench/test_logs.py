@@ -1,4 +1,4 @@
-"""Logs by the half million, and 20,000 lines a second, beside stern and kubectl on the same server."""
+"""Logs by the half million, and 20,000 lines a second, beside stern, kubectl and k9s on the same server."""
 
 from __future__ import annotations
 
@@ -11,10 +11,12 @@ import time
 from contextlib import contextmanager
 
 from tests.bench import costs, tools
+from tests.bench.terminal import Watched
 from tests.bench.test_start import add_costs
 
 PART = "Logs of three members, from a server that makes them up"
-ROUNDS, KEYS = 3, 100
+ROUNDS, KEYS = 5, 100
+FIRST, THREE = "0x100000000000000", re.compile(r"\d of 3\b|\b3 matches")
 
 
 @contextmanager
@@ -45,43 +47,64 @@ def following(where):
 
 
 def on_screen(where, lines):
-    """From the key that asks for the last hour."""
+    """From the key that asks for the last hour; and the seconds of a search afterwards."""
     program = following(where)
     used, asked = costs.processor(program.pid), program.press("g1h\r")
     shown = program.wait("all of them", lambda screen: held(screen) >= lines - 3, 180)
     cost = costs.Cost(shown - asked, costs.processor(program.pid) - used, costs.memory(program.pid))
+    asked = program.press(f"\x06{FIRST}\r")
+    found = program.wait("the oldest line of each", THREE.search, since=asked) - asked
     program.close("q")
-    return cost
+    return cost, found
 
 
 def test_history(small, beside, page):
-    rounds = range(page.rounds(ROUNDS))
     with chattering(small, 500_000) as where:
 
         def printed(tool, *words):
-            return tool if isinstance(tool, str) else [costs.command([str(tool), *words], where) for _ in rounds]
+            return None if isinstance(tool, str) else costs.command([str(tool), *words], where)
 
-        stern = {"stern": printed(beside.stern, "zk-", "--no-follow")}
-        kubectl = {"kubectl logs, unmerged": printed(beside.kubectl, "logs", "-l", "app=zk", "--tail=-1")}
-        add_costs(page, PART, "500,000 lines on screen: ", [on_screen(where, 500_000) for _ in rounds], stern)
-        add_costs(
-            page, PART, "printed: ", [costs.command([*tools.ZKTUI, "logs"], where) for _ in rounds], stern | kubectl
-        )
+        rounds = [
+            (
+                *on_screen(where, 500_000),
+                printed(beside.stern, "zk-", "--no-follow"),
+                printed(beside.kubectl, "logs", "-l", "app=zk", "--tail=-1"),
+                costs.command([*tools.ZKTUI, "logs"], where),
+            )
+            for _ in range(1 + page.rounds(ROUNDS))
+        ]
+    shown, found, stern, kubectl, ours = zip(*rounds[1:], strict=True)
+    theirs = {"stern": stern if all(stern) else beside.stern}
+    add_costs(page, PART, "500,000 lines on screen: ", shown, theirs)
+    page.add(PART, "a search through all of them", "s", found, {"k9s": "reads only the end of a log"})
+    theirs["kubectl logs, unmerged"] = kubectl if all(kubectl) else beside.kubectl
+    add_costs(page, PART, "printed: ", ours, theirs)
     with chattering(small, 2_000_000) as where:
-        page.add(PART, "2,000,000 lines held: memory", "MB", [on_screen(where, 2_000_000).megabytes])
+        page.add(PART, "2,000,000 lines held: memory", "MB", [on_screen(where, 2_000_000)[0].megabytes])
 
 
-def test_flood(small, page):
+def toggling(program, key, words, leave):
+    """Share of a core, each answer, and their 99th percentile. The key shows and hides the words in turn."""
+    used, begun, answers = costs.processor(program.pid), time.monotonic(), []
+    for number in range(KEYS):
+        time.sleep(0.1)
+        pressed, on = program.press(key), number % 2 == 0
+        shown = program.wait(words, lambda screen, on=on: (words in screen) == on, since=pressed)
+        answers.append(1000 * (shown - pressed))
+    share = 100 * (costs.processor(program.pid) - used) / (time.monotonic() - begun)
+    program.close(leave)
+    return [share], answers, statistics.quantiles(answers, n=100, method="inclusive")[-1:]
+
+
+def test_flood(small, beside, page):
     with chattering(small, 6000, 20_000) as where:
-        program, answers = following(where), []
-        used, begun = costs.processor(program.pid), time.monotonic()
-        for number in range(KEYS):
-            time.sleep(0.1)
-            pressed, raw = program.press("x"), number % 2 == 0
-            shown = program.wait("the other form", lambda screen, raw=raw: ("[myid:1]" in screen) == raw, since=pressed)
-            answers.append(1000 * (shown - pressed))
-        share = 100 * (costs.processor(program.pid) - used) / (time.monotonic() - begun)
-        program.close("q")
-    page.add(PART, "following 20,000 lines a second: share of a core", "%", [share])
-    page.add(PART, "from a key to its paint meanwhile", "ms", answers)
-    page.add(PART, "its 99th percentile", "ms", [statistics.quantiles(answers, n=100, method="inclusive")[-1]])
+        ours, theirs = toggling(following(where), "x", "[myid:1]", "q"), [beside.k9s] * 3
+        if not isinstance(beside.k9s, str):
+            program = Watched([str(beside.k9s), "--splashless", "-c", "sts"], where)
+            program.wait("the StatefulSet", lambda screen: "3/3" in screen)
+            program.press("l")
+            program.wait("its logs", lambda screen: "[myid:1]" in screen)
+            theirs = toggling(program, "t", "Timestamps:On", tools.CTRL_C)
+    page.add(PART, "following 20,000 lines a second: share of a core", "%", ours[0], {"k9s": theirs[0]})
+    page.add(PART, "from a key to its paint meanwhile", "ms", ours[1], {"k9s": theirs[1]})
+    page.add(PART, "its 99th percentile", "ms", ours[2], {"k9s": theirs[2]})

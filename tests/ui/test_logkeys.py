@@ -186,6 +186,21 @@ async def test_older_lines_are_read_for_a_time_before_them(world: World, session
         await until(lambda: at.texts[-1] == "live")
 
 
+@pytest.mark.parametrize("words", ["", "old"])
+async def test_a_time_far_back_in_a_long_history_is_the_one_shown(world, session, words):
+    async with desk(world, session) as (at, pilot):
+        uid = at.view.members[0].pod.uid
+        world.logs.past[uid] = [LogLine("zk-0", uid, f"2026-09-21T13:30:01.{n:05}Z", f"old {n}") for n in range(25_000)]
+        if words:
+            await typed(pilot, "slash", words, "enter")
+        await pilot.press("g")
+        at.app.query_one("Input").value = "13:30"
+        await pilot.press("enter")
+        await until(lambda: len(at.pane.lines) >= 25_000)
+        await pilot.pause()
+        assert seen(at.pane.lines)[0].endswith("old 0")
+
+
 async def test_the_previous_containers_log(world: World, session: Session) -> None:
     async with desk(world, session) as (at, pilot):
         await pilot.press("P")

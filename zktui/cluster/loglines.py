@@ -7,6 +7,7 @@ the cursor's second on, since sinceTime knows whole seconds only, and what had b
 from __future__ import annotations
 
 from zktui.cluster.times import epoch
+from zktui.core.frozen import make_tuple
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
 
@@ -49,7 +50,9 @@ class LogBlocks:
         for raw in block.decode("utf-8", "replace").split("\n"):
             stamp, _, text = raw.partition(" ")
             # A complaint of the kubelet's own comes without a time.
-            lines.append(LogLine(pod, uid, stamp, text) if stamp[10:11] == "T" else LogLine(pod, uid, "", raw))
+            if stamp[10:11] != "T":
+                stamp, text = "", raw
+            lines.append(make_tuple(LogLine, (pod, uid, stamp, text, False)))
         if self._after is not None:
             lines = self._unseen(lines, self._after)
         self._advance(lines)

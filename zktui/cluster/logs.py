@@ -11,6 +11,7 @@ import threading
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from dataclasses import replace
+from itertools import chain
 
 from zktui.cluster import wire
 from zktui.cluster.handover import Outbox
@@ -24,7 +25,7 @@ from zktui.core.ports import LogBatch, Past, Refused, Unanswered
 from zktui.core.tasks import contained
 
 READ_SIZE = 262_144
-BATCHES = 64
+BATCHES = 8
 """Blocks that may wait for a slow reader; then the stream is left unread, and TCP holds the server back."""
 
 
@@ -86,7 +87,7 @@ class PodLogs:
 def _merged(batches: list[LogBatch]) -> LogBatch:
     if len(batches) == 1:
         return batches[0]
-    lines = tuple(line for batch in batches for line in batch.lines)
+    lines = tuple(chain.from_iterable(batch.lines for batch in batches))
     return replace(batches[-1], lines=lines)
 
 

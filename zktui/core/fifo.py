@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left
-from collections.abc import Iterable, MutableSequence
+from collections.abc import Iterable, Iterator, MutableSequence
+from contextlib import suppress
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
@@ -31,6 +32,14 @@ class Fifo(Generic[T]):
     def part(self, start: int, end: int) -> MutableSequence[T]:
         """Those from place `start` up to `end`."""
         return self._items[self._gone + max(0, start) : self._gone + max(0, end)]
+
+    def places(self, item: T) -> Iterator[int]:
+        """Where it is, in order."""
+        at = self._gone - 1
+        with suppress(ValueError):
+            while True:
+                at = self._items.index(item, at + 1)
+                yield at - self._gone
 
     def extend(self, items: Iterable[T]) -> None:
         self._items.extend(items)

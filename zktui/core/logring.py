@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from itertools import islice
 from typing import NamedTuple
 
 from zktui.core.fifo import Fifo, small_numbers
-from zktui.core.frozen import frozen
+from zktui.core.frozen import frozen, make_tuple
 
 
 class LogLine(NamedTuple):
@@ -104,7 +105,7 @@ class LogRing:
     def _line(self, kept: str, owner: int) -> LogLine:
         pod, uid, marker = self._known[owner]
         stamp, _, text = kept.partition("\n")
-        return LogLine(pod, uid, stamp, text, marker)
+        return make_tuple(LogLine, (pod, uid, stamp, text, marker))
 
     def since(self, number: int, upto: int | None = None) -> Iterator[tuple[int, LogLine]]:
         """Numbered lines from `number` on, or from the oldest one kept; up to `upto`, which is not among them."""
@@ -113,6 +114,15 @@ class LogRing:
         end = self._total if upto is None else upto
         kept, owners = self._lines.part(start - first, end - first), self._owners.part(start - first, end - first)
         return zip(range(start, end), map(self._line, kept, owners), strict=False)
+
+    def firsts(self) -> list[LogLine]:
+        """The oldest line of each pod, without a look at the others. Markers do not count."""
+        owners = (owner for owner, (_, _, marker) in enumerate(self._known) if not marker)
+        return [self[self.first + at] for owner in owners for at in islice(self._owners.places(owner), 1)]
+
+    def markers(self) -> list[LogLine]:
+        owners = (owner for owner, (_, _, marker) in enumerate(self._known) if marker)
+        return [self[self.first + at] for owner in owners for at in self._owners.places(owner)]
 
     def find(self, wanted: Callable[[LogLine], bool], since: int = 0) -> list[int]:
         """Numbers of the kept lines for which `wanted` holds, oldest first."""

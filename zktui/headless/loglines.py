@@ -58,7 +58,7 @@ def as_text(names: Sequence[str], needle: Needle, *, utc: bool, colour: bool) ->
         if line is None:
             return "--"
         pod, _, stamp, text, marker = line
-        begin = painted(clock.show(stamp), 2) + (heads.get(pod) or head(pod))
+        begin = (painted(clock.show(stamp), 2) if colour else clock.show(stamp)) + (heads.get(pod) or head(pod))
         if marker:
             return f"{begin}{painted(f'── {printable(text)} ──', 33)}"
         level, message, source = read(text)
@@ -66,6 +66,8 @@ def as_text(names: Sequence[str], needle: Needle, *, utc: bool, colour: bool) ->
         told = lit(printable(message, _TAB), tone) if colour else printable(message, _TAB)
         if not source:
             return f"{begin}      {told}"
+        if not colour:
+            return f"{begin}{level.ljust(5)} {told}  {printable(source)}"
         return f"{begin}{painted(f'{level:<5}', tone)} {told}  {painted(printable(source), 2)}"
 
     return put

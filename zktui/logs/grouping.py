@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from zktui.core.logring import LogLine
 from zktui.logs.events import begins
 
@@ -9,7 +11,14 @@ LONGEST = 1_000
 """Lines of one event; what follows is another. A log that has no heads at all is not one event for ever."""
 FARTHEST = 5_000
 """Lines of all members between an event's first line and its last."""
+YEAR = "202"
+"""Nearly every line begins so, and needs no closer look."""
 _TRACE = ("\t", " ", "Caused by: ", "Suppressed: ", "...")
+
+
+def all_headed(lines: Sequence[LogLine]) -> bool:
+    """Each plainly begins an event, as in most batches. Such lines can be handled together."""
+    return not [line for line in lines if line[3][:3] != YEAR or line[4]]
 
 
 class Grouper:
@@ -30,9 +39,8 @@ class Grouper:
 
     def head(self, number: int, line: LogLine) -> int:
         """To be asked once for each line, in order; `number` rises by one each time. The line's own for a first one."""
-        uid, text = line.uid, line.text
-        # Nearly every line begins with its year.
-        if not line.marker and (text.startswith("202") or begins(text)):
+        _, uid, _, text, marker = line
+        if not marker and (text[:3] == YEAR or begins(text)):
             self._heads[uid] = number
             if uid in self._lines or uid in self._bare:
                 self._forget(uid)

@@ -7,12 +7,15 @@ from bisect import bisect_left, bisect_right
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import AsyncExitStack, aclosing
 from dataclasses import dataclass, field
+from operator import itemgetter
 from typing import cast
 
 from zktui.core.kube import Pod
 from zktui.core.logring import LogCursor, LogLine
 from zktui.core.ports import LogBatch, LogSource, Past
 from zktui.logs.order import Order, sort_key
+
+_key = itemgetter(0)
 
 
 @dataclass(slots=True)
@@ -31,8 +34,7 @@ class _Stream:
             if batch is None or self.pod is None:
                 self.ended = True
                 return
-            key = self.order.of
-            self.waiting = [(key(line), line) for line in batch.lines]
+            self.waiting = list(zip(self.order.of_all(batch.lines), batch.lines, strict=True))
             if batch.cursor is not None:
                 history.cursors[self.pod.uid] = batch.cursor
             if batch.ended:
@@ -84,7 +86,3 @@ def _merged(streams: Sequence[_Stream]) -> list[LogLine]:
         stream.waiting = stream.waiting[upto:]
     merged.sort(key=_key)
     return [line for _, line in merged]
-
-
-def _key(item: tuple[str, LogLine]) -> str:
-    return item[0]

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from zktui.core.logring import LogLine
 from zktui.logs.events import begins
-from zktui.logs.grouping import LONGEST
+from zktui.logs.grouping import LONGEST, YEAR, all_headed
 
 
 def sort_key(stamp: str) -> str:
@@ -25,14 +27,24 @@ class Order:
         self._headed = False
         self._more = 0
 
+    def of_all(self, lines: Sequence[LogLine]) -> list[str]:
+        """As `of` for each."""
+        keys = [line[2].removesuffix("Z") for line in lines]
+        if keys and self.key <= keys[0] and keys == sorted(keys) and all_headed(lines):
+            self.of(lines[-1])
+            return keys
+        return [self.of(line) for line in lines]
+
     def of(self, line: LogLine) -> str:
-        if line.marker:
+        _, _, stamp, text, marker = line
+        if marker:
             self._headed = False
             return self.key
-        if begins(line.text):
+        if text[:3] == YEAR or begins(text):
             self._headed, self._more = True, 0
         elif self._headed and self._more < LONGEST:
             self._more += 1
             return self.key
-        self.key = max(self.key, sort_key(line.stamp))
+        if (key := sort_key(stamp)) > self.key:
+            self.key = key
         return self.key

@@ -23,16 +23,12 @@ SLICE = 5_000
 async def with_past(shown: Shown, past: AsyncIterator[list[LogLine]]) -> tuple[Shown, int]:
     """The lines shown with what `past` has before them, and how many that are. Members' lines are merged by time."""
     total = shown.ring.total
-    first = dict[str, str]()
-    markers = set[LogLine]()
-    for _, line in shown.ring.since(0):
-        if line.marker:
-            markers.add(line)
-        elif line.uid not in first:
-            first[line.uid] = sort_key(line.stamp)
+    first = {line.uid: sort_key(line.stamp) for line in shown.ring.firsts()}
+    markers = set(shown.ring.markers())
     oldest = min(first.values(), default="~")
     second = min([oldest, *(marker.stamp for marker in markers)])[:19]
     made, older = Shown(LARGEST), LogRing(LARGEST)
+    made.choose(shown.choice)
     async for lines in past:
         if not older.total and max(map(attrgetter("stamp"), lines), default="") < second:
             made.extend(lines)  # older than all that is kept: there is nothing to merge them with
@@ -60,8 +56,12 @@ async def with_past(shown: Shown, past: AsyncIterator[list[LogLine]]) -> tuple[S
             batch = []
             await asyncio.sleep(0)
     made.extend(batch)
+    while made.choice != shown.choice or made.searching:  # the reader has changed the filter meanwhile
+        if made.choice != shown.choice:
+            made.choose(shown.choice)
+        made.look_back(SLICE)
+        await asyncio.sleep(0)
     made.extend([line for _, line in shown.ring.since(total)])  # they have come in the meantime
-    made.choose(shown.choice)
     return made, count
 
 

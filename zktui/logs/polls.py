@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from zktui.core.ours import is_ours
+from zktui.core.ours import is_ours, may_be_ours
 
 _NO_SESSION = "(no session established for client)"
 _SAID_NOTHING = "Unable to read additional data from client, "
@@ -24,14 +24,15 @@ def is_poll(text: str) -> bool:
         return "Processing " in text
     if " socket connection f" in text:
         return "Accepted socket connection from /" in text or _NO_SESSION in text or _of_ours(text)
-    return "ession" in text and (_said_nothing(text) or _of_ours(text))
-
-
-def _said_nothing(text: str) -> bool:
-    at = text.find(_SAID_NOTHING)
-    return at >= 0 and _NO_ID.search(text, at) is not None
+    return _of_ours(text)
 
 
 def _of_ours(text: str) -> bool:
+    """Or of a connection that said nothing. The expression is tried last: it costs more than all else about a line."""
+    rest = text.partition(" 0x")[2]
+    if not (rest and (rest[0] == "0" or " 0x" in rest or may_be_ours(rest))):
+        return False
+    if (at := text.find(_SAID_NOTHING)) >= 0 and _NO_ID.search(text, at) is not None:
+        return True
     found = _SESSION.search(text)
     return found is not None and is_ours(int(found[1], 16))

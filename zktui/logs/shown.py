@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import compress, filterfalse
+from operator import attrgetter
 from typing import NamedTuple
 
 from zktui.core.fifo import Numbers, small_numbers
 from zktui.core.logring import LogLine, LogRing
 from zktui.logs.choice import Choice
-from zktui.logs.grouping import Grouper
+from zktui.logs.grouping import Grouper, all_headed
 from zktui.logs.polls import is_poll
 
 
@@ -93,23 +95,7 @@ class Shown:
         """Append lines, oldest first."""
         number, before, last = self.ring.total, len(self), self.ring.first
         self.ring.extend(lines)
-        group = self._grouper.head
-        back: list[int] = []
-        spoken: list[int] = []
-        """Numbers of those that tell of more than polls."""
-        polls: list[int] = []
-        whole = True
-        for at, line in enumerate(lines, number):
-            head = group(at, line)
-            back.append(at - head)
-            if at != head:
-                whole = False
-                spoken.append(at)
-            elif line.marker or not is_poll(line.text):
-                spoken.append(at)
-            else:
-                polls.append(at)
-                self._grouper.over(line.uid)
+        back, polls = self._group(lines, number)
         first = self.ring.first
         self._back.extend(back)
         self._back.drop(len(self._back) - len(self.ring))
@@ -120,14 +106,31 @@ class Shown:
             dropped = first - last
             return Moved(dropped, len(self) + dropped - before)
         if not self.choice.narrow:
-            self._rows.extend(spoken if not self.choice.polls else range(number, self.ring.total))
-        elif whole:
+            hidden = set(() if self.choice.polls else polls)
+            self._rows.extend(filterfalse(hidden.__contains__, range(number, self.ring.total)))
+        elif not any(back):
             wants = self.choice.wants
             self._rows.extend([n for n, line in enumerate(lines, number) if wants(line)])
         else:
             self._rows.extend(self._of_events(number))
         dropped = self._rows.drop_below(first)
         return Moved(dropped, len(self) + dropped - before)
+
+    def _group(self, lines: Sequence[LogLine], number: int) -> tuple[list[int], list[int]]:
+        """For each line how far above it its event began; and the numbers of those that are polls."""
+        back, polls = [0] * len(lines), set[int]()
+        numbers: Iterable[int] = range(number, number + len(lines))
+        if all_headed(lines):  # only the last line of each pod matters to what follows
+            polls.update(compress(numbers, map(is_poll, map(attrgetter("text"), lines))))
+            numbers = dict(zip(map(attrgetter("uid"), lines), numbers, strict=True)).values()
+        for at in numbers:
+            line = lines[at - number]
+            if up := at - self._grouper.head(at, line):
+                back[at - number] = up
+            elif not line.marker and is_poll(line.text):
+                polls.add(at)
+                self._grouper.over(line.uid)
+        return back, sorted(polls)
 
     def _of_events(self, number: int) -> list[int]:
         """Numbers to be shown among the lines from this one on, and above it where an event goes on."""

@@ -74,12 +74,9 @@ class Keeping(Pane):
 
     def go_to(self, wanted: str) -> None:
         """Show the first line of that time or later; what is older than what is kept is read first."""
-        first = dict[str, str]()
-        for _, line in self._lines.ring.since(0):
-            if not line.marker:
-                first.setdefault(line.uid, line.stamp)
+        first = [line.stamp for line in self._lines.ring.firsts()]
         # Of a member that says much less of the past is kept than of the others.
-        if sort_key(wanted) < min(self._back_to, sort_key(max(first.values(), default="~"))):
+        if sort_key(wanted) < min(self._back_to, sort_key(max(first, default="~"))):
             self._fetch(Past(since=wanted), f"reading the logs since {wanted[:19]}Z", wanted)
         else:
             self._lines.show_time(wanted)

@@ -151,7 +151,7 @@ class LogLines(Fed, LongLines):
         """Show other lines, such as these with older ones before them, with the reader at this place or at the end."""
         self.shown = shown
         self._place = place
-        self._select(shown.choice)
+        self._show_anew()
 
     def choose(self, needle: Needle | None = None, **changes: object) -> None:
         """Show other lines: any of a Choice's fields by name."""
@@ -206,14 +206,17 @@ class LogLines(Fed, LongLines):
 
     def _select(self, choice: Choice) -> None:
         """Another choice: the newest lines are looked at at once, older ones as the event loop has time."""
+        self.shown.choose(choice)
+        self._show_anew()
+
+    def _show_anew(self) -> None:
         self._stop_scan()
         self._strips.clear()
-        self.shown.choose(choice)
         self._seeking = self._place is not None
         self.unseen = 0
         if not self._seeking:
             self.set_follow(True)
-        self.shown.look_back(self._slice(choice.needle))
+        self.shown.look_back(self._slice(self.choice.needle))
         if self.shown.searching:
             self._scan = begin(self._look_back(), "log filter", self._unfiltered)
         self._arrange(0, Moved(0, 0))
