@@ -28,7 +28,8 @@ _ANSWER = struct.Struct("!iqi")
 _INT = struct.Struct("!i")
 _CHUNK = 1 << 18
 _FEW = 16
-_WHILE = 0.001
+_EACH = 15e-6
+"""Seconds that a fast server needs for one answer."""
 
 
 class Record(Protocol):
@@ -88,10 +89,10 @@ class _Socket:
         self._ready = bytearray()
         self._read = 0
         """How much of what is ready was taken."""
-        self._xid = 0
-        self._left = 0
-        """Answers that are still to come to the requests under way."""
+        self._left: dict[int, int] = {}
+        """Answers still to come, by the xid of each `Many` under way: threads share a session."""
         self._answers: list[bytes] = []
+        """To the oldest of them. A server answers in order."""
 
     def fileno(self) -> int:
         return self._sock.fileno()
@@ -113,14 +114,14 @@ class _Socket:
         if len(data) < 12 or (frame := _FRAME.unpack_from(data))[2] != _MANY or frame[0] != len(data) - 4:
             return self._sock.send(data)
         raw, at = bytes(data), _FRAME.size
-        self._xid, self._left = frame[1], 0
+        xid = frame[1]
         parts: list[bytes] = []
         while at < len(raw):
             kind, length = _PART.unpack_from(raw, at)
             at += _PART.size
-            parts += (_FRAME.pack(length + 8, self._xid, kind), raw[at : at + length])
+            parts += (_FRAME.pack(length + 8, xid, kind), raw[at : at + length])
             at += length
-            self._left += 1
+        self._left[xid] = len(parts) // 2
         going = memoryview(b"".join(parts))
         while going:
             try:
@@ -142,8 +143,8 @@ class _Socket:
         return found
 
     def _fill(self) -> None:
-        if self._left > _FEW:
-            time.sleep(_WHILE)  # each answer comes by itself, and to be woken costs more than to read it
+        if (left := next(iter(self._left.values()), 0)) > _FEW:
+            time.sleep(left * _EACH)  # each answer comes by itself, and to be woken costs more than to read it
         try:
             came = self._sock.recv(_CHUNK)
         except BlockingIOError:
@@ -164,7 +165,7 @@ class _Socket:
             end = at + 4 + _INT.unpack_from(came, at)[0]
             if end > len(came):
                 break
-            if self._left and end - at >= 20 and _INT.unpack_from(came, at + 4)[0] == self._xid:
+            if end - at >= 20 and _INT.unpack_from(came, at + 4)[0] in self._left:
                 self._collect(bytes(came[at + 4 : end]))
             else:
                 self._ready += came[at:end]
@@ -172,10 +173,11 @@ class _Socket:
         del came[:at]
 
     def _collect(self, frame: bytes) -> None:
-        _, zxid, code = _ANSWER.unpack_from(frame)
+        xid, zxid, code = _ANSWER.unpack_from(frame)
         self._answers += (_PART.pack(code, len(frame) - _ANSWER.size), frame[_ANSWER.size :])
-        self._left -= 1
-        if not self._left:
+        self._left[xid] -= 1
+        if not self._left[xid]:
+            del self._left[xid]
             body = b"".join(self._answers)
             self._answers.clear()
-            self._ready += _INT.pack(_ANSWER.size + len(body)) + _ANSWER.pack(self._xid, zxid, 0) + body
+            self._ready += _INT.pack(_ANSWER.size + len(body)) + _ANSWER.pack(xid, zxid, 0) + body

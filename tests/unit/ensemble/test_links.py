@@ -6,6 +6,7 @@ import socket
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
@@ -199,3 +200,13 @@ def _until(true: object, shown: object) -> None:
     while not true():  # type: ignore[operator]
         assert time.monotonic() < deadline, shown
         time.sleep(0.01)
+
+
+def test_threads_that_share_a_link_each_get_their_own_answers(link):
+    link.commit([Create(f"/shared-{size}", b"x" * size, OPEN) for size in (1, 2, 3)])
+
+    def sizes(size):
+        return {stat.data_length for _ in range(30) for stat in link.stats([f"/shared-{size}"] * size)}
+
+    with ThreadPoolExecutor(3) as threads:
+        assert list(threads.map(sizes, (1, 2, 3))) == [{1}, {2}, {3}]
