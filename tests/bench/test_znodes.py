@@ -27,6 +27,8 @@ MANY, ALL, EACH = 100_000, 1_000_000, 1_000
 ROUNDS = 3
 PART = "Znodes, one server on loopback"
 QUIET = '<configuration><root level="OFF"/></configuration>'
+OPTIMISING = "-XX:TieredStopAtLevel=4"
+"""The JVM's default, as servers run. Those of the tests turn it off to start sooner."""
 FLOOR, MEMORY = 25_000, 300
 """Znodes for each second of processor time, and megabytes."""
 
@@ -41,7 +43,7 @@ def server(found: zookeeper.Distribution, tmp_path_factory: pytest.TempPathFacto
     """With a million znodes in /all, and 100,000 in /many."""
     folder = tmp_path_factory.mktemp("znodes")
     (folder / "logback.xml").write_text(QUIET)
-    os.environ["_JAVA_OPTIONS"] = f"-Dlogback.configurationFile={folder / 'logback.xml'} -Xmx2g"
+    os.environ["_JAVA_OPTIONS"] = f"-Dlogback.configurationFile={folder / 'logback.xml'} -Xmx2g {OPTIMISING}"
     servers = ZooKeepers(found, folder, 1)
     try:
         address = "{}:{}".format(*servers.addresses["zk-0"])
@@ -110,19 +112,22 @@ def test_znodes(server: str, found: zookeeper.Distribution, zk_shell: str, page:
     others = {"zkCli.sh": [other for _, other in listed], "zk-shell": shell("ls /many")}
     add("print 100,000 children", [one for one, _ in listed], others)
     add("walk 100,000 znodes (`du`)", [ours("du", "/many") for _ in range(rounds)], {"zk-shell": shell("du /many")})
+    export = ("export", "/all", "--file", str(tmp_path / "all.jsonl"))
+    bare = [sys.executable, "-m", "tests.bench.bare_acls", server, str(ALL)]
     for what, words in (
         ("walk 1,000,000 znodes (`du`)", ("du", "/all")),
         ("find one of 1,000,000", ("find", "/all", "--name", "/all/0999/0998")),
-        ("export 1,000,000 with their ACLs", ("export", "/all", "--file", str(tmp_path / "all.jsonl"))),
+        ("export 1,000,000 (`--no-acl`)", (*export, "--no-acl")),
+        ("export 1,000,000 with their ACLs", export),
     ):
         taken = [ours(*words) for _ in range(rounds)]
-        add(what, taken, {})
+        add(what, taken, {"a bare socket, the ACLs alone": [costs.command(bare, where)]} if words == export else {})
         assert min(ALL / cost.processor for cost in taken) >= FLOOR, what
         assert max(cost.megabytes for cost in taken) < MEMORY, what
 
 
 def test_browser(server: str, small: Stage, page: Page) -> None:
-    listed, answers = [], []
+    listed, answers, busy = [], [], []
     for _ in range(page.rounds(ROUNDS)):
         program = tools.zktui(where=tools.environment(small))
 
@@ -138,8 +143,16 @@ def test_browser(server: str, small: Stage, page: Page) -> None:
         then("l", "lists all")
         listed.append(then("j\r", "child-000000"))
         then("g/many/child-000000\r", "/many/child-000000")
+        time.sleep(1)  # the prompt shows the path before the cursor is there
         answers += [1000 * then("j", f"/many/child-{n:06}") for n in range(1, 30)]
+        then("g/all\r", "Znodes  /all")
+        then("F0099\r", "/all/0001/0099")
+        for _ in range(25):
+            time.sleep(0.1)
+            busy += [1000 * then("j", "▸ /all/0001/0099"), 1000 * then("k", "▸ /all/0000/0099")]
+        assert "a second" in program.screen(), "the search still runs"
         program.close("q")
     printed = page.rows.get(PART, [None])[0]
     page.add(PART, "100,000 children on screen", "s", listed, printed and printed.beside)
     page.add(PART, "from a key to its paint among them", "ms", answers)
+    page.add(PART, "the same while 1,000,000 are searched", "ms", busy)

@@ -383,8 +383,7 @@ class Ensemble:
         return pod.owner is not None and pod.owner.uid == self.statefulset.uid
 
 
-@frozen
-class Stat:
+class Stat(NamedTuple):
     """A znode's stat structure. Times are milliseconds since the epoch, as ZooKeeper gives them."""
 
     czxid: int = 0

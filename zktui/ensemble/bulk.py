@@ -9,6 +9,7 @@ import struct
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 
+from zktui.core.frozen import make_tuple
 from zktui.core.ports.znodes import Acl, Acls, Change, Check, Create, Delete, Mode, Value, Write
 from zktui.core.zookeeper import Stat
 from zktui.ensemble.frames import Refused
@@ -65,7 +66,7 @@ def _read_value(raw: bytes, at: int) -> tuple[Value, int]:
     if length >= 0:
         data = raw[at : at + length]
         at += length
-    return Value(data, Stat(*_STAT.unpack_from(raw, at))), at + _STAT.size
+    return make_tuple(Value, (data, make_tuple(Stat, _STAT.unpack_from(raw, at)))), at + _STAT.size
 
 
 class Get:
@@ -123,7 +124,9 @@ class GetAcl:
 
     @staticmethod
     def deserialize(raw: bytes, at: int) -> Acls:
-        return Acls(_entries(raw[at : -_STAT.size]), Stat(*_STAT.unpack_from(raw, len(raw) - _STAT.size)))
+        return make_tuple(
+            Acls, (_entries(raw[at : -_STAT.size]), make_tuple(Stat, _STAT.unpack_from(raw, -_STAT.size)))
+        )
 
 
 @lru_cache(1024)

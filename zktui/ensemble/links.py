@@ -83,7 +83,9 @@ class _Direct:
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
         try:
-            return socket.create_connection((_host(pod), port), timeout)
+            sock = socket.create_connection((_host(pod), port), timeout)
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            return sock
         except TimeoutError as error:
             raise DialError(f"no answer in {timeout:g} s") from error
         except OSError as error:

@@ -113,7 +113,7 @@ class Memory:
         if version not in (ANY, node.stat.aversion):
             raise ZnodeError(path, Why.CHANGED)
         node.acl = tuple(acl)
-        node.stat = replace(node.stat, aversion=node.stat.aversion + 1)
+        node.stat = node.stat._replace(aversion=node.stat.aversion + 1)
         self._answered()
         return node.stat
 
@@ -167,8 +167,8 @@ class Memory:
             raise ZnodeError(change.path, Why.CHANGED)
         if isinstance(change, Write):
             node.data = change.data
-            stat = replace(node.stat, version=node.stat.version + 1, mzxid=self.zxid)
-            node.stat = replace(stat, data_length=len(change.data or b""))
+            stat = node.stat._replace(version=node.stat.version + 1, mzxid=self.zxid)
+            node.stat = stat._replace(data_length=len(change.data or b""))
             return Done(change.path, node.stat)
         if isinstance(change, Check):
             return Done(change.path, None)
@@ -197,7 +197,7 @@ class Memory:
     def _children(self, path: str, name: str, *, there: bool) -> None:
         (self.below[path].add if there else self.below[path].remove)(name)
         node = self.nodes[path]
-        node.stat = replace(node.stat, children=len(self.below[path]), cversion=node.stat.cversion + 1, pzxid=self.zxid)
+        node.stat = node.stat._replace(children=len(self.below[path]), cversion=node.stat.cversion + 1, pzxid=self.zxid)
 
 
 def children_of(memory: Memory, path: str) -> list[str]:
