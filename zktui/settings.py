@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
-
-from zktui.core.frozen import frozen
 
 if TYPE_CHECKING:
     from zktui.core.overrides import Rule
@@ -17,7 +16,7 @@ if TYPE_CHECKING:
 APP = "zktui"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Settings:
     """Where to look and what may be done."""
 
@@ -80,7 +79,7 @@ class Care(NamedTuple):
     banner: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Config:
     """What the user's configuration file says. Without one, nothing."""
 
@@ -88,7 +87,7 @@ class Config:
     """Of workloads, from the sections `[[workload]]`."""
     warnings: tuple[str, ...] = ()
     """What can't be followed: where it stands, and what is expected."""
-    screen: Looks = Looks()  # immutable
+    screen: Looks = Looks()  # noqa: RUF009  # immutable
     keys: tuple[tuple[str, str], ...] = ()
     """A key of the user's own, and the one of zktui's that it stands for."""
     contexts: tuple[Care, ...] = ()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
 
 import pytest
 
@@ -75,7 +74,7 @@ async def test_a_lock_names_its_holder_and_who_waits_in_turn(
     sessions = {"a": 0xA, "b": 0xB, "c": 0xC}
 
     def stat_of(path: str) -> Stat:
-        return replace(real(path), ephemeral_owner=sessions.get(path.rpartition("/")[2][:1], 0))
+        return real(path)._replace(ephemeral_owner=sessions.get(path.rpartition("/")[2][:1], 0))
 
     monkeypatch.setattr(world.trees, "stat_of", stat_of)
     world.clients = {"zk-0": {"0xa": "10.2.0.1:7", "0xb": "10.9.9.9:7"}}

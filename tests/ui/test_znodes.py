@@ -174,7 +174,7 @@ async def test_data_that_changed_is_shown_by_itself(
     real = world.trees.stat_of
 
     def stat_of(path: str) -> Stat:
-        return replace(real(path), mzxid=len(world.trees.data[path] or b""))
+        return real(path)._replace(mzxid=len(world.trees.data[path] or b""))
 
     monkeypatch.setattr(world.trees, "stat_of", stat_of)
     async with desk(world, session, "/a=old") as (at, pilot):
