@@ -14,7 +14,7 @@ import pytest
 from tests.e2e.measure import judging
 from tests.e2e.ways import Bench
 from tests.scenarios.api import Api
-from tests.scenarios.play import PODS, by_name, nodes, pod, serving, whole
+from tests.scenarios.play import PODS, by_name, nodes, serving, whole
 from tests.scenarios.stage import Stage, eventually
 from tests.scenarios.test_resume import held, maintaining
 
@@ -88,4 +88,4 @@ def test_a_maintenance_begun_between_the_steps_of_a_rollout(stage: Stage, api: A
 
 def renewed(api: Api, name: str, before: dict[str, Any]) -> bool:
     reply = api.send("GET", f"{PODS}/{name}")
-    return reply.code == 200 and pod(api, name)["metadata"]["uid"] != before[name]["uid"]
+    return reply.code == 200 and reply.body["metadata"]["uid"] != before[name]["uid"]
