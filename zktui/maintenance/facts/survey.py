@@ -240,7 +240,8 @@ async def _sorting(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
         if p.owner is not None and p.owner.kind == "DaemonSet"
     }
     async with asyncio.TaskGroup() as group:
-        more = group.create_task(_statefulsets(cluster, sets - facts.statefulsets.keys(), waiting=scope.waits))
+        # Always a list: the review finds its ensembles here, and a watch that is behind would hide a new one.
+        more = group.create_task(_statefulsets(cluster, sets - facts.statefulsets.keys()))
         unread = {p.namespace for p in pods} - facts.budgets.keys()
         budgets = group.create_task(_budgets(cluster, unread, waiting=scope.waits))
         owners = group.create_task(
