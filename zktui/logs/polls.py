@@ -23,12 +23,12 @@ def is_poll(text: str) -> bool:
     if " command from /" in text:
         return "Processing " in text
     if " socket connection f" in text:
-        return "Accepted socket connection from /" in text or _NO_SESSION in text or _of_ours(text)
-    return _of_ours(text)
+        return "Accepted socket connection from /" in text or _NO_SESSION in text or _of_no_client(text)
+    return _of_no_client(text)
 
 
-def _of_ours(text: str) -> bool:
-    """Or of a connection that said nothing. The expression is tried last: it costs more than all else about a line."""
+def _of_no_client(text: str) -> bool:
+    """About a session of ours, or a connection that said nothing. The slow expressions are tried last."""
     rest = text.partition(" 0x")[2]
     if not (rest and (rest[0] == "0" or " 0x" in rest or may_be_ours(rest))):
         return False
