@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from itertools import islice
+from collections.abc import Iterator, Sequence
+from itertools import islice, repeat
 from typing import NamedTuple
 
-from zktui.core.fifo import Fifo, small_numbers
+from zktui.core.fifo import small_numbers
 from zktui.core.frozen import frozen, make_tuple
+from zktui.core.packed import PackedStrings
 
 
 class LogLine(NamedTuple):
@@ -40,7 +41,7 @@ class LogRing:
         if capacity < 1:
             raise ValueError("a log ring keeps at least one line")
         self.capacity = capacity
-        self._lines: Fifo[str] = Fifo(list[str]())
+        self._lines = PackedStrings()
         """Stamp and text, with a newline between them, which no stamp has."""
         self._owners = small_numbers()
         self._known: list[tuple[str, str, bool]] = []
@@ -77,7 +78,7 @@ class LogRing:
     def clear(self) -> None:
         self._lines.clear()
         self._owners.clear()
-        self._known.clear()
+        self._known = []  # lines from `since` may still be read
         self._numbers.clear()
         self._total = 0
 
@@ -100,20 +101,18 @@ class LogRing:
     def __getitem__(self, number: int) -> LogLine:
         """The line of that number, counting from 0 for ever. Raises IndexError when it was dropped or is to come."""
         at = number - self.dropped
-        return self._line(self._lines[at], self._owners[at])
-
-    def _line(self, kept: str, owner: int) -> LogLine:
-        pod, uid, marker = self._known[owner]
-        stamp, _, text = kept.partition("\n")
-        return make_tuple(LogLine, (pod, uid, stamp, text, marker))
+        return _line(self._lines[at], self._owners[at], self._known)
 
     def since(self, number: int, upto: int | None = None) -> Iterator[tuple[int, LogLine]]:
-        """Numbered lines from `number` on, or from the oldest one kept; up to `upto`, which is not among them."""
+        """Numbered lines from `number` on, or from the oldest one kept; up to `upto`, which is not among them.
+
+        They are the lines kept now, even if they are read later or in another thread.
+        """
         first = self.dropped
         start = max(number, first)
         end = self._total if upto is None else upto
         kept, owners = self._lines.part(start - first, end - first), self._owners.part(start - first, end - first)
-        return zip(range(start, end), map(self._line, kept, owners), strict=False)
+        return zip(range(start, end), map(_line, kept, owners, repeat(self._known)), strict=False)
 
     def firsts(self) -> list[LogLine]:
         """The oldest line of each pod, without a look at the others. Markers do not count."""
@@ -124,6 +123,8 @@ class LogRing:
         owners = (owner for owner, (_, _, marker) in enumerate(self._known) if marker)
         return [self[self.first + at] for owner in owners for at in self._owners.places(owner)]
 
-    def find(self, wanted: Callable[[LogLine], bool], since: int = 0) -> list[int]:
-        """Numbers of the kept lines for which `wanted` holds, oldest first."""
-        return [number for number, line in self.since(since) if wanted(line)]
+
+def _line(kept: str, owner: int, known: Sequence[tuple[str, str, bool]]) -> LogLine:
+    pod, uid, marker = known[owner]
+    stamp, _, text = kept.partition("\n")
+    return make_tuple(LogLine, (pod, uid, stamp, text, marker))

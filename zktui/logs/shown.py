@@ -75,12 +75,11 @@ class Shown:
         return self._rows.place_of(number)
 
     def lines(self, start: int, upto: int) -> Iterator[tuple[int, LogLine]]:
-        """Those shown, from number `start` up to `upto`."""
+        """Those shown now, from number `start` up to `upto`. The work is done by whoever reads them."""
         numbered = self.ring.since(start, upto)
         if self._rows is None:
             return numbered
-        shown = set(self._rows.part(self.row_of(start), self.row_of(upto)))
-        return ((number, line) for number, line in numbered if number in shown)
+        return _among(numbered, self._rows.part(self.row_of(start), self.row_of(upto)))
 
     def clear(self) -> None:
         self.ring.clear()
@@ -194,3 +193,11 @@ class Shown:
         self._rows.put_before(found)
         self._upto = start
         return len(found)
+
+
+def _among(numbered: Iterator[tuple[int, LogLine]], rising: Iterable[int]) -> Iterator[tuple[int, LogLine]]:
+    for number in rising:
+        for item in numbered:
+            if item[0] == number:
+                yield item
+                break

@@ -27,7 +27,6 @@ def test_numbers_count_for_ever() -> None:
     with pytest.raises(IndexError):
         ring[3]
     assert [number for number, _ in ring.since(2)] == [2]
-    assert ring.find(lambda line: line.text > "a") == [1, 2]
 
 
 def test_lines_are_given_back_as_they_were() -> None:
@@ -55,3 +54,12 @@ def test_cleared_it_starts_anew() -> None:
     ring.extend(lines("a", "b", "c"))
     ring.clear()
     assert (ring.total, ring.dropped, len(ring)) == (0, 0, 0)
+
+
+def test_lines_being_saved_outlast_a_switch_of_ensemble() -> None:
+    ring = LogRing(2)
+    ring.extend(lines("a", "b"))
+    saving = ring.since(0)
+    ring.clear()
+    ring.extend([LogLine("other-0", "v", "", "c")])
+    assert [line for _, line in saving] == lines("a", "b")

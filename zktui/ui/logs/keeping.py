@@ -182,10 +182,8 @@ class Keeping(Pane):
         if not name.strip():
             return
         lines = self._lines
-        chosen: list[LogLine] = [
-            line for _, line in (lines.ring.since(0) if self._whole else lines.shown.lines(0, lines.ring.total))
-        ]
-
+        numbered = lines.ring.since(0) if self._whole else lines.shown.lines(0, lines.ring.total)
+        chosen = (line for _, line in numbered)  # unpacked by the thread that writes them
         try:
             path = path_of(name)
         except RuntimeError as error:
