@@ -16,6 +16,7 @@ from tests.unit.maintenance.world import NAMESPACE
 from zktui.core.kube import Lease, Pod, PodKey
 from zktui.core.ports import Cause, Evicted, Refused, Reply, Unanswered
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, Mode
+from zktui.maintenance.facts.survey import Scope, ensembles_in, survey
 from zktui.maintenance.model.refusals import PlanStopped, ReadOnlyError, RunUnderWay
 from zktui.maintenance.model.run import (
     Command,
@@ -390,3 +391,16 @@ async def test_a_silent_leader_keeps_everybody_where_they_are(tmp_path: Path) ->
     assert modes == {Mode.FOLLOWER}, "they still claim to follow"
     assert not any(c.startswith(("evict", "cordon")) for c in table.cluster.calls)
     assert (await ended(table)).status is RunStatus.DONE
+
+
+async def test_a_review_finds_an_ensemble_that_no_watch_has_seen_yet(tmp_path):
+    table = bench(tmp_path)
+    listed = table.cluster.statefulsets
+
+    async def behind(namespace, *, waiting=False):
+        reply = await listed(namespace)
+        return replace(reply, value=()) if waiting else reply
+
+    table.cluster.statefulsets = behind
+    facts = await table.finish(survey(table.cluster, table.members, table.clock, Scope((), ("node-1",), select=True)))
+    assert [ensemble.name for ensemble in ensembles_in(facts)] == ["zk"]
