@@ -7,7 +7,6 @@ import socket
 import ssl
 from collections.abc import Iterator, Sequence
 
-import msgspec
 from urllib3 import HTTPHeaderDict
 from urllib3 import exceptions as http
 
@@ -28,9 +27,12 @@ def refused(code: int, headers: HTTPHeaderDict, body: bytes, at: float, *, chang
     """What a reply of 300 or more means. For a change, a code that does not say whether it was done is no refusal."""
     try:
         status = _READ_STATUS.decode(body)
-    except msgspec.DecodeError:
+    except wire.UNREADABLE:
         text = " ".join(body[:400].decode("utf-8", "replace").split())
         status = wire.Status(code=code, message=text.rstrip(".") or f"HTTP {code}")
+    if code < 400 and (target := headers.get("Location")):
+        page = printable(re.split(r"[?#]", target)[0][:200])  # a login page's query may hold secrets
+        status = wire.Status(code=code, message=f"it redirects to {page}, and zktui follows no redirect")
     if change and _undecided(code, status):
         return Unanswered(
             f"the API server could not say whether it was carried out (HTTP {code}: {status.message})", at
@@ -48,7 +50,7 @@ def message_of(body: bytes) -> str:
     """What a refusal's body says in one line, be it a Status or anything else."""
     try:
         text = _READ_STATUS.decode(body).message
-    except msgspec.DecodeError:
+    except wire.UNREADABLE:
         text = body[:400].decode("utf-8", "replace")
     return printable(" ".join(text.split()))
 
@@ -57,7 +59,7 @@ def is_status(body: bytes) -> bool:
     """Whether a refusal's body is Kubernetes' own, so that it comes from an API server."""
     try:
         return bool(_READ_STATUS.decode(body).status)
-    except msgspec.DecodeError:
+    except wire.UNREADABLE:
         return False
 
 

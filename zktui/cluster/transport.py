@@ -15,7 +15,6 @@ from dataclasses import replace
 from typing import Any, TypeVar
 from urllib.parse import quote, urlencode
 
-import msgspec
 import urllib3
 from urllib3 import exceptions as http
 
@@ -311,7 +310,7 @@ class Transport:
             return self._refused(response, data, at, change=change)
         try:
             value = decode(data)
-        except msgspec.DecodeError as error:
+        except wire.UNREADABLE as error:
             return Unanswered(f"{self.access.server} sent a reply that can't be read: {error}", at)
         return Answer(value, at, response.status, outcomes.warnings(response.headers))
 

@@ -13,8 +13,7 @@ from collections.abc import AsyncGenerator
 from dataclasses import field
 from typing import Any
 
-import msgspec
-
+from zktui.cluster import wire
 from zktui.cluster.access import RENEW_PAUSE
 from zktui.cluster.events import Events
 from zktui.cluster.handover import Outbox
@@ -277,7 +276,7 @@ class _Watch:
             if not broken.silent:
                 self._version = events.version
                 raise _Failed(broken.why) from broken
-        except msgspec.DecodeError as error:
+        except wire.UNREADABLE as error:
             self._version = ""
             raise _Failed(f"the API server sent an event that can't be read: {error}") from error
 

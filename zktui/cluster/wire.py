@@ -15,6 +15,8 @@ Pairs = dict[str, str]
 T = TypeVar("T")
 
 _making = threading.Lock()
+UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
+"""What a decoder raises for bad input: the last two for text that is not UTF-8, and for endless nesting."""
 
 
 def decoder(kind: type[T]) -> msgspec.json.Decoder[T]:

@@ -3,6 +3,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
+import pytest
 from aiohttp import web
 
 from tests.unit.cluster.apiserver import ApiServer, always, cut, in_turn, node, page, refusal, stall
@@ -206,6 +207,34 @@ async def test_an_owner_is_looked_up_by_discovery(server: ApiServer, open_to: Op
 async def test_a_name_never_changes_what_is_asked_for(server: ApiServer, open_to: Open) -> None:
     await open_to().cluster.node("../pods?x=1")
     assert server.seen[0].raw_path == "/api/v1/nodes/..%2Fpods%3Fx%3D1"
+
+
+@pytest.mark.parametrize(
+    "body",
+    [b'{"message": "ung\xfcltig", "metadata": {"name": "\xfc"}}', b'{"x":' + b"[" * 200_000],
+    ids=["Latin-1", "endless nesting"],
+)
+@pytest.mark.parametrize(("code", "outcome"), [(200, Unanswered), (403, Refused)])
+async def test_json_that_cannot_be_decoded_is_an_outcome(server, open_to, body, code, outcome):
+    async def handler(_):
+        return web.Response(status=code, body=body)
+
+    server.on("GET", "/api/v1/nodes/a", handler)
+    server.on("POST", EVICTION, handler)
+    cluster = open_to().cluster
+    assert isinstance(await cluster.node("a"), outcome)
+    if outcome is Refused:
+        assert isinstance(await cluster.evict(POD), Refused)
+
+
+async def test_a_redirect_is_named_and_not_followed(server, open_to):
+    async def handler(_):
+        return web.Response(status=307, headers={"Location": "/login?ticket=PLANTED"})
+
+    server.on("GET", "/api/v1/nodes/a", handler)
+    reply = await open_to().cluster.node("a")
+    assert reply.message == "it redirects to /login, and zktui follows no redirect"
+    assert not server.requests("/login")
 
 
 async def test_a_reply_that_is_no_json_is_no_answer(server: ApiServer, open_to: Open) -> None:

@@ -74,10 +74,10 @@ Reply = Answer[T_co] | Refused | Unanswered
 
 
 def why_not(reply: Reply[object]) -> str:
-    """Why there is no answer: in the server's words where it refused."""
+    """Why there is no answer, as a clause: in the server's words where it refused."""
     match reply:
         case Refused():
-            return reply.message
+            return reply.message.rstrip(".")
         case Unanswered():
             return reply.why
         case _:
