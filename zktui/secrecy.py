@@ -17,18 +17,24 @@ _SECRETS = (
 
 SHORTEST = 6
 """Characters of a remembered secret: a shorter one may be a word of any sentence."""
+DISTINCT = 16
+"""Characters from which on it is hidden inside a longer word too, such as behind an escape."""
 _remembered: set[str] = set()
 
 
 def remember(*secrets: str) -> None:
     """From now on these are left out wherever they stand, whatever they look like."""
-    _remembered.update(secret for secret in secrets if len(secret) >= SHORTEST)
+    for secret in secrets:
+        quoted = (secret, secret.strip(" \t\r\n\ufeff"), ascii(secret)[1:-1])  # as it is, trimmed, escaped
+        _remembered.update(form for form in quoted if len(form) >= SHORTEST)
 
 
 def without_secrets(text: str) -> str:
     """The text with private keys, tokens and passwords replaced by HIDDEN."""
     for known in sorted(_remembered, key=len, reverse=True):
-        if known in text:  # as a whole word: a password may be `secret`
+        if len(known) >= DISTINCT:
+            text = text.replace(known, HIDDEN)
+        elif known in text:  # as a whole word: a password may be `secret`
             text = re.sub(rf"(?<!\w){re.escape(known)}(?!\w)", HIDDEN, text)
     for secret in _SECRETS:
         text = secret.sub(rf"\g<1>{HIDDEN}", text)

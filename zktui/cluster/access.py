@@ -231,8 +231,7 @@ class Access:
         last = self._session
         if last is not None and (last.material, last.chosen.cluster) == (material, chosen.cluster):
             return _Session(chosen, credentials, material, last.tls, last.pool, ends_at, renew_at)
-        place = chosen.place
-        tls = context_of(material, f"user {place.user}", f"cluster {place.cluster}") if material is not None else None
+        tls = context_of(material, chosen.user_entry, chosen.cluster_entry) if material is not None else None
         return _Session(chosen, credentials, material, tls, self._pool_with(chosen, tls), ends_at, renew_at)
 
     def _pool_with(self, chosen: Chosen, tls: ssl.SSLContext | None) -> urllib3.PoolManager:

@@ -27,7 +27,7 @@ class Credentials:
 
     def __init__(self, chosen: Chosen, *, foreground: bool, early: float) -> None:
         """`foreground`: a plugin may use the terminal. `early`: seconds before its end at which a login is renewed."""
-        self._who = f"user {chosen.place.user}"
+        self._who = chosen.user_entry
         self._user = user = chosen.user
         self._read_at = float("-inf")
         self._token = ""
@@ -84,6 +84,10 @@ class Credentials:
             raise CredentialsRefused(why, "Log in again, or correct the kubeconfig.")
         return value.encode("utf-8", "surrogateescape").decode("latin-1")
 
+    @property
+    def _check_file(self) -> str:
+        return f"Log in again, or check tokenFile of {self._who}."
+
     def _from_file(self, path: str) -> str:
         """The file's token, or while there is none, the last one: the server says when that is over."""
         if time.monotonic() - self._read_at < READ_AGAIN:
@@ -95,11 +99,11 @@ class Credentials:
             if last:
                 return last
             why = error.strerror if isinstance(error, OSError) else "it holds no text"
-            raise CredentialsRefused(f"The token file {path} can't be read: {why}.", "Check the kubeconfig.") from None
+            raise CredentialsRefused(f"The token file {path} can't be read: {why}.", self._check_file) from None
         if not token:
             if last:
                 return last
-            raise CredentialsRefused(f"The token file {path} is empty.", "Log in again, or check the kubeconfig.")
+            raise CredentialsRefused(f"The token file {path} is empty.", self._check_file)
         remember(token)
         self._token, self._read_at = token, time.monotonic()
         return token

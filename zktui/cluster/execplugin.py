@@ -17,7 +17,7 @@ import sys
 from contextlib import suppress
 from dataclasses import field
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -37,6 +37,8 @@ PATIENCE = 1.0
 _CONFIG = "client.authentication.k8s.io/exec"
 """The extension of a cluster that is meant for its users' plugins."""
 _LOG_IN = "Log in again with the tool that it belongs to."
+_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[-+]\d\d:\d\d)")
+_ANY_CASE = {"kind": "kind", "apiversion": "apiVersion"}
 _SEQUENCE = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)?)")
 
 
@@ -58,8 +60,8 @@ class _Status(msgspec.Struct, rename="camel"):
 
 
 class _ExecCredential(msgspec.Struct, rename="camel"):
-    api_version: str = ""
-    kind: str = ""
+    api_version: str | None = None
+    kind: str | None = None
     status: _Status | None = None
 
 
@@ -146,7 +148,7 @@ def _environment(chosen: Chosen, spec: Exec, interactive: bool) -> dict[str, str
     if spec.provide_cluster_info:
         request["cluster"] = _info(chosen.place.server, chosen.cluster)
     info = {"kind": "ExecCredential", "apiVersion": spec.api_version, "spec": request}
-    extra = {variable.name: variable.value for variable in spec.env}
+    extra = dict(f"{variable.name}={variable.value}".split("=", 1) for variable in spec.env)
     return {**os.environ, **extra, "KUBERNETES_EXEC_INFO": json.dumps(info)}
 
 
@@ -166,21 +168,33 @@ def _info(server: str, cluster: Cluster) -> dict[str, Any]:
         "proxy-url": cluster.proxy_url,
         "disable-compression": cluster.disable_compression,
     }
-    config = next(
-        (item.extension for item in cluster.extensions if item.name == "client.authentication.k8s.io/exec"), None
-    )
+    config = next((item.extension for item in cluster.extensions if item.name == _CONFIG), None)
     return {"server": server, **{key: value for key, value in told.items() if value}, "config": config}
+
+
+def _answer(output: bytes) -> _ExecCredential | None:
+    """As client-go reads it: JSON if it begins with a brace, else YAML. Errors are dropped: they quote the output."""
+    from zktui.cluster import goyaml  # noqa: PLC0415 - a pod's service account needs no YAML
+
+    try:
+        is_json = output.lstrip().startswith(b"{")
+        tree = json.loads(output.decode("utf-8", "replace")) if is_json else goyaml.load(output)
+        if not isinstance(tree, dict):
+            return None
+        fields = {_ANY_CASE.get(str(key).lower(), key): value for key, value in cast("dict[Any, Any]", tree).items()}
+        return wire.decoder(_ExecCredential).decode(json.dumps(fields))
+    except (*wire.UNREADABLE, ValueError, goyaml.yaml.YAMLError):
+        return None
 
 
 def _credential(command: str, version: str, output: bytes) -> Credential:
     def refused(why: str, hint: str = "Run it by hand to see why.") -> CredentialsRefused:
         return CredentialsRefused(f"The credential plugin {command} {why}.", hint)
 
-    try:
-        answer = wire.decoder(_ExecCredential).decode(output)
-    except msgspec.MsgspecError:  # it may quote the output
-        raise refused("did not answer with an ExecCredential") from None
-    if (answer.kind, answer.api_version) != ("ExecCredential", version):
+    answer = _answer(output)
+    if answer is None:
+        raise refused("did not answer with an ExecCredential")
+    if (answer.kind or "ExecCredential", answer.api_version) != ("ExecCredential", version):
         raise refused(f"did not answer with an ExecCredential of {version}", "Correct apiVersion in its exec entry.")
     status = answer.status or _Status()
     token, certificate, key = status.token or "", status.client_certificate_data or "", status.client_key_data or ""
@@ -190,6 +204,8 @@ def _credential(command: str, version: str, output: bytes) -> Credential:
     if not token and not certificate:
         raise refused("answered without a token or a certificate with its key", _LOG_IN)
     expires_at = epoch(status.expiration_timestamp)
-    if status.expiration_timestamp and expires_at is None:
-        raise refused("answered with an expirationTimestamp that is no time")
+    if status.expiration_timestamp is not None and (
+        expires_at is None or not _TIME.fullmatch(status.expiration_timestamp)
+    ):
+        raise refused("answered with an expirationTimestamp that is no time by RFC 3339")
     return Credential(token, certificate, key, expires_at)

@@ -5,9 +5,11 @@ from __future__ import annotations
 import base64
 import math
 import re
+from datetime import datetime
 from typing import Any, ClassVar
 
 import yaml
+from yaml.composer import Composer
 
 # libyaml, where it is there, takes a tenth of the time, and allows tabs where go-yaml, its port, does.
 _LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -28,8 +30,56 @@ _RESOLVERS = (
 """Dates, and times such as 12:30:45, stay text."""
 
 
+DEEPEST, MOST_ALIASED = 100, 400_000
+"""Levels of nesting, and values that aliases may stand for. Both count with the aliases written out."""
+_COMPOSER: Any = Composer
+
+
+class Unusable(yaml.YAMLError):
+    """Well-formed, but refused. Its text quotes nothing of the document."""
+
+
+class _Composer(_COMPOSER):
+    """Nodes from a parser's events, within limits. An anchor may be defined again, as in files pasted together."""
+
+    def __init__(self, parser: Any) -> None:
+        for name in ("check_event", "peek_event", "get_event", "resolve", "descend_resolver", "ascend_resolver"):
+            setattr(self, name, getattr(parser, name))
+        self._parser = parser
+        self.anchors: dict[str, Any] = {}
+        self._extents: dict[int, tuple[int, int]] = {}
+        """Values and levels of each node that is complete, by its id."""
+        self._aliased = 0
+
+    def compose_node(self, parent: Any, index: Any) -> Any:
+        event = self._parser.peek_event()
+        alias = isinstance(event, yaml.AliasEvent)
+        if not alias:
+            self.anchors.pop(event.anchor, None)
+        node = _COMPOSER.compose_node(self, parent, index)
+        if not alias:
+            self._extents[id(node)] = self._extent(node)
+        elif id(node) not in self._extents:
+            raise Unusable("an anchor contains itself")
+        else:
+            self._aliased += self._extents[id(node)][0]
+            if self._aliased > MOST_ALIASED:
+                raise Unusable("its aliases stand for too many values")
+        return node
+
+    def _extent(self, node: Any) -> tuple[int, int]:
+        if node.id == "scalar" or not node.value:
+            return 1, 1
+        children = node.value if node.id == "sequence" else [half for pair in node.value for half in pair]
+        values, levels = zip(*(self._extents[id(child)] for child in children), strict=True)
+        if max(levels) >= DEEPEST:
+            raise RecursionError
+        return 1 + sum(values), 1 + max(levels)
+
+
 class _Loader(_LOADER):
     yaml_implicit_resolvers: ClassVar[dict[str, Any]] = {}
+    yaml_constructors: ClassVar[dict[str, Any]] = {}
 
 
 class _Dumper(_DUMPER):
@@ -45,7 +95,10 @@ for _name, _pattern, _first in _RESOLVERS:
 
 
 def _truth(loader: Any, node: Any) -> bool:
-    return loader.construct_scalar(node).lower() in _TRUE
+    text = loader.construct_scalar(node)
+    if not re.fullmatch(_WORDS, text):
+        raise ValueError
+    return text.lower() in _TRUE
 
 
 def _whole(loader: Any, node: Any) -> int | float:
@@ -59,8 +112,16 @@ def _whole(loader: Any, node: Any) -> int | float:
 def _fraction(loader: Any, node: Any) -> float | str:
     """What is too large for a number stays text: 12e4567, the hash of a commit."""
     text = loader.construct_scalar(node)
-    value = float(re.sub(r"_|\.(?=inf|nan)", "", text.lower()))
-    return text if math.isinf(value) and "inf" not in text.lower() else value
+    if text.lower().endswith(("inf", "nan")):
+        raise Unusable(".inf and .nan need quotes")
+    value = float(text.replace("_", ""))
+    return text if math.isinf(value) else value
+
+
+def _moment(loader: Any, node: Any) -> str:
+    text = loader.construct_scalar(node)
+    datetime.fromisoformat(text)
+    return text
 
 
 def _binary(loader: Any, node: Any) -> str:
@@ -68,7 +129,7 @@ def _binary(loader: Any, node: Any) -> str:
 
 
 def _text(loader: Any, _tag: str, node: Any) -> Any:
-    """A tag that nobody knows is passed over."""
+    """Text, a list or a mapping, whatever its tag."""
     if isinstance(node, yaml.ScalarNode):
         return loader.construct_scalar(node)
     return loader.construct_sequence(node) if isinstance(node, yaml.SequenceNode) else loader.construct_mapping(node)
@@ -78,16 +139,28 @@ _Loader.add_constructor("tag:yaml.org,2002:bool", _truth)
 _Loader.add_constructor("tag:yaml.org,2002:int", _whole)
 _Loader.add_constructor("tag:yaml.org,2002:float", _fraction)
 _Loader.add_constructor("tag:yaml.org,2002:binary", _binary)
-_Loader.add_multi_constructor("!", _text)
+_Loader.add_constructor("tag:yaml.org,2002:timestamp", _moment)
+_Loader.add_constructor("tag:yaml.org,2002:null", _LOADER.construct_yaml_null)
+_Loader.add_multi_constructor("", _text)
 
 
 def load(data: bytes) -> Any:
-    """The first document; None where there is none. Raises yaml.YAMLError, whose text quotes the document."""
+    """The first document; None where there is none. Raises yaml.YAMLError, whose text may quote the document."""
     loader: Any = _Loader(data)
     try:
-        return loader.get_data() if loader.check_data() else None
+        composer: Any = loader if _is_simple(data) else _Composer(loader)
+        return loader.construct_document(composer.get_node()) if composer.check_node() else None
+    except RecursionError:
+        raise Unusable("it is nested too deeply") from None
+    except (ValueError, TypeError):
+        raise Unusable("a value does not fit its tag") from None
     finally:
         loader.dispose()
+
+
+def _is_simple(data: bytes) -> bool:
+    """Safe for libyaml's faster composer: no anchors, and too few openings to overflow the C stack."""
+    return b"&" not in data and sum(map(data.count, b"[{-:?")) < 4000
 
 
 def dump(tree: Any) -> str:

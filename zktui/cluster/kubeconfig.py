@@ -11,6 +11,7 @@ from urllib.parse import unquote, urlsplit
 
 import msgspec
 
+from zktui.cluster.hosts import is_host
 from zktui.cluster.kubefile import Cluster, Context, Exec, KubeFile, User, read
 from zktui.core.frozen import frozen
 from zktui.core.ports import Place
@@ -37,6 +38,16 @@ class Chosen:
     """The one that the user's entry is from."""
     reach: Reach = field(default_factory=Reach)
     """What a command line needs to lead there from the shell that this was started in."""
+    cluster_file: Path | None = None
+
+    @property
+    def user_entry(self) -> str:
+        """For messages: `user NAME in FILE`."""
+        return f"user {self.place.user}" + (f" in {self.file}" if self.file else "")
+
+    @property
+    def cluster_entry(self) -> str:
+        return f"cluster {self.place.cluster}" + (f" in {self.cluster_file}" if self.cluster_file else "")
 
     @property
     def secure(self) -> bool:
@@ -120,7 +131,7 @@ def _from_files(files: list[KubeFile], context: str | None, namespace: str | Non
         contexts=tuple(sorted(contexts)),
     )
     reach = Reach("" if name == current else name, paths if told else "", own)
-    found = Chosen(place, user, cluster, of_user.path if of_user is not None else None, reach)
+    found = Chosen(place, user, cluster, of_user.path if of_user is not None else None, reach, of_cluster.path)
     if found.secure and not can_log_in(user):
         missing = of_user is None and chosen.user
         why = "which the kubeconfig does not hold" if missing else "which has nothing to log in with"
@@ -138,12 +149,16 @@ def _address(server: str, where: str) -> tuple[str, tuple[str, str] | None]:
     """The base URL without a slash at its end, and name and password if it holds some. Without a scheme it is http."""
     if not server:
         raise UsageError(f"There is no server for {where}.", CORRECT)
+    if server.startswith(" ") or not server.isprintable():
+        raise UsageError(
+            f"The server of {where} is no address of an API server.", "Remove a space or a line break from it."
+        )
     try:
         parts = urlsplit(server if "://" in server else f"http://{server}")
         host = parts.hostname if parts.port != 0 else None
     except ValueError:  # what stands for a port is none
         parts, host = urlsplit(""), None
-    if parts.scheme not in ("http", "https") or not host or re.search(r"[\s\\]", parts.netloc):
+    if parts.scheme not in ("http", "https") or not is_host(host or "") or re.search(r"[\s\\]", parts.netloc):
         raise UsageError(f"The server of {where} is no address of an API server.", "Write it as https://HOST:PORT.")
     path = parts.path.rstrip("/")
     if path and "://" not in server:
@@ -162,6 +177,8 @@ def _cluster(file: KubeFile, name: str) -> Cluster:
     if cluster.insecure_skip_tls_verify and (cluster.certificate_authority or cluster.certificate_authority_data):
         why = f"{where} names a certificate authority, and asks not to verify by insecure-skip-tls-verify."
         raise UsageError(why, "Remove insecure-skip-tls-verify, as kubectl demands too.")
+    if cluster.tls_server_name and not is_host(cluster.tls_server_name):
+        raise UsageError(f"{where} has a tls-server-name that is no host name.", CORRECT)
     return msgspec.structs.replace(cluster, certificate_authority=_path(file, cluster.certificate_authority))
 
 
@@ -172,7 +189,8 @@ def _user(file: KubeFile, name: str) -> User:
     key = bool(user.client_key or user.client_key_data)
     impersonated = user.as_uid or user.as_groups or user.as_user_extra
     for wrong, why in (
-        ((user.token or user.token_file) and (user.username or user.password), "both a token and a password"),
+        (user.token and (user.username or user.password), "both a token and a password"),
+        (user.token_file and user.username, "both a tokenFile and a username"),
         (user.client_certificate and user.client_certificate_data, "client-certificate and client-certificate-data"),
         (certificate and user.client_key and user.client_key_data, "both client-key and client-key-data"),
         (certificate and not key, "a client-certificate without a client-key"),
@@ -210,6 +228,8 @@ def _plugin(file: KubeFile, user: str, spec: Exec) -> Exec:
 
 def _path(file: KubeFile, name: str) -> str:
     """A relative one starts at the file that names it."""
+    if "\0" in name:
+        raise UsageError(f"A path in {file.path} has a null character.", "Put a path with \\ in single quotes.")
     return os.path.normpath(file.path.parent / name) if name else ""
 
 

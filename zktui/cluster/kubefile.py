@@ -133,12 +133,14 @@ def read(path: Path) -> KubeFile:
         raise
     except OSError as error:
         why = f"The kubeconfig {path} can't be read: {error.strerror}."
-        raise UsageError(why, "Check its owner and its mode.") from error
+        denied = isinstance(error, PermissionError)
+        hint = "Check its owner and its mode." if denied else "Check the path in --kubeconfig or $KUBECONFIG."
+        raise UsageError(why, hint) from error
+    except goyaml.Unusable as error:
+        raise UsageError(f"The kubeconfig is not valid YAML ({path}: {error}).", _YAML_HINT) from None
     except goyaml.yaml.YAMLError as error:
         # The error itself quotes the file, which has secrets in it.
         raise UsageError(f"The kubeconfig is not valid YAML ({_where(path, error)}).", _YAML_HINT) from None
-    except (ValueError, TypeError, RecursionError):  # such as a list as a key
-        raise UsageError(f"The kubeconfig is not valid YAML ({path}).", _YAML_HINT) from None
     if tree is None:
         tree = {}
     if not isinstance(tree, dict):
@@ -159,6 +161,7 @@ def read(path: Path) -> KubeFile:
     )
 
 
+_TEXT_LISTS = ("args", "as-groups", "as-user-extra")
 _YAML_HINT = "Correct it, or choose another."
 
 
@@ -171,13 +174,19 @@ def _where(path: Path, error: Any) -> str:
     return f"line {mark.line + 1} of {path}" + (": a tab or another sign that may not stand there" if tab else "")
 
 
-def _without_null(tree: Any) -> Any:
-    """A field that is null counts as one that is not there."""
+def _without_null(tree: Any, *, texts: bool = False) -> Any:
+    """A field that is null counts as one that is not there; in a list of `texts`, null is an empty one."""
     if isinstance(tree, dict):
-        items = cast("dict[Any, Any]", tree).items()
-        return {str(key): _without_null(value) for key, value in items if value is not None}
+        return {
+            str(key): value if key == "extension" else _without_null(value, texts=texts or key in _TEXT_LISTS)
+            for key, value in cast("dict[Any, Any]", tree).items()
+            if value is not None
+        }
     if isinstance(tree, list):
-        return [_without_null(item) for item in cast("list[Any]", tree) if item is not None]
+        items = cast("list[Any]", tree)
+        if texts:
+            return ["" if item is None else item for item in items]
+        return [_without_null(item) for item in items if item is not None]
     return tree
 
 

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 from urllib.parse import quote_plus, urlencode, urlsplit
 
+from zktui.cluster.hosts import is_host
 from zktui.cluster.kubeconfig import Chosen
 from zktui.cluster.kubefile import AuthProvider
 from zktui.errors import CredentialsRefused, UsageError
@@ -50,7 +51,7 @@ def login(chosen: Chosen, provider: AuthProvider, early: float) -> tuple[str, fl
 
     Raises UsageError or CredentialsRefused.
     """
-    config, who = provider.config, f"user {chosen.place.user}"
+    config, who = provider.config, chosen.user_entry
     remember(*(config.get(name, "") for name in ("id-token", "refresh-token", "client-secret")))
     token = config.get("id-token", "")
     expires_at = _expiry(token, who) if token else 0.0
@@ -78,7 +79,7 @@ def _expiry(token: str, who: str) -> float:
     try:
         _, claims, _ = token.split(".")
         return float(json.loads(base64.urlsafe_b64decode(claims + "=" * (-len(claims) % 4)))["exp"])
-    except (ValueError, KeyError, TypeError):
+    except (ValueError, KeyError, TypeError, OverflowError):
         raise CredentialsRefused(f"The id-token of {who} is no JSON Web Token with an end.", _LOG_IN) from None
 
 
@@ -114,7 +115,7 @@ def _ask(
 ) -> dict[str, Any]:
     from urllib3 import exceptions  # noqa: PLC0415 - rare
 
-    if urlsplit(url).scheme not in ("http", "https"):
+    if not _is_url(url):
         raise CredentialsRefused(f"The login of {who} could not be renewed: its issuer's address is no URL.", _LOG_IN)
     body = urlencode(form) if form is not None else None
     kind = {"Content-Type": "application/x-www-form-urlencoded"} if form is not None else {}
@@ -134,6 +135,14 @@ def _ask(
     if response.status != 200 or not isinstance(answer, dict):
         raise _refused(who, url, f"refused it (HTTP {response.status})")
     return cast("dict[str, Any]", answer)
+
+
+def _is_url(url: str) -> bool:
+    try:
+        parts = urlsplit(url)
+        return parts.scheme in ("http", "https") and is_host(parts.hostname or "") and parts.port != 0
+    except ValueError:
+        return False
 
 
 def _refused(who: str, url: str, why: str) -> CredentialsRefused:

@@ -6,11 +6,12 @@ import os
 import ssl
 import tempfile
 from collections.abc import Generator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import field
 from pathlib import Path
 from typing import NoReturn
 
+from zktui.cluster import pem
 from zktui.cluster.execplugin import Credential
 from zktui.cluster.kubeconfig import Chosen
 from zktui.core.frozen import frozen
@@ -31,13 +32,17 @@ class Material:
 
 def material_of(chosen: Chosen, plugin: Credential | None) -> Material:
     """Raises CredentialsRefused when a file is not there or can't be read."""
-    cluster, user = chosen.cluster, chosen.user
-    authority = cluster.certificate_authority_data or _content(cluster.certificate_authority, "certificate authority")
+    cluster, user, who = chosen.cluster, chosen.user, chosen.user_entry
+    authority = cluster.certificate_authority_data or _content(
+        cluster.certificate_authority, f"certificate-authority of {chosen.cluster_entry}"
+    )
     if plugin is not None:
         certificate, key = plugin.certificate.encode(), plugin.key.encode()
     else:
-        certificate = user.client_certificate_data or _content(user.client_certificate, "client certificate")
-        key = user.client_key_data or _content(user.client_key, "client key") if certificate else b""
+        certificate = user.client_certificate_data or _content(user.client_certificate, f"client-certificate of {who}")
+        key = user.client_key_data or _content(user.client_key, f"client-key of {who}") if certificate else b""
+        if user.client_certificate and not certificate:
+            raise CredentialsRefused(f"The client-certificate of {who} is empty: {user.client_certificate}.", _LOG_IN)
     return Material(not cluster.insecure_skip_tls_verify, bytes(authority), bytes(certificate), bytes(key))
 
 
@@ -48,15 +53,13 @@ def context_of(material: Material, user: str = "", cluster: str = "") -> ssl.SSL
     context = create_urllib3_context()
     # Python 3.13 demands extensions that many a cluster's own CA lacks; kubectl (Go) does not.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    # Go trusts whatever the kubeconfig names, an intermediate CA too; OpenSSL would go on to look for its root.
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if not material.verified:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
     elif material.authority:
-        try:
-            context.load_verify_locations(cadata=material.authority.decode("ascii", "ignore"))
-        except (ssl.SSLError, ValueError):  # their texts may quote the data
-            why = f"The certificate authority of {cluster} can't be used: it holds no certificate in PEM."
-            raise UsageError(why, "Correct the kubeconfig.") from None
+        _trust(context, material.authority, cluster)
     else:
         context.load_default_certs()
     if material.certificate:
@@ -64,14 +67,23 @@ def context_of(material: Material, user: str = "", cluster: str = "") -> ssl.SSL
     return context
 
 
+def _trust(context: ssl.SSLContext, authority: bytes, cluster: str) -> None:
+    for certificate in pem.certificates(authority):
+        with suppress(ssl.SSLError):  # the others of a bundle still count
+            context.load_verify_locations(cadata=certificate.decode())
+    if not context.cert_store_stats()["x509"]:
+        why = f"The certificate authority of {cluster} can't be used: it holds no certificate in PEM."
+        raise UsageError(why, "Correct it: nothing may stand before -----BEGIN on its line, not even a BOM.")
+
+
 def _identify(context: ssl.SSLContext, material: Material, user: str) -> None:
+    chain = b"".join(pem.certificates(material.certificate))
     try:
-        with _file(material.certificate) as certificate, _file(material.key) as key:
+        with _file(chain) as certificate, _file(pem.private_key(material.key)) as key:
             # Without a password of ours OpenSSL would ask for one on the terminal.
             context.load_cert_chain(certificate, key, password=_no_password)
     except (ssl.SSLError, ValueError) as error:
-        apart = isinstance(error, ssl.SSLError) and error.reason == "KEY_VALUES_MISMATCH"
-        why = "they do not belong together" if apart else "one of them is not PEM, or the key has a password"
+        why = _REASONS.get(getattr(error, "reason", ""), "one of them is not PEM, or the key has a password")
         raise UsageError(f"The client certificate and key of {user} can't be used: {why}.", _LOG_IN) from None
 
 
@@ -98,6 +110,10 @@ def _file(content: bytes) -> Generator[str]:
         yield named.name
 
 
+_REASONS = {
+    "KEY_VALUES_MISMATCH": "they do not belong together",
+    "EE_KEY_TOO_SMALL": "the key is too short, RSA needs 2048 bits",
+}
 _LOG_IN = "Log in again, or correct the kubeconfig."
 
 
@@ -111,8 +127,8 @@ def _content(path: str, what: str) -> bytes:
     try:
         return Path(path).read_bytes()
     except FileNotFoundError as error:
-        why = f"The {what} that the kubeconfig names is not there: {path}."
+        why = f"The {what} is not there: {path}."
         raise CredentialsRefused(why, "Log in again, or check the file.") from error
     except OSError as error:
-        why = f"The {what} that the kubeconfig names can't be read: {path}: {error.strerror}."
+        why = f"The {what} can't be read: {path}: {error.strerror}."
         raise CredentialsRefused(why, "Check its owner and its mode.") from error

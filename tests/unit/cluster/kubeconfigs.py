@@ -44,6 +44,11 @@ def swap(old: str, new: str) -> Callable[[str], str]:
     return change
 
 
+def beside(field: str) -> Callable[[str], str]:
+    """The file has one more field, which kubectl does not know."""
+    return lambda text: f"{text}unknown: {field}\n"
+
+
 def named(name: str) -> Callable[[str], str]:
     """The user has this name, as it stands there."""
     return lambda text: text.replace("name: u,", f"name: {name},").replace("user: u}", f"user: {name}}}")
@@ -51,6 +56,10 @@ def named(name: str) -> Callable[[str], str]:
 
 NOBODY = "nobody"
 TEXT, NUMBER = "cannot unmarshal string", "cannot unmarshal number"
+
+LAUGHS = "[&a0 x, " + ", ".join(f"&a{n + 1} [{', '.join([f'*a{n}'] * 9)}]" for n in range(9)) + "]"
+DAMAGED = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+BUNDLE = "{server: $SERVER, certificate-authority: bundle}"
 
 FILES: dict[str, Case] = {
     "an ordinary file": Case(works=AS_TOKEN),
@@ -145,9 +154,49 @@ FILES: dict[str, Case] = {
     "context that is not there": Case(context="prod", kubectl='"prod" does not exist', zktui="no context named prod"),
     "no current context": Case(change=swap("current-context: here\n", ""), works=NOBODY, zktui="no current context"),
     "nothing but an empty file": Case(change=lambda _: "", works=NOBODY, zktui="no current context"),
+    "anchor defined twice": Case(user=f"{{a: &t PLANTED-old, b: &t {TOKEN}, token: *t}}", works=AS_TOKEN),
+    "tag of Python 2": Case(user=f"{{token: !!python/unicode {TOKEN}}}", works=AS_TOKEN),
+    "<< as a value": Case(change=beside("<<"), works=AS_TOKEN),
+    "anchor within itself": Case(change=beside("&a [*a]"), kubectl="contains itself", zktui="contains itself"),
+    "aliases of aliases": Case(change=beside(LAUGHS), kubectl="excessive aliasing", zktui="too many values"),
+    "endless nesting": Case(change=beside("[" * 50_000 + "]" * 50_000), kubectl="max depth", zktui="too deeply"),
+    "infinity": Case(change=beside(".inf"), kubectl="unsupported value", zktui="need quotes"),
+    **{
+        f"text tagged as {tag}": Case(change=beside(f"!!{tag} PLANTED"), kubectl="cannot decode", zktui="fit its tag")
+        for tag in ("bool", "int", "timestamp")
+    },
+    "file as a folder": Case(kubeconfig="token/x:config", kubectl="not a directory", zktui="directory. Check the path"),
 }
 
 SERVERS: dict[str, Case] = {
+    "authority that is no root": Case(cluster="{server: $ISSUED, certificate-authority-data: $LEAF}", works=AS_TOKEN),
+    "authority that only shares the server's root": Case(
+        cluster="{server: $ISSUED, certificate-authority-data: $SIBLING}",
+        kubectl="unknown authority",
+        zktui="certificate that can't be trusted",
+    ),
+    **{
+        f"bundle with {name}": Case(cluster=BUNDLE, files={"bundle": text}, works=AS_TOKEN)
+        for name, text in {
+            "a damaged certificate first": f"{DAMAGED}$PEM",
+            "a damaged certificate last": f"$PEM{DAMAGED}",
+            "half a certificate first": f"{DAMAGED[:33]}$PEM",
+            "blank lines": "$SPACED",
+        }.items()
+    },
+    **{
+        f"bundle with {name}": Case(
+            cluster=BUNDLE,
+            files={"bundle": text},
+            kubectl="unable to load root",
+            zktui="cluster c in /.*config .*no certificate in PEM",
+        )
+        for name, text in {"only a damaged certificate": DAMAGED, "a BOM": "\ufeff$PEM"}.items()
+    },
+    "line break behind it": Case(cluster=f'{{server: "$SERVER\\n", {CA}}}', zktui="a line break"),
+    "tls-server-name with an empty label": Case(
+        cluster=f"{{server: $SERVER, tls-server-name: .a, {CA}}}", kubectl="x509", zktui="that is no host name"
+    ),
     "no TLS, no login": Case(cluster="{server: $PLAIN}", works=NOBODY),
     "no TLS, but as somebody": Case(
         cluster="{server: $PLAIN}", user=f"{{token: {TOKEN}, as: bob}}", works="Impersonate-User: bob"

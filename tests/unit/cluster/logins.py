@@ -14,7 +14,11 @@ FILE_TOKEN = "PLANTED-in-a-file"
 def plugin(status: Any = "", version: str = V1, before: str = "") -> dict[str, str]:
     """An executable `plugin` that answers with this status."""
     answer = {"apiVersion": version, "kind": "ExecCredential", "status": status or {"token": "PLANTED-plugged"}}
-    return {"plugin": f"#!/bin/sh\n{before}\ncat <<'END'\n{json.dumps(answer)}\nEND\n"}
+    return prints(json.dumps(answer), before)
+
+
+def prints(text: str, before: str = "") -> dict[str, str]:
+    return {"plugin": f"#!/bin/sh\n{before}\ncat <<'END'\n{text}\nEND\n"}
 
 
 def asks(more: str = "", command: str = "./plugin", version: str = V1, mode: str = "interactiveMode: Never,") -> str:
@@ -22,6 +26,7 @@ def asks(more: str = "", command: str = "./plugin", version: str = V1, mode: str
 
 
 PLUGGED = "Bearer PLANTED-plugged"
+ANSWER = json.dumps({"apiVersion": V1, "kind": "ExecCredential", "status": {"token": "PLANTED-plugged"}})
 OIDC = "idp-issuer-url: $SERVER, client-id: k, client-secret: PLANTED-client"
 
 LOGINS: dict[str, Case] = {
@@ -31,10 +36,14 @@ LOGINS: dict[str, Case] = {
     ),
     "number as token": Case(user="{token: 123456}", kubectl=NUMBER, zktui="token of user u is a number.*in quotes"),
     "line break behind a token": Case(
-        user='{token: "PLANTED\\n"}', kubectl="invalid header field value", zktui="token of user u has a line break"
+        user='{token: "PLANTED\\n"}',
+        kubectl="invalid header field value",
+        zktui="token of user u in /.*config has a line break",
     ),
     "token of two lines": Case(
-        user='{token: "PLANTED\\nPLANTED"}', kubectl="invalid header field", zktui="token of user u has a line break"
+        user='{token: "PLANTED\\nPLANTED"}',
+        kubectl="invalid header field",
+        zktui="token of user u in /.*config has a line break",
     ),
     "token file": Case(user="{tokenFile: token}", works=f"Bearer {FILE_TOKEN}"),
     "token file before a token": Case(user=f"{{token: {TOKEN}, tokenFile: token}}", works=f"Bearer {FILE_TOKEN}"),
@@ -78,17 +87,17 @@ LOGINS: dict[str, Case] = {
     "key of somebody else": Case(
         user="{client-certificate-data: $CERT, client-key-data: $OTHER}",
         kubectl="private key does not match public key",
-        zktui="of user u can't be used: they do not belong together",
+        zktui="of user u in /.*config can't be used: they do not belong together",
     ),
     "key that is none": Case(
         user="{client-certificate-data: $CERT, client-key-data: UExBTlRFRA==}",
         kubectl="failed to find any PEM data",
-        zktui="of user u can't be used: one of them is not PEM",
+        zktui="of user u in /.*config can't be used: one of them is not PEM",
     ),
     "certificate not there": Case(
         user="{client-certificate: gone.pem, client-key: key.pem}",
         kubectl="no such file",
-        zktui=r"client certificate that the kubeconfig names is not there: .*/gone\.pem",
+        zktui=r"client-certificate of user u in /.*config is not there: .*/gone\.pem",
     ),
     "as somebody, with all that belongs to it": Case(
         user=f"{{token: {TOKEN}, as: jürgen, as-uid: '7', as-groups: [a, b], as-user-extra: {{a/b: [c, d], 5%: [e]}}}}",
@@ -120,12 +129,12 @@ LOGINS: dict[str, Case] = {
     "oidc without any token": Case(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC}}}}}}}",
         kubectl="cannot refresh without refresh-token",
-        zktui="id-token of user u is missing, and there is no refresh-token",
+        zktui="id-token of user u in /.*config is missing, and there is no refresh-token",
     ),
     "oidc with a token that is none": Case(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC}, id-token: PLANTED}}}}}}",
         kubectl="not a valid JWT",
-        zktui="id-token of user u is no JSON Web Token",
+        zktui="id-token of user u in /.*config is no JSON Web Token",
     ),
     "oidc renewed at its issuer": Case(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC}, refresh-token: PLANTED-r, {'idp-'}{CA}}}}}}}",
@@ -141,9 +150,75 @@ LOGINS: dict[str, Case] = {
         kubectl="unknown authority",
         zktui=r"could not be renewed: 127\.0\.0\.1:\d+ shows a certificate that can't be trusted",
     ),
+    **{
+        f"oidc with the issuer {url}": Case(
+            user=f"{{auth-provider: {{name: oidc, config: {{idp-issuer-url: '{url}', client-id: k, "
+            "refresh-token: PLANTED}}}",
+            zktui="its issuer's address is no URL",
+        )
+        for url in ("https://[", "https://127.0.0.1:port")
+    },
+    "tab behind a token": Case(user='{token: "PLANTED\\t"}', works="Bearer PLANTED"),
+    "token file with a BOM": Case(
+        user="{tokenFile: saved}",
+        files={"saved": "\ufeffPLANTED-by-notepad\r\n"},
+        works="Bearer \ufeffPLANTED-by-notepad",
+    ),
+    "token file and a stray password": Case(user="{tokenFile: token, password: PLANTED}", works=f"Bearer {FILE_TOKEN}"),
+    "token file and a username": Case(
+        user="{tokenFile: token, username: bob}", kubectl="but not both", zktui="both a tokenFile and a username"
+    ),
+    "certificate with a damaged one behind it": Case(
+        user="{client-certificate: chain, client-key: key.pem}",
+        files={"chain": "$ALICE-----BEGIN CERTIFICATE-----\nMIIB"},
+        works="certificate of alice",
+    ),
+    "empty certificate file": Case(
+        user="{client-certificate: void, client-key: key.pem}",
+        files={"void": ""},
+        kubectl="failed to find any PEM data",
+        zktui="client-certificate of user u in /.*config is empty",
+    ),
+    "null character in a path": Case(
+        user='{client-certificate: "certs\\0.pem", client-key: key.pem}',
+        kubectl="invalid argument",
+        zktui="null character",
+    ),
 }
 
 PLUGINS: dict[str, Case] = {
+    **{
+        f"answer {name}": Case(user=f"{{{asks()}}}", files=prints(text), works=PLUGGED)
+        for name, text in {
+            "in YAML": f"apiVersion: {V1}\nkind: ExecCredential\nstatus:\n  token: PLANTED-plugged",
+            "with a BOM": f"\ufeff{ANSWER}",
+            "below a comment": f"# logged in\n{ANSWER}",
+            "without a kind": ANSWER.replace('"kind"', '"sort"'),
+            "with Go's field names": ANSWER.replace("kind", "Kind").replace("apiVersion", "APIVersion"),
+        }.items()
+    },
+    "answer in Latin-1": Case(
+        user=f"{{{asks()}}}",
+        files={"plugin": f"#!/bin/sh\nprintf '{ANSWER}'".replace("plugged", "plugged\\344")},
+        works=f"{PLUGGED}\ufffd",
+    ),
+    **{
+        f"expiry {moment!r}": Case(
+            user=f"{{{asks()}}}",
+            files=plugin({"token": "PLANTED", "expirationTimestamp": moment}),
+            kubectl="parsing time",
+            zktui="no time by RFC 3339",
+        )
+        for moment in ("", "2099-01-01", "2099-01-01T00:00:00", "2099-01-01 00:00:00Z")
+    },
+    "null among its arguments": Case(
+        user=f"{{{asks('args: [null, b]')}}}", files=plugin(before='[ "$2" = b ] || exit 1'), works=PLUGGED
+    ),
+    "= in a variable's name": Case(
+        user="{" + asks("env: [{name: A=B, value: c}]") + "}",
+        files=plugin(before='[ "$A" = B=c ] || exit 1'),
+        works=PLUGGED,
+    ),
     "v1": Case(user=f"{{{asks()}}}", files=plugin(), works=PLUGGED),
     "v1beta1 without a mode": Case(
         user=f"{{{asks(version=V1BETA1, mode='')}}}", files=plugin(version=V1BETA1), works=PLUGGED

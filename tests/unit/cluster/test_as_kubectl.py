@@ -41,12 +41,15 @@ def encoded(text: str) -> str:
 
 
 class Ground:
-    """Two API servers, with and without TLS, and what is written for a case to lead there."""
+    """API servers with and without TLS, and what is written for a case to lead there."""
 
     def __init__(self) -> None:
         own, other = Certificate.self_signed("127.0.0.1"), Certificate.self_signed("other")
         alice = Authority().issue(["alice"])
         self.secure, self.plain = ApiServer(own), ApiServer()
+        root = Authority()
+        leaf = root.issue(["127.0.0.1"])
+        self.issued = ApiServer(leaf)
         assert self.secure.tls is not None
         self.secure.tls.verify_mode = ssl.CERT_OPTIONAL
         # It trusts alice's certificate itself: OpenSSL takes that authority for one of servers alone.
@@ -57,7 +60,7 @@ class Ground:
         self.dead.bind(("127.0.0.1", 0))  # and does not listen: every connection is refused
         claims = encoded(json.dumps({"exp": int(time.time()) + 86_400, "sub": "PLANTED"})).rstrip("=")
         token = f"e30.{claims}.PLANTED"
-        for server in (self.secure, self.plain):
+        for server in (self.secure, self.plain, self.issued):
             server.start()
             server.on("GET", "/version", self._version)
             server.on("GET", "//version", self._version)
@@ -75,6 +78,11 @@ class Ground:
             "DEAD": f"127.0.0.1:{self.dead.getsockname()[1]}",
             "CA": own.base64(),
             "PEM": own.certificate,
+            "SPACED": own.certificate.replace("\n", "\n\n"),
+            "ISSUED": self.issued.url,
+            "LEAF": leaf.base64(),
+            "SIBLING": root.issue(["127.0.0.1"]).base64(),
+            "ALICE": alice.certificate,
             "CERT": alice.base64(),
             "KEY": encoded(alice.key),
             "OTHER": encoded(other.key),
@@ -97,6 +105,7 @@ class Ground:
         self.dead.close()
         self.secure.stop()
         self.plain.stop()
+        self.issued.stop()
 
     async def _version(self, request: web.Request) -> web.StreamResponse:
         assert request.transport is not None
