@@ -18,6 +18,7 @@ from tests.scenarios.keys import Terminal
 from tests.scenarios.play import serving
 from tests.scenarios.stage import Stage, eventually
 from zktui.demo import control
+from zktui.demo.node.container_runner import LONGEST_BACK_OFF
 
 BREAKS = ("cut-member", "freeze-member", "kill-member", "stop-node", "restart-api", "stall-api")
 """What happens to the cluster, by the rehearsal's own names."""
@@ -121,7 +122,11 @@ def _sample(pid: int, seconds: float) -> Sample:
 
 def _at_the_end(stage: Stage, terminal: Terminal) -> Iterator[str]:
     """The trouble is over: the screen tells each member as the cluster does, and the program leaves in peace."""
-    members = serving(stage, 150.0)["members"]
+    try:
+        members = serving(stage, LONGEST_BACK_OFF + 90)["members"]  # one that was killed often is in CrashLoopBackOff
+    except AssertionError as error:
+        yield f"the picture was not judged, as the ensemble did not recover: {error}\n{terminal.screen()}"
+        return
 
     def right() -> bool:
         terminal.press("Escape")
