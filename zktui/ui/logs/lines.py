@@ -26,7 +26,7 @@ from zktui.ui.kit.theme import Tone
 from zktui.ui.logs.painting import Look, Stamps
 
 CAPACITY = 200_000
-"""Lines kept over all members: at ZooKeeper's usual length some 60 MB when full."""
+"""Lines kept over all members."""
 SLICE = 10_000
 """Lines looked at between two turns of the event loop while a filter is applied: some 10 ms."""
 SLOWER = 5
