@@ -26,7 +26,9 @@ STORM, QUIET = 6.0, 8.0
 """Seconds of each in turn."""
 KEYS = ("Down", "Up", "Tab", "?", "Escape")
 GROWS, MORE_OPEN = 1.05, 3
-"""What the last third may hold beside the second: so much of its memory, and so many file descriptors more."""
+"""The last third may hold so much of the second's memory, and end with so many file descriptors more than any other."""
+REST = 30
+"""Seconds with all members serving after each third. Descriptors are compared there, as each member takes several."""
 
 
 @dataclass(frozen=True)
@@ -48,6 +50,8 @@ class Soaked:
     storms: int
     breaks: int
     samples: tuple[Sample, ...]
+    at_rest: tuple[int, ...]
+    """File descriptors after each third."""
     wrong: tuple[str, ...]
 
     def __str__(self) -> str:
@@ -57,8 +61,9 @@ class Soaked:
         for name, unit in (("megabytes", "MB"), ("descriptors", "file descriptors"), ("threads", "threads")):
             cells = [f"{statistics.median(getattr(s, name) for s in part or self.samples):.0f}" for part in parts]
             rows.append(f"| {unit} | {' | '.join(cells)} |")
+        rows.append(f"| file descriptors after it, all members serving | {' | '.join(map(str, self.at_rest))} |")
         what = f"{self.storms} storms on the wire and {self.breaks} of members, nodes and the API server itself"
-        end = "; ".join(self.wrong) or "The picture was right at the end, and the program left with 0."
+        end = "; ".join(self.wrong) or "The picture was right after each third, and the program left with 0."
         return (
             f"{self.seconds:.0f} s under one screen (seed {self.seed}): {what}.\n\n" + "\n".join(rows) + f"\n\n{end}\n"
         )
@@ -68,9 +73,11 @@ def soak(folder: Path, seconds: float, seed: int) -> Soaked:
     rng = random.Random(seed)
     stage = Stage(folder)
     samples: list[Sample] = []
+    at_rest: list[int] = []
     wrong: list[str] = []
     storm: Storm | None = None
     storms = breaks = 0
+    took = 0.0
     try:
         stage.ready()
         with Between(stage.kubeconfig, folder / "way", storm=lambda line: storm(line) if storm else "") as way:
@@ -78,8 +85,8 @@ def soak(folder: Path, seconds: float, seed: int) -> Soaked:
             terminal = Terminal([sys.executable, "-m", "zktui"], environment, folder)
             try:
                 terminal.wait("quorum 3/3", deadline=60.0)
-                began = time.monotonic()
-                while time.monotonic() - began < seconds:
+                while len(at_rest) < 3:
+                    began = time.monotonic()
                     storm = Storm(rng.choice(sorted(FAULTS)), STORM, rng)
                     storms += 1
                     if rng.random() < 0.7:
@@ -90,17 +97,20 @@ def soak(folder: Path, seconds: float, seed: int) -> Soaked:
                         time.sleep(STORM / 3)
                     control.ask(stage.kubeconfig, {"mend": True})
                     time.sleep(QUIET)
-                    samples.append(_sample(terminal.pid, time.monotonic() - began))
+                    took += time.monotonic() - began
+                    samples.append(_sample(terminal.pid, took))
                     sys.stdout.write(f"{samples[-1]}\n")
                     sys.stdout.flush()
-                storm = None
-                took = time.monotonic() - began
-                wrong += _at_the_end(stage, terminal)
+                    if took >= seconds * (len(at_rest) + 1) / 3:
+                        storm = None
+                        wrong += _recovered(stage, terminal)
+                        at_rest.append(_resting(terminal.pid))
+                wrong += _left(stage, terminal)
             finally:
                 terminal.close()
     finally:
         stage.strike()
-    return Soaked(seed, took, storms, breaks, tuple(samples), (*wrong, *_grown(samples)))
+    return Soaked(seed, took, storms, breaks, tuple(samples), tuple(at_rest), (*wrong, *_grown(samples, at_rest)))
 
 
 def _break(stage: Stage, rng: random.Random) -> None:
@@ -120,8 +130,18 @@ def _sample(pid: int, seconds: float) -> Sample:
     return Sample(round(seconds), round(held, 1), len([*Path(f"/proc/{pid}/fd").iterdir()]), int(told["Threads"]))
 
 
-def _at_the_end(stage: Stage, terminal: Terminal) -> Iterator[str]:
-    """The trouble is over: the screen tells each member as the cluster does, and the program leaves in peace."""
+def _resting(pid: int) -> int:
+    """The descriptors that stay: a question to a member opens three more for a moment."""
+    counts: list[int] = []
+    for second in range(REST):
+        time.sleep(1.0)
+        counts.append(_sample(pid, second).descriptors)
+    sys.stdout.write(f"At rest: {counts}\n")
+    return min(counts[REST // 2 :])
+
+
+def _recovered(stage: Stage, terminal: Terminal) -> Iterator[str]:
+    """The trouble is over: the screen tells each member as the cluster does."""
     try:
         members = serving(stage, LONGEST_BACK_OFF + 90)["members"]  # one that was killed often is in CrashLoopBackOff
     except AssertionError as error:
@@ -138,20 +158,20 @@ def _at_the_end(stage: Stage, terminal: Terminal) -> Iterator[str]:
         eventually("the picture to be right", right, 60.0, 0.5)
     except AssertionError as error:
         yield f"{error}\n{terminal.screen()}"
+
+
+def _left(stage: Stage, terminal: Terminal) -> Iterator[str]:
     terminal.press("q")
     if code := terminal.exit_code():
         yield f"it left with {code}"
     yield from (f"a fault of its own: {file.read_text()[-1500:]}" for file in stage.folder.glob("state/zktui/fault*"))
 
 
-def _grown(samples: Sequence[Sample]) -> Iterator[str]:
+def _grown(samples: Sequence[Sample], at_rest: Sequence[int]) -> Iterator[str]:
     third = len(samples) // 3
-    if not third:
-        return
     before, after = samples[third:-third], samples[-third:]
     held = [statistics.median(sample.megabytes for sample in part) for part in (before, after)]
     if held[1] > GROWS * held[0]:
         yield f"its memory grew from {held[0]:.0f} to {held[1]:.0f} MB"
-    still = [min(sample.descriptors for sample in part) for part in (before, after)]
-    if still[1] > still[0] + MORE_OPEN:
-        yield f"its open files grew from {still[0]} to {still[1]}"
+    if at_rest[-1] > min(at_rest) + MORE_OPEN:
+        yield f"its open files grew from {min(at_rest)} to {at_rest[-1]}"
