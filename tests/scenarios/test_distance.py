@@ -15,7 +15,8 @@ def test_a_distant_ensemble_is_known(stage: Stage, folder: Path, round_trip: flo
     with Distance(stage.kubeconfig, folder / "far", round_trip) as far:
         ended = stage.zktui("status", "-o", "json", KUBECONFIG=str(far.kubeconfig))
     (ensemble,) = ended.json()["ensembles"]
-    assert ensemble["quorum"]["health"] == "quorum", ended
+    quorum = ensemble["quorum"]
+    assert (quorum["health"], quorum["serving"]) == ("quorum", 3), f"{ended.out}{ended.err}"
     assert sorted(m["role"] for m in ensemble["members"]) == ["follower", "follower", "leader"]
 
 

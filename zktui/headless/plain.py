@@ -15,7 +15,7 @@ from zktui.core.zookeeper import Mode
 from zktui.errors import EXIT_DONE, EXIT_INTERRUPTED
 from zktui.headless.console import interrupts, read_line
 from zktui.headless.output import say
-from zktui.headless.status import settle
+from zktui.headless.status import current, settle
 from zktui.session import Session
 
 EVERY = 1.0
@@ -57,6 +57,7 @@ class Dialogue:
         session = self._session
         say(printable(f"Context {session.place.context}{', read-only' if session.settings.read_only else ''}."))
         await settle(session, "what is missing is shown as unknown")
+        await current(session)
         self._report("")
         say(HINT)
         with interrupts(self._interrupted):

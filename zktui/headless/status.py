@@ -41,6 +41,8 @@ LISTED = 30.0
 
 LEADERLESS = 3.0
 """Seconds more while some follow and nobody says that it leads: an election, or a leader that serves no clients."""
+RENEWED = 5.0
+"""Seconds more for new answers where some have expired: on a slow line that happens while the membership is read."""
 
 
 async def status(session: Session, output: str = "text", *, explain: bool = False) -> int:
@@ -52,7 +54,7 @@ async def status(session: Session, output: str = "text", *, explain: bool = Fals
     with suppress(TimeoutError):
         await session.store.until(_led, LEADERLESS)
     evidence = await _evidence(session) if explain else None
-    view = await _with_causes(session, session.store.refreshed())
+    view = await _with_causes(session, await current(session))
     if not view.ensembles:
         if evidence is not None:
             _say(view, session, output, evidence)
@@ -119,6 +121,20 @@ async def settle(session: Session, otherwise: str = "", ready: Callable[[View], 
         await session.store.until(ready or settled, SETTLE)
     except TimeoutError:
         warn(f"Not everything answered in time{'; ' if otherwise else ''}{otherwise}.")
+
+
+async def current(session: Session) -> View:
+    """A view in which no member's answer has expired; if none comes in time, the view as it is."""
+    session.store.refreshed()
+    try:
+        return await session.store.until(_fresh, RENEWED)
+    except TimeoutError:
+        return session.store.refreshed()
+
+
+def _fresh(view: View) -> bool:
+    reports = (member.report for ensemble in view.ensembles for member in ensemble.members)
+    return all(report.fresh(view.at) for report in reports if report.mode not in (Mode.SILENT, Mode.UNKNOWN))
 
 
 def settled(view: View) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections.abc import Sequence
 from dataclasses import replace
@@ -105,6 +106,29 @@ async def test_who_serves_and_is_still_asked_whom_it_counts_is_waited_for() -> N
     assert not settled(replace(world.store.view(), ensembles=(untold,)))
     partly = replace(untold, config=ensemble.config)
     assert not settled(replace(world.store.view(), ensembles=(partly,))), "one of several owners' servers have told"
+
+
+@pytest.mark.parametrize("answered", [(), (Mode.FOLLOWER, Mode.LEADER)], ids=["all expired", "one expired"])
+async def test_expired_answers_are_renewed_before_the_verdict(tmp_path, capsys, answered) -> None:
+    world = World()
+    world.ensemble()
+    world.store.view()  # kept from when they were new
+    world.clock.advance(2.5)
+    if answered:
+        world.poll(*answered)
+    asyncio.get_running_loop().call_later(0.05, world.poll, Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
+    assert await status(world.session(tmp_path), "json") == 0
+    quorum = json.loads(capsys.readouterr().out)["ensembles"][0]["quorum"]
+    assert (quorum["serving"], quorum["canLose"]) == (3, 1)
+
+
+async def test_answers_that_stay_expired_are_no_quorum(tmp_path, capsys, monkeypatch) -> None:
+    monkeypatch.setattr("zktui.headless.status.RENEWED", 0.01)
+    world = World()
+    world.ensemble()
+    world.clock.advance(2.5)
+    code, _, _, document = await told(world, tmp_path, capsys)
+    assert (code, document["ensembles"][0]["quorum"]["health"]) == (3, "unknown")
 
 
 async def test_who_may_go_by_weight(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
