@@ -404,3 +404,26 @@ async def test_a_review_finds_an_ensemble_that_no_watch_has_seen_yet(tmp_path):
     table.cluster.statefulsets = behind
     facts = await table.finish(survey(table.cluster, table.members, table.clock, Scope((), ("node-1",), select=True)))
     assert [ensemble.name for ensemble in ensembles_in(facts)] == ["zk"]
+
+
+async def test_questions_about_sessions_do_not_let_the_evidence_expire(tmp_path: Path) -> None:
+    """On a slow line: one connection stands to each member, and the next takes 2.4 s."""
+    table = bench(tmp_path)
+    used = set()
+
+    def far(question):
+        async def ask(ensemble, pod, *args, **options):
+            if pod.uid in used:
+                await table.clock.sleep(2.4)
+            used.add(pod.uid)
+            return await question(ensemble, pod, *args, **options)
+
+        return ask
+
+    table.members.poll, table.members.sessions = far(table.members.poll), far(table.members.sessions)
+    (shown,) = table.view().ensembles
+    leaders = frozenset(m.pod.uid for m in shown.members if m.pod.name == shown.quorum.leader)
+    scope = Scope((shown.ensemble,), decide=True, sessions=True, leaders=leaders)
+    facts = await table.finish(survey(table.cluster, table.members, table.clock, scope))
+    newest = max(report.at for report in facts.reports.values())
+    assert facts.quorum(shown.ensemble, newest).serving == len(facts.sessions) == 3

@@ -81,7 +81,7 @@ class _Begun:
 
 
 async def survey(cluster: Cluster, members: Members, clock: Clock, scope: Scope, last: Facts | None = None) -> Facts:
-    """Read all that the scope asks for. Lasts as long as the slowest answer; members at most POLL_TIMEOUT twice.
+    """Read all that the scope asks for. Lasts as long as the slowest answer; each question to members has POLL_TIMEOUT.
 
     `last` says only what to ask for early: nothing of it is in the facts.
     """
@@ -96,7 +96,7 @@ async def survey(cluster: Cluster, members: Members, clock: Clock, scope: Scope,
         polls = group.create_task(_poll_all(members, scope, facts, early))
         synced = group.create_task(_sync_all(members, scope, facts))
         configs = group.create_task(_configs(members, scope, facts))
-        sessions = group.create_task(_sessions(members, scope, facts))
+        sessions = group.create_task(_sessions(members, scope, facts, polls))
     reports, told = polls.result(), configs.result()
     for ensemble in scope.ensembles:
         pods = facts.members_pods(ensemble)
@@ -306,11 +306,15 @@ async def _sync_all(members: Members, scope: Scope, facts: Facts) -> frozenset[s
     )
 
 
-async def _sessions(members: Members, scope: Scope, facts: Facts) -> dict[str, MemberSessions]:
+async def _sessions(
+    members: Members, scope: Scope, facts: Facts, polls: Awaitable[Mapping[str, MemberReport]]
+) -> dict[str, MemberSessions]:
+    """After the polls: these questions would take the connections dialled ahead, and let the first answers expire."""
     if not scope.sessions:
         return {}
-    running = [(e, p) for e in scope.ensembles for p in facts.members_pods(e) if p.phase == "Running"]
-    return await _keyed({pod.uid: members.sessions(ensemble, pod, POLL_TIMEOUT) for ensemble, pod in running})
+    reports = await polls
+    there = [(e, p) for e in scope.ensembles for p in facts.members_pods(e) if reports[p.uid].mode is not Mode.SILENT]
+    return await _keyed({pod.uid: members.sessions(ensemble, pod, POLL_TIMEOUT) for ensemble, pod in there})
 
 
 async def _configs(members: Members, scope: Scope, facts: Facts) -> dict[EnsembleKey, Reading[EnsembleConfig]]:
