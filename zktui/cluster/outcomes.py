@@ -34,9 +34,7 @@ def refused(code: int, headers: HTTPHeaderDict, body: bytes, at: float, *, chang
         page = printable(re.split(r"[?#]", target)[0][:200])  # a login page's query may hold secrets
         status = wire.Status(code=code, message=f"it redirects to {page}, and zktui follows no redirect")
     if change and _undecided(code, status):
-        return Unanswered(
-            f"the API server could not say whether it was carried out (HTTP {code}: {status.message})", at
-        )
+        return Unanswered(f"the API server failed without reporting an outcome (HTTP {code}: {status.message})", at)
     return refusal(status, code, at, _retry_after(headers, status))
 
 

@@ -276,9 +276,9 @@ def _judge(members: Sequence[Member], config: EnsembleConfig, now: float) -> Quo
     count = len(there)
     led = any(m.report.led(now) for m in serving)
     # With `leaderServes=no` a leader says what a server says without quorum; see `core.leading`.
-    unknown = [m for m in mine if not _heard(m.report, now) or (led and m.report.mode is Mode.LOOKING)]
+    unknown = [m for m in mine if not heard(m.report, now) or (led and m.report.mode is Mode.LOOKING)]
     doubled = config.doubled(m.pod for m in members)
-    if doubled and any(m.report.mode in _LEADS or not _heard(m.report, now) for m in members):
+    if doubled and any(m.report.mode in _LEADS or not heard(m.report, now) for m in members):
         return Quorum(Health.UNKNOWN, len(voters), count, why=doubled)
     if len(leaders) > 1:
         names = ", ".join(sorted(m.pod.name for m in leaders))
@@ -319,12 +319,12 @@ def _without_config(members: Sequence[Member], now: float) -> Quorum:
     standalone = [m for m in members if m.report.mode is Mode.STANDALONE and m.report.fresh(now)]
     if len(members) == 1 and standalone:
         return Quorum(Health.QUORUM, 1, 1, members[0].pod.name, _epoch(standalone[0].report.zxid))
-    if members and all(_heard(m.report, now) and not m.report.serving(now) for m in members):
+    if members and all(heard(m.report, now) and not m.report.serving(now) for m in members):
         return Quorum(Health.NO_QUORUM, 0, 0, why="no member leads")
     return Quorum(Health.UNKNOWN, 0, 0, why="the running configuration has not been read")
 
 
-def _heard(report: MemberReport, now: float) -> bool:
+def heard(report: MemberReport, now: float) -> bool:
     """It was asked, and what came of that still holds: silence does not grow old."""
     return report.mode is Mode.SILENT or (report.mode is not Mode.UNKNOWN and report.fresh(now))
 

@@ -17,6 +17,7 @@ from zktui.core import shell
 from zktui.core.documents import Document, number, text
 from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Where, why_not
+from zktui.core.quorum import heard
 from zktui.core.text import count
 from zktui.core.zookeeper import Ensemble, Member, Mode, ordinal
 from zktui.maintenance.model.refusals import CannotBegin, LeaseDenied
@@ -82,13 +83,17 @@ class End:
     """Members that still run the old template."""
     elections: int = 0
     lowest: int | None = None
-    """The fewest voters that served at any reading; None when none was complete."""
+    """The fewest voters that were known to serve at any reading; None when none was complete."""
     forbidden: bool = False
+    unreached: bool = False
+    """It was that low only while running members could not be asked: more may have served."""
 
     @property
     def figures(self) -> str:
         """`46 s, 2 elections, 2 voters serving at worst`."""
         worst = "" if self.lowest is None else f", {count(self.lowest, 'voter')} serving at worst"
+        if self.lowest is not None and self.unreached:
+            worst = f", {count(self.lowest, 'voter')} known to serve at worst (not all could be reached)"
         return f"{self.seconds:.0f} s, {count(self.elections, 'election')}{worst}"
 
 
@@ -107,7 +112,8 @@ class _Seen:
     quorum: str = ""
     epoch: int | None = None
     elections: int = 0
-    lowest: int | None = None
+    lowest: tuple[int, bool] | None = None
+    """The fewest voters that served, and whether a running member could not be asked then."""
     reading: Snapshot | None = None
     well: dict[str, tuple[float, float]] = field(default_factory=dict[str, tuple[float, float]])
     """By UID: since when it was well without a break, and when it was seen so last."""
@@ -160,6 +166,7 @@ class Rolling:
         last = self._seen.reading
         left = tuple(m.pod.name for m in last.members if last.old(m)) if last is not None else ()
         seconds = self._ports.clock.now() - begun
+        lowest, unreached = self._seen.lowest or (None, False)
         return End(
             status,
             message,
@@ -167,8 +174,9 @@ class Rolling:
             tuple(self._replaced),
             left,
             self._seen.elections,
-            self._seen.lowest,
+            lowest,
             forbidden,
+            unreached,
         )
 
     async def _alone(self, change: Document) -> str:
@@ -368,7 +376,9 @@ class Rolling:
             seen.elections += seen.epoch is not None and quorum.epoch > seen.epoch
             seen.epoch = quorum.epoch
         if quorum.voters:
-            seen.lowest = quorum.serving if seen.lowest is None else min(seen.lowest, quorum.serving)
+            running = (m for m in reading.members if m.pod.phase == "Running" and not m.pod.terminating)
+            found = quorum.serving, not all(heard(m.report, self._ports.clock.now()) for m in running)
+            seen.lowest = min(seen.lowest or found, found)
         said = quorum_words(reading)
         fresh = {m.pod.name: member_words(reading, m) for m in reading.members}
         for name, words in fresh.items():

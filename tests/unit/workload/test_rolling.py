@@ -10,6 +10,7 @@ import pytest
 from tests.unit.workload.world import NEW, World
 from zktui.core.kube import Lease
 from zktui.core.ports import Refused, Unanswered
+from zktui.core.zookeeper import MemberReport, Mode
 from zktui.workload.obstacles import obstacles
 from zktui.workload.partition import HELD_ANNOTATION, holding, released
 from zktui.workload.reading import LOOKS, read, read_steady
@@ -219,6 +220,31 @@ async def test_a_refused_change_changes_nothing() -> None:
 async def test_elections_are_counted_and_the_leader_last_saves_some(strategy: str, elections: int) -> None:
     end, _ = await roll(World(strategy))
     assert (end.elections, end.lowest) == (elections, 2)
+    assert end.figures.endswith("2 voters serving at worst")
+
+
+@pytest.mark.parametrize(
+    ("mode", "said"),
+    [
+        (Mode.UNKNOWN, "no voters known to serve at worst (not all could be reached)"),
+        (Mode.LOOKING, "no voters serving at worst"),
+    ],
+)
+async def test_members_out_of_reach_are_not_reported_as_an_outage(monkeypatch, mode, said) -> None:
+    world = World()
+    members = type(world.ports().members)
+    usual, spoiled = members.poll, []
+
+    async def poll(self, ensemble, pod):
+        if world.born and len(spoiled) < 6:
+            spoiled.append(pod)
+            return MemberReport(pod.key, world.time, mode)
+        return await usual(self, ensemble, pod)
+
+    monkeypatch.setattr(members, "poll", poll)
+    end, _ = await roll(world)
+    assert (end.status, end.lowest) == (Status.DONE, 0)
+    assert end.figures.endswith(said)
 
 
 @pytest.mark.parametrize(("leader", "words"), [("zk-0", "for the last"), ("zk-1", "is not the last")])
