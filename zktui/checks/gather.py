@@ -86,6 +86,9 @@ async def gather(ensemble: Ensemble, ports: Ports, *, writes: bool = False) -> I
         words = group.create_task(_words(ensemble, running, ports.words))
         first = group.create_task(_first_look(look, running))
         synced = group.create_task(_synced(ensemble, running, ports.members))
+    # On a slow line a session spends its time waiting for a connection behind all those questions.
+    late = [p for p in running if synced.result()[p.name].value is None and reports.result()[p.uid].mode.serving]
+    synced_again = await _synced(ensemble, late, ports.members)
     config = configured(ensemble, pods, reports.result(), known(asked.result(), "configuration"))
     services = {text(service, "metadata", "name") for service in objects.result()["services"].value or ()}
     hosts = _hosts(config.value, {pod.name for pod in pods} - services)
@@ -122,7 +125,7 @@ async def gather(ensemble: Ensemble, ports: Ports, *, writes: bool = False) -> I
         revisions=_owned(found["revisions"], ensemble),
         budgets=found["budgets"],
         nodes=found["nodes"],
-        synced=synced.result(),
+        synced=synced.result() | synced_again,
         sanity=played,
     )
 

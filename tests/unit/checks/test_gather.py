@@ -12,7 +12,7 @@ from zktui.checks.gather import Ports, gather
 from zktui.checks.inventory import Inventory
 from zktui.checks.rules import judge
 from zktui.core.kube import Pod, PodKey
-from zktui.core.ports import Answer, Executed, LogBatch, Refused, Reply, Where
+from zktui.core.ports import Answer, Executed, LogBatch, Refused, Reply, Unanswered, Where
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport
 
 
@@ -92,3 +92,15 @@ async def test_an_operators_own_kind_is_not_read() -> None:
     (why,) = (known.why for known in found.makers.values())
     assert why == "StrimziPodSet my-cluster-zookeeper is not one of Kubernetes' own kinds"
     assert judge(found).checks
+
+
+async def test_a_late_synced_read_is_tried_once_more(monkeypatch) -> None:
+    late, good = Unanswered("no answer in 5 s", 0.0), Answer(True, 0.0)
+    replies = {"zk-0": [good], "zk-1": [late, good], "zk-2": [late, late]}
+
+    async def synced_read(self, ensemble, pod):
+        return replies[pod.name].pop(0)
+
+    monkeypatch.setattr(Played, "synced_read", synced_read)
+    _, found = await gathered(inventory_of(one_set(by_name("zk-0.zk-hs", "zk-1.zk-hs", "zk-2.zk-hs")), SPACE))
+    assert {name: read.value for name, read in found.synced.items()} == {"zk-0": True, "zk-1": True, "zk-2": None}
