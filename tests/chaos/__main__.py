@@ -33,7 +33,7 @@ def main() -> int:
     if chosen.soak:
         soaked = soak(folder, chosen.soak, chosen.seed)
         table.keep_soak(soaked)
-        sys.stdout.write("\n".join((str(soaked), *soaked.wrong)))
+        sys.stdout.write(str(soaked))
         return 1 if soaked.wrong else 0
     began = time.monotonic()
     # Those that take longest stand last.

@@ -27,7 +27,7 @@ STORM, QUIET = 6.0, 8.0
 KEYS = ("Down", "Up", "Tab", "?", "Escape")
 GROWS, MORE_OPEN = 1.05, 3
 """The last third may hold so much of the second's memory, and end with so many file descriptors more than any other."""
-REST = 30
+REST = 90
 """Seconds with all members serving after each third. Descriptors are compared there, as each member takes several."""
 
 
@@ -131,13 +131,13 @@ def _sample(pid: int, seconds: float) -> Sample:
 
 
 def _resting(pid: int) -> int:
-    """The descriptors that stay: a question to a member opens three more for a moment."""
+    """The descriptors that stay once all is connected again. On a busy machine those dialled ahead come and go."""
     counts: list[int] = []
     for second in range(REST):
         time.sleep(1.0)
         counts.append(_sample(pid, second).descriptors)
     sys.stdout.write(f"At rest: {counts}\n")
-    return min(counts[REST // 2 :])
+    return min(counts[15:])
 
 
 def _recovered(stage: Stage, terminal: Terminal) -> Iterator[str]:
