@@ -29,7 +29,7 @@ def test_a_slow_way_to_the_leader_is_no_lost_quorum(stage: Stage, folder: Path) 
     roles = {m["pod"]: m["role"] for m in ensemble["members"]}
     assert ensemble["quorum"]["health"] != "no quorum", ended
     assert roles.pop(leader) == "unknown"
-    assert set(roles.values()) == {"follower"}
+    assert set(roles.values()) == {"follower"}, f"{ended.out}{ended.err}"
 
 
 def test_clients_are_not_kept_waiting_by_the_way_of_the_probe(stage: Stage, folder: Path) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -11,7 +11,7 @@ from zktui.core import afar
 from zktui.core.deltas import Kind
 from zktui.core.kube import Budget, Node
 from zktui.core.ports import Answer
-from zktui.core.quorum import Health, count_of
+from zktui.core.quorum import Health, count_of, heard
 from zktui.core.text import listed, printable, span
 from zktui.core.view import EnsembleView, SourceState, View
 from zktui.core.zookeeper import EnsembleConfig, Member, Mode
@@ -43,6 +43,8 @@ LEADERLESS = 3.0
 """Seconds more while some follow and nobody says that it leads: an election, or a leader that serves no clients."""
 RENEWED = 5.0
 """Seconds more for new answers where some have expired: on a slow line that happens while the membership is read."""
+STALLED = 1.5
+"""Seconds from which on a question that did not reach its member has timed out."""
 
 
 async def status(session: Session, output: str = "text", *, explain: bool = False) -> int:
@@ -50,11 +52,17 @@ async def status(session: Session, output: str = "text", *, explain: bool = Fals
 
     Raises ZktuiError when there is no ensemble to speak of.
     """
-    await settle(session, "what is missing is shown as unknown")
+    answered: set[str] = set()
+
+    def asked(view: View) -> bool:
+        answered.update(_answering(view))
+        return settled(view)
+
+    await settle(session, "what is missing is shown as unknown", asked)
     with suppress(TimeoutError):
         await session.store.until(_led, LEADERLESS)
     evidence = await _evidence(session) if explain else None
-    view = await _with_causes(session, await current(session))
+    view = await _with_causes(session, await current(session, answered))
     if not view.ensembles:
         if evidence is not None:
             _say(view, session, output, evidence)
@@ -123,18 +131,30 @@ async def settle(session: Session, otherwise: str = "", ready: Callable[[View], 
         warn(f"Not everything answered in time{'; ' if otherwise else ''}{otherwise}.")
 
 
-async def current(session: Session) -> View:
-    """A view in which no member's answer has expired; if none comes in time, the view as it is."""
-    session.store.refreshed()
+async def current(session: Session, answered: Iterable[str] = ()) -> View:
+    """A view with news of every member that has answered before; if none comes in time, the view as it is.
+
+    `answered`: UIDs of pods that did so earlier, and may be out of reach for a moment.
+    """
+    wanted = set(answered)
+
+    def renewed(view: View) -> bool:
+        wanted.update(_answering(view))
+        if not wanted:  # the first questions may all have met one stall; a refusal comes at once
+            return not any(_refused(m) and m.report.took >= STALLED for e in view.ensembles for m in e.members)
+        return settled(view) and all(
+            heard(m.report, view.at) for e in view.ensembles for m in e.members if m.pod.uid in wanted
+        )
+
+    session.store.refreshed()  # the kept view judges ages as of the last change
     try:
-        return await session.store.until(_fresh, RENEWED)
+        return await session.store.until(renewed, RENEWED)
     except TimeoutError:
         return session.store.refreshed()
 
 
-def _fresh(view: View) -> bool:
-    reports = (member.report for ensemble in view.ensembles for member in ensemble.members)
-    return all(report.fresh(view.at) for report in reports if report.mode not in (Mode.SILENT, Mode.UNKNOWN))
+def _answering(view: View) -> set[str]:
+    return {m.pod.uid for e in view.ensembles for m in e.members if m.report.mode not in (Mode.SILENT, Mode.UNKNOWN)}
 
 
 def settled(view: View) -> bool:

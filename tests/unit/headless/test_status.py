@@ -122,6 +122,22 @@ async def test_expired_answers_are_renewed_before_the_verdict(tmp_path, capsys, 
     assert (quorum["serving"], quorum["canLose"]) == (3, 1)
 
 
+@pytest.mark.parametrize(("first", "took"), [(Mode.FOLLOWER, 0.0), (Mode.UNKNOWN, 4.0)])
+async def test_a_stall_is_waited_out(tmp_path, first, took) -> None:
+    world = World()
+    world.ensemble()
+    world.poll(first, Mode.UNKNOWN, first)  # the leader's first answer is awaited
+    (ensemble,) = world.store.view().ensembles
+    now = world.clock.now()
+    stalled = tuple(MemberReport(m.pod.key, now, error="no connection to it", took=took) for m in ensemble.members)
+    running = asyncio.ensure_future(status(world.session(tmp_path)))
+    await asyncio.sleep(0.02)
+    world.store.apply((Polled(world.key, stalled, now),))
+    await asyncio.sleep(0.02)
+    world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
+    assert await running == 0
+
+
 async def test_answers_that_stay_expired_are_no_quorum(tmp_path, capsys, monkeypatch) -> None:
     monkeypatch.setattr("zktui.headless.status.RENEWED", 0.01)
     world = World()
