@@ -207,14 +207,20 @@ async def test_a_root_that_may_not_be_written_is_told_and_reads_go_on(bench: Ben
         client.set_acls("/", OPEN_ACL_UNSAFE)
 
 
-async def test_a_write_that_was_lost_would_be_noticed(bench: Bench, client: Any) -> None:
+async def test_a_write_that_was_lost_would_be_noticed(bench: Bench, client: Any, monkeypatch) -> None:
     victim = await bench.follower()
     probe = bench.probe(writes=True)
     await until("writes", lambda: all(s.writes > 3 for s in probe.summary().sessions))
     (mine,) = [n for n in client.get_children("/") if n.startswith("zktui-probe-") and n.endswith(victim)]
-    bench.servers.kill(victim)
-    # As if the ensemble had forgotten what it acknowledged.
-    client.retry(client.set, f"/{mine}", b"1")  # it may have been a client of the victim
+
+    def refuse(*_):
+        raise DialError("not yet")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(bench.dialer, "dial", refuse)  # the probe compares once, when it connects again
+        bench.servers.kill(victim)
+        # As if the ensemble had forgotten what it acknowledged.
+        client.retry(client.set, f"/{mine}", b"1")  # it may have been a client of the victim
     bench.tell(probe, **{victim.replace("-", "_"): "Pending"})
     await until("it to be noticed", lambda: any(s.lost_writes for s in probe.summary().sessions))
     (told,) = [s for s in (await probe.stop()).sessions if s.lost_writes]
