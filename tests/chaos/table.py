@@ -24,7 +24,7 @@ Held to in every line: nothing is called a fault of zktui's own; whoever fails s
 next; no member is moved that did not have to be, none twice, never two at once; each cordon is taken back or named; the
 journal says how it ended; and what was left half done can be ended once the trouble is over.
 
-A soak fails if its last third holds 5 % more memory than its second, or if it ends with over three file descriptors more
+A soak fails if its last third holds 5 % more memory than its second, or if it ends with over 3 file descriptors more
 than at an earlier rest. Run it on a quiet machine: on a busy one zktui dials ahead, at three descriptors a connection.
 """
 COLUMNS = "| trouble | requests hit | exit | after | last words |\n|---|--:|--:|--:|---|"
