@@ -138,8 +138,9 @@ def blocked_by_the_budget(stage: RealStage, terminal: Terminal, before: dict[str
     assert node == before["zk-2"]
     terminal.wait("2 of 3 voters serve")
     drain(terminal, node)
-    screen = terminal.wait("BLOCKED", "zk-pdb allows 0: needs 2 healthy, has 2", "so that zk-1 can schedule")
-    offered = re.search(r" u +uncordon (node-\d) so that zk-1 can schedule", screen)
+    offer = re.compile(r" u +uncordon (node-\d) so that zk-1 can schedule")
+    screen = terminal.wait("BLOCKED", "zk-pdb allows 0: needs 2 healthy, has 2", offer)
+    offered = offer.search(screen)
     assert offered is not None, screen
     assert offered[1] in held
     # Before its first gate a run has changed nothing.

@@ -51,7 +51,7 @@ def test_context_and_namespace_are_switched_from_within(stage, contexts, tmp_pat
         switch("Down", "n")
         terminal.wait("for all")
         terminal.press("kafka", "Enter")
-        assert "READ-ONLY" not in terminal.wait("no ZooKeeper ensemble in namespace kafka")
+        terminal.wait("no ZooKeeper ensemble in namespace kafka", without="READ-ONLY")
         terminal.press("q")
         assert terminal.exit_code() == 0
 

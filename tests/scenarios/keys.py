@@ -57,15 +57,20 @@ class Terminal:
     def screen(self) -> str:
         return self._tmux("capture-pane", "-p")
 
-    def wait(self, *texts: str, deadline: float = 30.0) -> str:
-        """The screen once it shows all of the texts. Fails with the screen as it is."""
+    def wait(self, *texts: str | re.Pattern[str], without: str | None = None, deadline: float = 30.0) -> str:
+        """The screen once it shows all of the texts, and not `without`. Fails with the screen as it is.
+
+        Widgets are painted one by one, so the rest of that screen may be a frame old: name all that is expected.
+        """
 
         def shown() -> str | None:
             screen = self.screen()
-            return screen if all(text in screen for text in texts) else None
+            found = all(text in screen if isinstance(text, str) else text.search(screen) for text in texts)
+            return screen if found and (without is None or without not in screen) else None
 
+        what = " and ".join(map(str, texts)) + (f", without {without}" if without is not None else "")
         try:
-            return eventually(" and ".join(texts), shown, deadline, 0.1)
+            return eventually(what, shown, deadline, 0.1)
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self.screen()}") from None
 

@@ -28,8 +28,7 @@ def test_by_keys(stage: Stage, api: Api, folder: Path) -> None:
         terminal.press("4")
         terminal.wait("· not run  11 Maintenance", "Not run yet: c runs this chapter, r runs all.")
         terminal.press("r")
-        screen = terminal.wait("looked at", "2 Identity", deadline=90.0)
-        assert re.search(r"✓ pass +2 Identity", screen), screen
+        screen = terminal.wait("looked at", re.compile(r"✓ pass +2 Identity"), without="not run", deadline=90.0)
         assert "✗" not in screen, "nothing fails on a healthy ensemble"
         terminal.press("End")
         terminal.wait("11 Maintenance · maintenance.order", "first: zktui maintain", "lands on")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 import sys
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -99,7 +100,7 @@ def test_on_the_screen(stage: Stage, api: Api, folder: Path) -> None:
     try:
         terminal.wait("quorum 3/3", "Logs  zk-0 zk-1 zk-2 · follow", "INFO")
         api.delete(f"{PODS}/{name}")
-        screen = terminal.wait(f"{name} has a new pod", deadline=90.0)
+        screen = terminal.wait(re.compile(rf"{name} has a new pod.*\(uid \w+\)"), deadline=90.0)
         uid = pod(api, name)["metadata"]["uid"]
         assert f"(uid {uid[:8]})" in screen
         terminal.wait("quorum 3/3", deadline=60.0)

@@ -95,8 +95,7 @@ def test_a_terminal_that_is_too_small_and_one_that_is_just_large_enough(stage: S
     try:
         terminal.wait("too small: 60 x 19", "60 x 20")
         terminal.resize(60, 20)
-        screen = terminal.wait("quorum 3/3", "zk-pdb", "allows 1", "zk-0", "zk-1", "zk-2")
-        assert "too small" not in screen
+        terminal.wait("quorum 3/3", "zk-pdb", "allows 1", "zk-0", "zk-1", "zk-2", without="too small")
         terminal.resize(59, 24)
         terminal.wait("too small: 59 x 24")
         terminal.resize(120, 36)
