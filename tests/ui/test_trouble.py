@@ -282,16 +282,20 @@ async def test_another_ensembles_death_is_on_the_screen(world: World, session: S
         assert text[len(lines)].endswith("since 14:13:20  e ensembles")
 
 
-async def test_what_a_login_needs_is_on_the_screen_to_its_end(world: World, session: Session) -> None:
+@pytest.mark.parametrize("kinds", [SERVER, (Kind.NODES,), (Kind.MEMBERS,)], ids=["all", "one list", "members"])
+async def test_what_a_login_needs_is_on_the_screen_to_its_end(world: World, session: Session, kinds) -> None:
+    """Watches outlive the login that opened them: at first only the way to the members fails."""
     why = "The credential plugin /usr/local/bin/sso failed with exit code 255: the token of prod has expired. " * 2
     async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:
         await painted(pilot)
-        for kind in SERVER:
-            world.lost(kind, why + "Run aws sso login --profile prod")
-        await painted(pilot)
+        for _ in range(2):
+            for kind in kinds:
+                world.lost(kind, why + "Run aws sso login --profile prod")
+            await painted(pilot)
+            world.clock.advance(LONG)
         text = " ".join(screen_text(pilot).split())
         assert "/usr/local/bin/sso failed with exit code 255" in text
-        assert "Run aws sso login --profile prod)" in text
+        assert "Run aws sso login --profile prod" in text
 
 
 async def test_the_list_of_ensembles_opens_at_the_one_that_died(world: World, session: Session) -> None:

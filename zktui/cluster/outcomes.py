@@ -14,12 +14,16 @@ from zktui.cluster import wire
 from zktui.cluster.proxies import ProxyFailed
 from zktui.core.ports import Cause, Refused, Unanswered
 from zktui.core.text import printable
+from zktui.secrecy import without_secrets
 
 _WARNING = re.compile(r'\d{3} \S+ "((?:[^"\\]|\\.)*)"')
 # A gateway's verdicts, and those of an API server that could not find out what its storage did.
 _UNDECIDED_CODES = frozenset({408, 502, 503, 504})
 _UNDECIDED_REASONS = frozenset({"Timeout", "ServerTimeout"})
 _UNDECIDED_TEXTS = ("etcdserver", "timed out", "deadline exceeded", "context canceled")
+_SEARCHED = 16_384
+"""Bytes of a page in which secrets are looked for: more than a gateway takes for a header."""
+_BARE_401 = ("", "Unauthorized", "HTTP 401")
 _READ_STATUS = wire.decoder(wire.Status)
 
 
@@ -28,8 +32,7 @@ def refused(code: int, headers: HTTPHeaderDict, body: bytes, at: float, *, chang
     try:
         status = _READ_STATUS.decode(body)
     except wire.UNREADABLE:
-        text = " ".join(body[:400].decode("utf-8", "replace").split())
-        status = wire.Status(code=code, message=text.rstrip(".") or f"HTTP {code}")
+        status = wire.Status(code=code, message=_beginning(body).rstrip(".") or f"HTTP {code}")
     if code < 400 and (target := headers.get("Location")):
         page = printable(re.split(r"[?#]", target)[0][:200])  # a login page's query may hold secrets
         status = wire.Status(code=code, message=f"it redirects to {page}, and zktui follows no redirect")
@@ -47,10 +50,20 @@ def refusal(status: wire.Status, code: int, at: float, retry_after: float | None
 def message_of(body: bytes) -> str:
     """What a refusal's body says in one line, be it a Status or anything else."""
     try:
-        text = _READ_STATUS.decode(body).message
+        text = without_secrets(_READ_STATUS.decode(body).message)
     except wire.UNREADABLE:
-        text = body[:400].decode("utf-8", "replace")
+        text = _beginning(body)
     return printable(" ".join(text.split()))
+
+
+def _beginning(page: bytes) -> str:
+    """Of a gateway's page, which may repeat the request. Secrets go first: one that is cut is not recognised."""
+    return " ".join(without_secrets(page[:_SEARCHED].decode("utf-8", "replace"))[:400].split())
+
+
+def unauthorized(why: str) -> str:
+    """A 401 in words. `why` is what is known beyond the code, such as a plugin's message."""
+    return f"the API server does not accept the credentials (401): {'log in again' if why in _BARE_401 else why}"
 
 
 def is_status(body: bytes) -> bool:

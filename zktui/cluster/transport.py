@@ -179,10 +179,13 @@ class Transport:
         content_type: str = JSON,
         query: Query | None = None,
     ) -> Reply[T]:
-        """A change that is sent again as long as the server is too busy to look at it. Not for evictions, whose 429 is
-        their budget's answer."""
+        """A change that is sent again as long as the server is too busy to look at it, and once with a renewed login.
+        Not for evictions, whose 429 is their budget's answer."""
+        renewed = False
         while isinstance(reply := self.change(method, path, body, decode, content_type, query), Refused):
-            if reply.code != 429 or not patience.outlasts(reply):
+            if reply.code == 401 and not renewed and self.access.renew():
+                renewed = True
+            elif reply.code != 429 or not patience.outlasts(reply):
                 break
         return reply
 

@@ -134,19 +134,26 @@ class Upgrades:
             raise
 
     def _error(self, refusals: Sequence[_No]) -> DialError:
-        """What each on the way said, once."""
-        told: dict[tuple[str, str], dict[str, None]] = {}
-        for no in refusals:
-            said = f"{no.said} ({no.status})" if no.status else no.said
-            told.setdefault((no.hop, said), {})[no.way.name] = None
-        text = "; ".join(
-            f"{hop} refuses {' and '.join(names)}: {said}" if hop else said for (hop, said), names in told.items()
-        )
+        if all(no.status == 401 for no in refusals):  # it is the login, whoever says so
+            text = outcomes.unauthorized(self._access.trouble or refusals[0].said)
+        else:
+            text = _told(refusals)
         if any(no.status == 403 and not no.hop for no in refusals):
             text += f"; it takes a role with get and create on pods/{self._subresource}"
         error = DialError(text)
         error.status = next((no.status for no in refusals if not no.hop), refusals[-1].status)
         return error
+
+
+def _told(refusals: Sequence[_No]) -> str:
+    """What each on the way said, once."""
+    told: dict[tuple[str, str], dict[str, None]] = {}
+    for no in refusals:
+        said = (no.said or "no reason given") + (f" ({no.status})" if no.status else "")
+        told.setdefault((no.hop, said), {})[no.way.name] = None
+    return "; ".join(
+        f"{hop} refuses {' and '.join(names)}: {said}" if hop else said for (hop, said), names in told.items()
+    )
 
 
 def _question(way: Way, path: str, host: str, key: str, who: Sequence[tuple[str, str]]) -> bytes:
@@ -180,7 +187,7 @@ def _refusal(way: Way, status: int, fields: dict[str, str], body: bytes) -> _No:
     if status in (101, 200):
         said = f"it answers as if no {way.name} had been asked for"
     plain = " ".join(re.sub(r"<[^>]*>", " ", said).split())
-    return _No(way, status, plain[:200] or "no reason given", hop)
+    return _No(way, status, plain[:200], hop)
 
 
 def _body(sock: socket.socket, fields: dict[str, str], body: bytes, deadline: float) -> bytes:

@@ -13,7 +13,7 @@ from collections.abc import AsyncGenerator
 from dataclasses import field
 from typing import Any
 
-from zktui.cluster import wire
+from zktui.cluster import outcomes, wire
 from zktui.cluster.access import RENEW_PAUSE
 from zktui.cluster.events import Events
 from zktui.cluster.handover import Outbox
@@ -66,10 +66,7 @@ def _failure(reply: Refused | Unanswered) -> _Failed:
         return _Failed(reply.why)
     match reply.code:
         case 401:
-            why = "" if reply.message == reply.reason else f": {reply.message}"
-            return _Failed(
-                f"the API server does not accept the credentials (401){why}", retry_after=RENEW_PAUSE, passing=False
-            )
+            return _Failed(outcomes.unauthorized(reply.message), retry_after=RENEW_PAUSE, passing=False)
         case 403 | 404 | 405:
             return _Failed(f"{reply.message} ({reply.code})", permanent=True, passing=False)
         case _:

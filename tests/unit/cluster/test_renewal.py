@@ -18,13 +18,16 @@ import pytest
 import yaml
 from aiohttp import web
 
-from tests.unit.cluster.apiserver import ApiServer, always, node, refusal
+from tests.unit.cluster.apiserver import ApiServer, always, node, refusal, status
 from tests.unit.cluster.conftest import QUICK, SECURE
 from tests.unit.cluster.test_access import plugin
+from tests.unit.cluster.test_portforward import KEY
+from tests.unit.cluster.test_portforward import PATH as PORT
+from tests.unit.cluster.test_upgrades import saying_no
 from zktui.cluster import access, oidc
 from zktui.cluster.connect import Connection, connect
 from zktui.cluster.transport import Timeouts
-from zktui.core.ports import Answer, Refused, Reply, Unanswered
+from zktui.core.ports import Answer, DialError, Refused, Reply, Unanswered, Where
 from zktui.demo.certificates import Certificate
 
 pytestmark = SECURE
@@ -72,14 +75,14 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     return made
 
 
-def only(server: ApiServer, *tokens: str) -> None:
+def only(server: ApiServer, *tokens: str, method: str = "GET") -> None:
     """The server takes these and no others, and answers with the one that came."""
 
     async def handler(request: web.Request) -> web.StreamResponse:
         token = request.headers.get("Authorization", "").removeprefix("Bearer ")
         return web.json_response(node(token)) if token in tokens else refusal(401, "Unauthorized", "Unauthorized")
 
-    server.on("GET", "/api/v1/nodes/a", handler)
+    server.on(method, "/api/v1/nodes/a", handler)
 
 
 def asked(connection: Connection) -> str | Reply[object]:
@@ -212,6 +215,53 @@ def test_a_failed_early_renewal_changes_nothing_and_is_told_in_the_end(
     assert isinstance(reply, Unanswered)
     whole = "Please log in: " + "at https://login.example " * 30 + "␇with code 12"
     assert f"plugin failed with exit code 7: {whole}" in reply.why
+
+
+@pytest.mark.parametrize("body", [json.dumps(status(401, "Unauthorized", "Unauthorized")), ""], ids=["status", "bare"])
+def test_the_way_to_a_member_says_why_there_is_no_new_login(
+    server: ApiServer, tmp_path: Path, begin: Open, body: str
+) -> None:
+    """Watches outlive their login, so on the screen nothing else meets its end for minutes."""
+    for method in ("GET", "POST"):
+        server.on(method, PORT, saying_no(401, body))
+    gives(tmp_path, token="one")
+    connection = begin(server.kubeconfig(tmp_path, changing(tmp_path)))
+    with pytest.raises(DialError, match=r"^the API server does not accept the credentials \(401\): log in again$"):
+        connection.dialer.dial(KEY, 2181, 10.0)
+    (tmp_path / "next").write_text("echo run sso login >&2; exit 7\n")
+    with pytest.raises(DialError, match=r"credentials \(401\): The .* exit code 7: run sso login$") as error:
+        connection.dialer.dial(KEY, 2181, 10.0)
+    assert error.value.status == 401
+
+
+@pytest.mark.parametrize("next_token", ["two", "refused too"])
+def test_an_apply_that_meets_the_end_of_a_login_is_sent_once_more(
+    server: ApiServer, tmp_path: Path, begin: Open, next_token: str
+) -> None:
+    only(server, "two", method="PATCH")
+    gives(tmp_path, token="one")
+    connection = begin(server.kubeconfig(tmp_path, changing(tmp_path)))
+    gives(tmp_path, token=next_token)
+    reply = asyncio.run(connection.objects.apply(Where("/api/v1", "nodes", namespaced=False), node("a")))
+    assert isinstance(reply, Answer if next_token == "two" else Refused)
+    assert len(server.requests("/api/v1/nodes/a")) == 2
+
+
+@pytest.mark.parametrize("before", [0, 170, 370], ids="{} bytes before it".format)
+def test_a_gateway_that_repeats_a_long_token_gives_none_of_it_away(
+    server: ApiServer, tmp_path: Path, begin: Open, before: int
+) -> None:
+    """Such a page is cut short, and a token that is cut is not recognised any more."""
+    token = "k8s-aws-v1." + "PLANTED" * 200
+    page = saying_no(403, f"{'x' * before} denied {token}")
+    for method, path in (("GET", PORT), ("POST", PORT), ("GET", "/api/v1/nodes/a")):
+        server.on(method, path, page)
+    connection = begin(server.kubeconfig(tmp_path, f"{{token: {token}}}"))
+    with pytest.raises(DialError) as error:
+        connection.dialer.dial(KEY, 2181, 10.0)
+    for told in (str(error.value), str(asked(connection))):
+        assert "denied" in told or "x" * 100 in told
+        assert "PLANTED" not in told
 
 
 def test_a_renewed_certificate_makes_new_connections(

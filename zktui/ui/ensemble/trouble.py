@@ -144,10 +144,10 @@ def _of_sources(view: View) -> Iterator[Trouble]:
         yield Trouble(f"The API server is unavailable: pods and nodes are old ({why})", cut, whole=True)
     elif cut:
         what = f"The {'list' if len(cut) == 1 else 'lists'} of {listed(cut)} can't be renewed: {why}"
-        yield Trouble(what, cut, grave=False)
+        yield Trouble(what, cut, grave=False, whole=True)
     asked = view.sources.get(Kind.MEMBERS)
     if asked is not None and asked.state is SourceState.STALE:
-        yield Trouble(f"No member can be reached: {asked.why}", (Kind.MEMBERS,), grave=False)
+        yield Trouble(f"No member can be reached: {asked.why}", (Kind.MEMBERS,), grave=False, whole=True)
 
 
 def _out(ensemble: EnsembleView, view: View, helpers: Helpers) -> tuple[Missing, ...]:
