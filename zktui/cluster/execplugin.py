@@ -109,11 +109,12 @@ def _await(process: subprocess.Popen[bytes], command: str, *, foreground: bool) 
     shown, waited = 0, 0.0
     try:
         while True:
+            ended = process.poll() is not None  # before the wait: what it wrote last is read during it
             try:
                 output, said = process.communicate(timeout=PATIENCE)
                 return output, _harmless((said or b"").decode("utf-8", "replace"))
             except subprocess.TimeoutExpired as running:
-                if process.poll() is not None:  # it has left somebody behind who keeps its pipes
+                if ended:  # it has left somebody behind who keeps its pipes
                     return running.output or b"", _harmless((running.stderr or b"").decode("utf-8", "replace"))
                 waited += PATIENCE
                 if foreground:

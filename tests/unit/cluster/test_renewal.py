@@ -172,6 +172,27 @@ def test_a_slow_plugin_renews_beside_the_requests(server: ApiServer, tmp_path: P
     at_last(connection, "two")
 
 
+def test_a_plugin_that_ends_just_as_it_is_looked_after_is_heard(
+    server: ApiServer, tmp_path: Path, begin: Open, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It answers and exits between the end of a wait for its output and the question whether it still runs."""
+    only(server, "one")
+    gives(tmp_path, token="one")
+    (tmp_path / "hold").touch()
+
+    class Late(subprocess.Popen):
+        def communicate(self, *arguments, **more):
+            try:
+                return super().communicate(*arguments, **more)
+            except subprocess.TimeoutExpired:
+                (tmp_path / "hold").unlink(missing_ok=True)
+                self.wait()
+                raise
+
+    monkeypatch.setattr(subprocess, "Popen", Late)
+    assert asked(begin(server.kubeconfig(tmp_path, changing(tmp_path)))) == "one"
+
+
 @pytest.mark.parametrize("told", [True, False])
 def test_one_renewal_serves_all_that_ask_at_once(
     server: ApiServer, tmp_path: Path, begin: Open, clock: Clock, monkeypatch: pytest.MonkeyPatch, told: bool
@@ -221,7 +242,6 @@ def test_a_failed_early_renewal_changes_nothing_and_is_told_in_the_end(
 def test_the_way_to_a_member_says_why_there_is_no_new_login(
     server: ApiServer, tmp_path: Path, begin: Open, body: str
 ) -> None:
-    """Watches outlive their login, so on the screen nothing else meets its end for minutes."""
     for method in ("GET", "POST"):
         server.on(method, PORT, saying_no(401, body))
     gives(tmp_path, token="one")
