@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import json
+import math
 import random
+import sys
 import threading
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -13,8 +16,9 @@ import yaml
 
 from tests.chaos.storms import Storm
 from tests.scenarios.between import Between
+from tests.scenarios.keys import Terminal
 from tests.scenarios.play import by_name, whole
-from tests.scenarios.stage import Stage
+from tests.scenarios.stage import Stage, has
 
 VERSION = "client.authentication.k8s.io/v1"
 
@@ -78,3 +82,26 @@ def test_a_maintenance_outlives_a_login_a_busy_server_and_a_gateway(stage: Stage
     assert [line["status"] for line in ended.documents()[-1:]] == ["done"]
     after = by_name(whole(stage))
     assert [name for name, member in by_name(before).items() if after[name]["uid"] != member["uid"]] == [victim["pod"]]
+
+
+@pytest.mark.skipif(not has("tmux"), reason="tmux is not on the PATH")
+def test_the_screen_says_how_to_log_in_again_and_goes_on_afterwards(stage: Stage, folder: Path) -> None:
+    """Its watches stay open when the login ends, and the plugin takes longer to fail than a member has to answer."""
+    whole(stage)
+    with Between(stage.kubeconfig, folder / "between", lasting=3600) as between:
+        short_logins(between.kubeconfig, 3600, told=False)
+        plugin = between.kubeconfig.with_name("plugin")
+        expired = folder / "expired"
+        advice = "The session has expired. " * 5 + "Run sso login --profile my-company-production"
+        fails = f"if [ -e {expired} ]; then sleep 3; echo '{advice}' >&2; exit 255; fi\ncat"
+        plugin.write_text(plugin.read_text().replace("cat", fails, 1))
+        environment = {**stage.environment(), "KUBECONFIG": str(between.kubeconfig)}
+        with closing(Terminal([sys.executable, "-m", "zktui"], environment, folder, 80, 23)) as terminal:
+            terminal.wait("quorum 3/3")
+            expired.touch()
+            between.logins.update(dict.fromkeys(between.logins, -math.inf))
+            terminal.wait("quorum not known", "(401)", "my-company-production)")
+            expired.unlink()
+            terminal.wait("quorum 3/3", without="(401)", deadline=60.0)
+            terminal.press("q")
+            assert terminal.exit_code() == 0

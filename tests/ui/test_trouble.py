@@ -284,7 +284,6 @@ async def test_another_ensembles_death_is_on_the_screen(world: World, session: S
 
 @pytest.mark.parametrize("kinds", [SERVER, (Kind.NODES,), (Kind.MEMBERS,)], ids=["all", "one list", "members"])
 async def test_what_a_login_needs_is_on_the_screen_to_its_end(world: World, session: Session, kinds) -> None:
-    """Watches outlive the login that opened them: at first only the way to the members fails."""
     why = "The credential plugin /usr/local/bin/sso failed with exit code 255: the token of prod has expired. " * 2
     async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:
         await painted(pilot)

@@ -2,7 +2,8 @@
 
 A watch may be quiet for a minute (bookmarks come about that often), and TCP keepalive proves only the first hop's
 kernel. So one cheap request is asked of the server, shared by all streams: the network, the proxies on the way and the
-server's own health (`/livez`, which includes its storage) are proven at each beat.
+server's own health (`/livez`, which includes its storage) are proven at each beat. So is the login: a watch outlives
+the one that opened it, and would say nothing of its end for minutes.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
+from zktui.cluster import outcomes
 from zktui.cluster.transport import Transport
 from zktui.core.frozen import frozen
 from zktui.core.ports import Refused
@@ -76,6 +78,10 @@ class Heartbeat:
         failed = self._transport.probe(self.PATH, self._beat.timeout)
         if failed is None:
             return ""
+        if isinstance(failed, Refused) and failed.code == 401:
+            # It is the login only if a path that took it at the start refuses it too.
+            again = self._transport.probe("/version", self._beat.timeout)
+            return outcomes.unauthorized(again.message) if isinstance(again, Refused) and again.code == 401 else ""
         if isinstance(failed, Refused):
             # Any reply but a failure proves the server: it may hide /livez, or not know it.
             return f"the API server is not well (HTTP {failed.code} on {self.PATH})" if failed.code >= 500 else ""

@@ -217,6 +217,25 @@ async def test_a_server_that_freezes_before_the_watch_is_open_is_noticed_too(ser
     assert "did not answer in time" in lost.why
 
 
+async def unauthorized(_: web.Request) -> web.StreamResponse:
+    return refusal(401, "Unauthorized", "Unauthorized")
+
+
+async def test_the_end_of_a_login_is_noticed_while_its_watch_goes_on(server: ApiServer, open_to: Open) -> None:
+    server.on("GET", "/livez", unauthorized)
+    server.on("GET", "/version", unauthorized)
+    server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
+    lost = (await gather(open_to(), count(Lost, 1)))[-1]
+    assert isinstance(lost, Lost)
+    assert lost.why == "the API server does not accept the credentials (401): log in again"
+
+
+async def test_a_gateway_that_hides_the_health_behind_a_401_ends_no_watch(server: ApiServer, open_to: Open) -> None:
+    server.on("GET", "/livez", unauthorized)
+    server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
+    assert kinds(await gather(open_to(), count(Alive, 3))) == ["Reset"]
+
+
 async def test_a_quiet_source_is_told_to_be_alive(server: ApiServer, open_to: Open) -> None:
     server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
     found = await gather(open_to(), count(Alive, 3))

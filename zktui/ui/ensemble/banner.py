@@ -91,7 +91,7 @@ def trouble_lines(trouble: Trouble, since: str, *, keys: bool, room: int) -> lis
     if not trouble.whole or what.cells <= beside or beside < SHORTEST:
         return [line]
     ((text, tone),) = ((printable(piece.text), piece.tone) for piece in what.pieces)
-    first = wrap(text, beside)[0]
+    first = wrap(text, beside, break_on_hyphens=False)[0]  # flags and names are to be typed
     rest = wrap(
         text[len(first) :].lstrip(),
         room,
@@ -99,6 +99,7 @@ def trouble_lines(trouble: Trouble, since: str, *, keys: bool, room: int) -> lis
         subsequent_indent="  ",
         max_lines=MOST - 1,
         placeholder="…",
+        break_on_hyphens=False,
     )
     lines = [Line((Part((Piece(part, tone),), cut=True),)) for part in rest]
     return [Line((Part((Piece(first, tone),), cut=True),), line.right), *lines]
