@@ -6,14 +6,17 @@ import re
 import socket
 import subprocess
 from collections.abc import Generator
+from contextlib import closing
+from pathlib import Path
 
 import pytest
 
+from tests.scenarios.between import Between
 from tests.scenarios.play import needs_kubectl, whole
 from tests.scenarios.stage import Stage, eventually
 from zktui.cluster.connect import Connection, connect
 from zktui.core.kube import PodKey
-from zktui.core.ports import DialError
+from zktui.core.ports import Answer, DialError
 
 
 @pytest.fixture
@@ -39,6 +42,30 @@ def test_every_members_port(stage: Stage, connection: Connection) -> None:
             assert ask(sock, b"ruok") == b"imok"
         with connection.dialer.dial(PodKey("default", member["pod"], member["uid"]), 2181, 10.0) as sock:
             assert f"Mode: {member['role']}".encode() in ask(sock, b"srvr").splitlines()
+
+
+@pytest.mark.parametrize("refused", [1, 1000], ids=["the first WebSocket", "every WebSocket"])
+async def test_by_spdy(stage: Stage, folder: Path, refused: int) -> None:
+    """Within a WebSocket where the server speaks that, and bare: a short answer, a long one, and a command."""
+    member = whole(stage)["members"][0]
+    pod = PodKey("default", member["pod"], member["uid"])
+    fates = [(f"^GET .*/{what}", "forbidden") for what in ("portforward", "exec")] * refused
+    with (
+        Between(stage.kubeconfig, folder / "between", fates) as between,
+        closing(connect(str(between.kubeconfig))) as connection,
+    ):
+        for word, said in ((b"ruok", b"imok"), (b"mntr", b"zk_server_state")):
+            with connection.dialer.dial(pod, 2181, 10.0) as sock:
+                assert said in ask(sock, word)
+        ran = await connection.executor.run(pod, "kubernetes-zookeeper", ["cat", "/var/lib/zookeeper/data/myid", "/no"])
+    assert isinstance(ran, Answer), ran
+    assert (ran.value.code, ran.value.out, ran.value.err) == (
+        1,
+        f"{member['myid']}\n",
+        "cat: /no: No such file or directory\n",
+    )
+    assert between.came("^POST .*/exec")
+    assert refused == 1 or len(between.came("^POST .*/portforward")) == 2
 
 
 def test_many_at_once(stage: Stage, connection: Connection) -> None:

@@ -22,7 +22,7 @@ from zktui.core.text import printable
 from zktui.errors import ZktuiError
 
 IN_VAIN = 30.0
-"""Seconds for which only the first protocol is tried where all were refused: a broken pod is asked for each second."""
+"""Seconds for which only one protocol is tried where all were refused: a broken pod is asked for each second."""
 _OF_PROTOCOL = re.compile(r"upgrad|protocol|websocket|spdy", re.IGNORECASE)
 
 
@@ -50,7 +50,9 @@ class _No:
 
     @property
     def final(self) -> bool:
-        """It is about the pod or the user, not about the protocol."""
+        """It is about the pod, the user or the server's load, not about the protocol."""
+        if self.status == 429:
+            return True
         if self.hop or self.status == 403:
             return False
         return not (self.status == 400 and _OF_PROTOCOL.search(self.said))
@@ -62,8 +64,11 @@ class Upgrades:
     def __init__(self, access: Access, subresource: str, ways: Sequence[Way]) -> None:
         self._access = access
         self._subresource = subresource
-        self._ways: tuple[Way, ...] = tuple(ways)
-        """The first is the one that worked last, or that has not been refused yet."""
+        self._ways = tuple(ways)
+        self._worked = self._ways[0]
+        """The one that got through last; before any has, the best."""
+        self._next = self._worked
+        """Where the next search begins: there, or where one that is under way or ran out of time has got to."""
         self._vain: dict[str, float] = {}
         """By path, until when."""
 
@@ -73,27 +78,29 @@ class Upgrades:
         Raises DialError in `timeout` s; its status is that of a refusal.
         """
         deadline = time.monotonic() + timeout
-        known = self._ways
+        search = self._vain.get(path, 0.0) <= time.monotonic()
+        first = self._ways.index(self._next)
         refusals: list[_No] = []
-        for place, way in enumerate(known[:1] if self._vain.get(path, 0.0) > time.monotonic() else known):
-            if place:
+        for way in self._ways[first:] + self._ways[:first] if search else (self._worked,):
+            if refusals:
                 # Who asks next begins here, also when our time ends before the answer: a slow network is learned too.
-                self._ways = known[place:] + known[:place]
+                self._next = way
             try:
                 found = self._try(way, path, deadline)
             except DialError:
                 if time.monotonic() < deadline:  # the server itself is away: that shows nothing of protocols
-                    self._ways = known
+                    self._next = self._worked
                 raise
             if not isinstance(found, _No):
+                self._next = self._worked = way
                 return (*found, way)
             refusals.append(found)
             if found.final:
                 break
-        else:
+        if search and not refusals[-1].final:
             now = time.monotonic()
             self._vain = {key: until for key, until in self._vain.items() if until > now} | {path: now + IN_VAIN}
-        self._ways = known
+        self._next = self._worked
         raise self._error(refusals)
 
     def _try(self, way: Way, path: str, deadline: float) -> tuple[socket.socket, bytes] | _No:

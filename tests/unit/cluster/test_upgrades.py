@@ -8,23 +8,27 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import queue
 import random
 import socket
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from aiohttp import web
 
+from tests.scenarios.stage import eventually
 from tests.unit.cluster.apiserver import ApiServer, Handler, cut, in_turn, refusal, status
 from tests.unit.cluster.test_execs import PATH as EXEC
 from tests.unit.cluster.test_portforward import KEY
 from tests.unit.cluster.test_portforward import PATH as PORT
 from tests.unit.demo.conftest import FakeRuntime, member
 from zktui import spdy
+from zktui.cluster import upgrades
 from zktui.cluster.channels import Numbered
 from zktui.cluster.connect import Connection
 from zktui.cluster.streams import Streams, Tunnelled
@@ -212,6 +216,64 @@ def test_a_server_that_restarts_changes_no_protocol(server: ApiServer, open_to: 
 
 
 NGINX = GATEWAYS["nginx"]
+
+
+def test_the_protocol_that_worked_is_first_again_after_an_outage(server: ApiServer, open_to: Open, echo: int) -> None:
+    """Members are asked side by side, so one begins while another is trying the next protocol. A server before 1.30
+    knows no tunnel."""
+    working = gateway(saying_no(403, ""), "WebSocket", serve_portforward)
+    dialer = open_to().dialer
+    server.on("GET", PORT, working)
+    dialer.dial(KEY, echo, 3.0).close()
+    came, go = queue.Queue(), [threading.Event(), threading.Event()]
+    turns = iter(go)
+
+    async def down(request: web.Request) -> web.StreamResponse:
+        if way_of(request) == "tunnel":
+            turn = next(turns)
+            came.put(None)
+            await asyncio.to_thread(turn.wait, 10)
+        return await GATEWAYS["bad gateway"](request)
+
+    for method in ("GET", "POST"):
+        server.on(method, PORT, down)
+    with ThreadPoolExecutor(2) as pool:
+        dials = []
+        for _ in go:
+            dials.append(pool.submit(dialer.dial, KEY, echo, 20.0))
+            came.get(timeout=10)
+        for turn, dial in zip(go, dials, strict=True):
+            turn.set()
+            assert isinstance(dial.exception(), DialError)
+    server.on("GET", PORT, working)
+    dialer.dial(KEY, echo, 3.0).close()
+
+
+def test_all_protocols_are_tried_again_however_often_it_is_asked(
+    server: ApiServer, open_to: Open, echo: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(upgrades, "IN_VAIN", 1.0)
+    for method in ("GET", "POST"):
+        server.on(method, PORT, GATEWAYS["bad gateway"])
+    dialer = open_to().dialer
+    with pytest.raises(DialError):
+        dialer.dial(KEY, echo, 3.0)
+    server.on("POST", PORT, pod_of(serve_portforward))
+
+    def reached() -> bool:
+        with contextlib.suppress(DialError), dialer.dial(KEY, echo, 3.0):
+            return True
+        return False
+
+    assert eventually("SPDY to be tried again", reached, 10.0, 0.05)
+
+
+def test_a_busy_gateway_is_not_asked_in_other_protocols(server: ApiServer, open_to: Open) -> None:
+    """An API server's own 429 is plain text too."""
+    server.on("GET", PORT, saying_no(429, "Too many requests, please try again later."))
+    with pytest.raises(DialError, match="Too many requests"):
+        open_to().dialer.dial(KEY, 2181, 3.0)
+    assert len(server.seen) == 1
 
 
 @pytest.mark.parametrize(
