@@ -273,10 +273,10 @@ class MemberWatcher:
             if before:  # nothing else would end the staleness of the configuration for a while
                 now.configurations = {key: _Configuration() for key in now.configurations}
             return tuple(deltas)
-        if before:
-            return ()  # each answer would make the sources live again, and none of them says anything new
-        unknown = [Polled(key, told, seen) for key, told in self._unreached(now)]
-        return (*unknown, *(Lost(kind, now.lost, seen) for kind in self.kinds))
+        lost = tuple(Lost(kind, now.lost, seen) for kind in self.kinds)
+        if before:  # each answer would make the sources live again, and only another reason is news
+            return lost if now.lost != before else ()
+        return (*(Polled(key, told, seen) for key, told in self._unreached(now)), *lost)
 
     def _unreached(self, now: _Round) -> Iterator[tuple[EnsembleKey, tuple[MemberReport, ...]]]:
         """All members as unknown: when none can be reached, silence is not theirs."""

@@ -73,6 +73,7 @@ class FakeMembers:
         self.asked: list[tuple[float, str, bool]] = []
         self.at_once: dict[str, int] = {}
         self.most_at_once = 0
+        self.why = "the API server is slow"
         self.configs: list[tuple[float, tuple[str, ...]]] = []
         self.config_reply: EnsembleConfig | None = CONFIG
 
@@ -86,7 +87,7 @@ class FakeMembers:
         finally:
             self.at_once[pod.name] -= 1
         if pod.name in self.unreached:
-            return Look(MemberReport(pod.key, asked, Mode.SILENT, error="the API server is slow"), reached=False)
+            return Look(MemberReport(pod.key, asked, Mode.SILENT, error=self.why), reached=False)
         mode = Mode.LEADER if pod.name == "zk-2" else Mode.FOLLOWER
         told = MemberDetail(watches=7) if detail else None
         took = self.clock.now() - asked
@@ -232,6 +233,16 @@ async def test_no_way_to_any_member_is_lost_once_and_ends_with_the_first_answer(
         await watched.clock.run(2.0)
     again = [delta for at, batch in watched.batches if at > 7.5 for delta in batch]
     assert {type(delta) for delta in again} == {Polled, Configured}
+
+
+async def test_the_reason_why_none_is_reached_is_the_present_one() -> None:
+    async with watching() as watched:
+        watched.members.unreached = {"zk-0", "zk-1", "zk-2"}
+        await watched.clock.run(4.0)
+        watched.members.why = "not permitted"
+        await watched.clock.run(6.0)
+    told = [delta.why for delta in watched.of(Lost) if delta.kind is Kind.MEMBERS]
+    assert told == ["the API server is slow", "not permitted"]
 
 
 async def test_one_member_that_is_reached_makes_the_silence_of_the_others_theirs() -> None:
