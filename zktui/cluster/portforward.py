@@ -16,7 +16,7 @@ import ssl
 import threading
 import time
 from collections import Counter, deque
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING
@@ -32,7 +32,7 @@ from zktui.core.ports import DialError
 from zktui.core.ports.ways import WayLost
 
 if TYPE_CHECKING:
-    from _typeshed import WriteableBuffer
+    from _typeshed import ReadableBuffer, WriteableBuffer
 
 DATA, ERROR = 0, 1
 TUNNEL = Way("WebSocket", ("SPDY/3.1+portforward.k8s.io",))
@@ -57,7 +57,7 @@ class ForwardedSocket(socket.socket):
     """The caller's end; fulfils `core.ports.ways.Confirming`.
 
     Where the port could not be reached at all, `recv` raises DialError, not an end of file: WayLost where the
-    connection broke before the pod's side had said anything.
+    connection broke before the pod's side had said anything. So does `sendall`, in place of a broken pipe.
     """
 
     fate: _Fate
@@ -65,17 +65,33 @@ class ForwardedSocket(socket.socket):
     def confirmed(self) -> float | None:
         return self.fate.confirmed
 
+    def sendall(self, data: ReadableBuffer, flags: int = 0, /) -> None:
+        with self._blaming_the_way():
+            super().sendall(data, flags)
+
     def recv(self, bufsize: int, flags: int = 0, /) -> bytes:
-        data = super().recv(bufsize, flags)
+        with self._blaming_the_way():
+            data = super().recv(bufsize, flags)
         if not data and bufsize:
             self._complain()
         return data
 
     def recv_into(self, buffer: WriteableBuffer, nbytes: int = 0, flags: int = 0) -> int:
-        count = super().recv_into(buffer, nbytes, flags)
+        with self._blaming_the_way():
+            count = super().recv_into(buffer, nbytes, flags)
         if not count:
             self._complain()
         return count
+
+    @contextlib.contextmanager
+    def _blaming_the_way(self) -> Generator[None]:
+        """The pump's end of the pair is closed when the way is lost: that must not look like the server's doing."""
+        try:
+            yield
+        except ConnectionError:
+            if self.fate.lost:
+                self._complain()
+            raise
 
     def _complain(self) -> None:
         if self.fate.why:

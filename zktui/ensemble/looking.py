@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from zktui.core.kube import PodKey
 from zktui.core.ports import Clock, DialError
+from zktui.core.ports.ways import WayLost
 from zktui.core.zookeeper import EVIDENCE_MAX_AGE, MemberReport, Mode
 from zktui.ensemble import adminserver, secured
 from zktui.ensemble.ahead import Ahead
@@ -185,7 +186,7 @@ class Looker:
         latest = EVIDENCE_MAX_AGE if self._ahead.took(pod, port) >= _SLOW else timeout
         try:
             return exchange(taken.sock, "srvr", timeout, latest=latest), asked
-        except Ended as ended:
+        except (Ended, WayLost) as ended:
             if taken.kept:
                 raise _Outlived from ended
             raise

@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import asyncio
 import resource
+import select
 import socket
 import threading
 import time
@@ -102,6 +103,23 @@ def test_a_lost_websocket_is_an_end_and_an_error_where_no_data_came(
         else:
             with pytest.raises(WayLost, match="without a reply"):
                 sock.recv(100)
+
+
+def test_a_way_that_is_lost_before_the_question_is_no_broken_pipe(server: ApiServer, open_to: Open) -> None:
+    """Which would count as the member's silence, and stand in a run's report as an outage."""
+
+    async def lose(request: web.Request) -> web.StreamResponse:
+        ws = await accept(request)
+        await asyncio.sleep(0.05)
+        assert request.transport is not None
+        request.transport.abort()
+        return ws
+
+    server.on("GET", PATH, lose)
+    with dialled(open_to()) as sock:
+        assert select.select([sock], [], [], 5)[0]
+        with pytest.raises(WayLost, match="without a reply"):
+            sock.sendall(b"srvr")
 
 
 def test_an_error_of_the_kubelet_is_told_where_data_was_expected(server: ApiServer, open_to: Open) -> None:

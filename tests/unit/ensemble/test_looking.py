@@ -115,6 +115,22 @@ def test_a_kept_connection_that_lost_its_server_is_not_the_new_servers_silence(
     assert server.asked.count(b"srvr") == 3
 
 
+def test_a_kept_connection_that_lost_its_way_is_replaced(
+    looker: Looker, pool: Ahead, dialer: Long, scripted: Make, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def dial(pod: PodKey, port: int, timeout: float) -> socket.socket:
+        sock = Long.dial(dialer, pod, port, timeout)
+        return Broken(sock, "the proxy was restarted") if len(dialer.dialled) == 2 else sock
+
+    monkeypatch.setattr(dialer, "dial", dial)
+    dialer.takes = 0.1
+    dialer.addresses["zk-0"] = scripted(lambda _word, _sock: SRVR).address
+    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is Mode.LEADER
+    while len(dialer.dialled) < 2 or pool.expected(POD, 2181):
+        time.sleep(0.002)
+    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is Mode.LEADER
+
+
 @pytest.mark.parametrize(("takes", "latest"), [(0.01, 0.7), (0.25, EVIDENCE_MAX_AGE)])
 def test_only_a_slow_way_has_more_time_than_its_server(
     looker: Looker, dialer: Long, scripted: Make, monkeypatch: pytest.MonkeyPatch, takes: float, latest: float
