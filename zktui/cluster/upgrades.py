@@ -187,6 +187,8 @@ def _agreed(way: Way, fields: dict[str, str], key: str) -> bool:
 def _refusal(way: Way, status: int, fields: dict[str, str], body: bytes) -> _No:
     """An API server says no with a Status; anything else comes from somebody before or behind it."""
     said = outcomes.message_of(body)
+    if (status, said) == (400, "Upgrade request required"):  # we did ask for one
+        return _No(way, status, "it does not pass the Upgrade header on to the API server", "a gateway on the way")
     if outcomes.is_status(body):
         return _No(way, status, said or "the API server refused", "")
     name = printable(fields.get("server", "") or fields.get("via", ""))[:40]

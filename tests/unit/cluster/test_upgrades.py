@@ -280,6 +280,7 @@ def test_a_busy_gateway_is_not_asked_in_other_protocols(server: ApiServer, open_
     ("get", "post", "said"),
     [
         (NGINX, NGINX, r"a gateway on the way \(nginx\) refuses WebSocket and SPDY: 400 Bad Request \(400\)"),
+        (upgrade_required, upgrade_required, "^a gateway on the way refuses WebSocket and SPDY: .* Upgrade header"),
         (NGINX, cut, r"\(nginx\) refuses WebSocket: .*; http://127.0.0.1:\d+ refuses SPDY: it closes the"),
         (
             forbidding("get", "pods/portforward"),

@@ -53,6 +53,8 @@ def reading_of(reply: Reply[T], what: str) -> Reading[T]:
             return Reading(at, value, "")
         case Refused(at=at, code=404):
             return Reading(at, None, f"{what} does not exist", absent=True)
+        case Refused(at=at, code=401, message="Unauthorized"):
+            return Reading(at, None, f"{what} can't be read: the login is not accepted, log in again", denied=True)
         case Refused(at=at, code=code, message=message):
             return Reading(at, None, f"{what} can't be read: {message}", denied=code in (401, 403))
         case _:
