@@ -19,6 +19,8 @@ from tests.e2e import cache
 
 MODULES = Path(__file__).parent / "go"
 KUBERNETES = "v1.37.2"
+OTHER_RELEASE = "ZKTUI_KUBERNETES"
+"""Names a folder with the programs of another release of Kubernetes, which run in place of those built here."""
 CONTROL_PLANE = ("kubernetes", "etcd")
 SIMULATED_NODES = ("kwok",)
 REAL_NODES = ("containerd", "cni", "coredns")
@@ -38,6 +40,8 @@ class BuildFailed(Exception):
 
 def binaries(module: str) -> Path:
     """The folder with the programs of one module, built or not yet."""
+    if module == "kubernetes" and (other := os.environ.get(OTHER_RELEASE)):
+        return Path(other).resolve(strict=True)
     folder = MODULES / module
     return cache.folder(module, [*sorted(folder.iterdir()), " ".join(_flags()), *KWOK_STAGES])
 

@@ -23,6 +23,8 @@ fi
 until ip -4 -oneline address show dev eth0 2>/dev/null | grep -q "$address/"; do sleep 0.05; done
 containerd --config "$folder/containerd.toml" > "$logs-containerd.log" 2>&1 &
 until ctr --address /run/containerd/containerd.sock version > /dev/null 2>&1; do sleep 0.2; kill -0 $!; done
-kubelet --config "$folder/kubelet.json" --kubeconfig "$folder/kubeconfig" --root-dir "$folder/kubelet" \
+# Before 1.27 a kubelet takes its runtime from a flag alone.
+runtime=$(kubelet --version | awk -F. '$2 < 27 { print "--container-runtime-endpoint=unix:///run/containerd/containerd.sock" }')
+kubelet $runtime --config "$folder/kubelet.json" --kubeconfig "$folder/kubeconfig" --root-dir "$folder/kubelet" \
   --cert-dir "$folder/pki" --hostname-override "$name" --node-ip "$address" > "$logs-kubelet.log" 2>&1 &
 wait -n
