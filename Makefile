@@ -58,7 +58,7 @@ format: $(VENV)/.dev ## put the code in ruff's format
 	@$(VENV)/bin/ruff check --fix zktui tests
 
 # Scenarios that no node has a say in: what is typed, read from files, imported and printed. `make test` plays them.
-NO_NODES := bad_input loaded places
+NO_NODES := bad_input loaded places throttled
 # 75: this machine can't run a part. The build says why, and the tests of that part are skipped by name.
 e2e: $(VENV)/.dev need-java zookeeper ## the same scenarios on a real Kubernetes built here (NODES=kwok: what needs no kubelet)
 ifeq ($(NODES),kwok)

@@ -101,6 +101,8 @@ def play(stage: Stage, name: str, fault: str, seed: int, folder: Path) -> Seen:
             code, said = _look(stage, environment, storm, mine)
         took = time.monotonic() - began
         wrong = [*_words(code, said, state), *_promises(stage, witness, what, said, code, state)]
+        if code and fault == "429":
+            wrong.append("it did not wait for a busy server")
         if code and what.mends:
             wrong += _mended(stage, what, state)
     if wrong:

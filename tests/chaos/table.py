@@ -22,7 +22,7 @@ API server stands a wire that does this to seven of ten requests, port-forwards 
 
 Held to in every line: nothing is called a fault of zktui's own; whoever fails says what was not changed or what to do
 next; no member is moved that did not have to be, none twice, never two at once; each cordon is taken back or named; the
-journal says how it ended; and what was left half done can be ended once the trouble is over.
+journal says how it ended; and what was left half done can be ended once the trouble is over. A 429 fails no command.
 
 A soak fails if its last third holds 5 % more memory than its second, or if it ends with over 3 file descriptors more
 than at an earlier rest. Run it on a quiet machine: on a busy one zktui dials ahead, at three descriptors a connection.

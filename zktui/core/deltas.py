@@ -75,7 +75,7 @@ class Lost:
     permanent: bool = False
     """True when trying again can't help, such as a missing permission."""
     patience: float = 0.0
-    """Seconds for which it is worth waiting, where it has not spoken yet."""
+    """Seconds for which it is worth waiting until it speaks."""
 
 
 @frozen

@@ -34,7 +34,7 @@ class Freshness:
     """Monotonic seconds of the last word of any kind."""
     why: str = ""
     patience: float = 0.0
-    """Seconds since then for which its first word is worth waiting for."""
+    """Seconds since then for which its next word is worth waiting for."""
 
 
 @frozen
@@ -115,9 +115,9 @@ class View:
         return all(k in self.sources and self.sources[k].state is not SourceState.STARTING for k in first)
 
     def listed(self, now: float) -> bool:
-        """As `loaded`, and no source that has failed is about to give its first answer after all."""
-        silent = (f for f in self.sources.values() if f.state is SourceState.STALE and f.heard_at == float("-inf"))
-        return self.loaded and all(now - f.since >= f.patience for f in silent)
+        """As `loaded`, and no source that has failed is about to answer after all."""
+        failed = (f for f in self.sources.values() if f.state is SourceState.STALE)
+        return self.loaded and all(now - f.since >= f.patience for f in failed)
 
 
 def covering(budgets: tuple[Budget, ...], pods: tuple[Pod, ...]) -> tuple[Budget, ...]:

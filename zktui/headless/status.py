@@ -140,12 +140,16 @@ async def current(session: Session, answered: Iterable[str] = ()) -> View:
 
     def renewed(view: View) -> bool:
         wanted.update(_answering(view))
+        if not view.listed(session.clock.now()):
+            return False
         if not wanted:  # the first questions may all have met one stall; a refusal comes at once
             return not any(_refused(m) and m.report.took >= STALLED for e in view.ensembles for m in e.members)
         return settled(view) and all(
             heard(m.report, view.at) for e in view.ensembles for m in e.members if m.pod.uid in wanted
         )
 
+    with suppress(TimeoutError):  # a list may have been answered, and its watch told to come back later
+        await session.store.until(lambda view: view.listed(session.clock.now()), LISTED)
     session.store.refreshed()  # the kept view judges ages as of the last change
     try:
         return await session.store.until(renewed, RENEWED)
