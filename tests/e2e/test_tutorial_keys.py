@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.stage import RealStage
-from tests.scenarios.keys import Terminal
+from tests.scenarios.keys import Terminal, to_node
 from tests.scenarios.stage import eventually, has
 
 NODES = ("node-1", "node-2", "node-3", "node-4")
@@ -56,22 +56,11 @@ def homes(stage: RealStage) -> dict[str, str]:
 def choose(terminal: Terminal, member: str) -> str:
     """In the wizard's list of nodes, move to the one that shows this member, and review it. Returns its name."""
     terminal.press("m")
-    terminal.wait("Which nodes?", member)
-
-    def under_cursor() -> str:
-        return next((line for line in terminal.screen().splitlines() if "▸ node-" in line), "")
-
-    eventually("the cursor", under_cursor, 30.0, 0.05)
-    for _ in NODES:
-        line = under_cursor()
-        if re.search(rf"\b{member}\b", line):
-            terminal.press("Enter")
-            found = re.search(r"▸ (node-\d)", line)
-            assert found is not None
-            return found[1]
-        terminal.press("Down")
-        eventually("the cursor to move on", lambda old=line: under_cursor() not in ("", old), 30.0, 0.05)
-    raise AssertionError(f"{member} is on no node of the list:\n{terminal.screen()}")
+    row = re.compile(rf"^\W*(node-\d) +\w+ +\w+ +{member} ", re.MULTILINE)
+    (node,) = row.findall(terminal.wait("Which nodes?", "SCHEDULING", row))
+    to_node(terminal, node)
+    terminal.press("Enter")
+    return node
 
 
 def leave_cordoned(terminal: Terminal) -> None:
