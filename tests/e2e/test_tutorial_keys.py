@@ -58,7 +58,7 @@ def choose(terminal: Terminal, member: str) -> str:
     terminal.press("m")
     row = re.compile(rf"^\W*(node-\d) +\w+ +\w+ +{member} ", re.MULTILINE)
     (node,) = row.findall(terminal.wait("Which nodes?", "SCHEDULING", row))
-    to_node(terminal, node)
+    to_node(terminal, node, deadline=30.0)
     terminal.press("Enter")
     return node
 

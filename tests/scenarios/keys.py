@@ -100,7 +100,7 @@ class Terminal:
         self._guard.dismiss()
 
 
-def to_node(terminal: Terminal, node: str) -> None:
+def to_node(terminal: Terminal, node: str, deadline: float = 5.0) -> None:
     """Move the cursor of the wizard's list of nodes down to this one, looking at the screen after each key."""
 
     def under_cursor() -> str:
@@ -108,6 +108,6 @@ def to_node(terminal: Terminal, node: str) -> None:
         found = re.search(r"^▸\W*([\w.-]+)", terminal.screen(), re.MULTILINE)
         return found[1] if found is not None else ""
 
-    while (at := eventually("the cursor", under_cursor, 30.0, 0.05)) != node:
+    while (at := eventually("the cursor", under_cursor, deadline, 0.05)) != node:
         terminal.press("Down")
-        eventually(f"the cursor to leave {at}", lambda old=at: under_cursor() not in ("", old), 30.0, 0.05)
+        eventually(f"the cursor to leave {at}", lambda old=at: under_cursor() not in ("", old), deadline, 0.05)
