@@ -46,11 +46,25 @@ def write(desk: Desk, path: str, data: bytes | None, *, version: int | None, sur
         raise Blocked(f"{path} has version {was.stat.version}, not {version}.", "Nothing was changed; read it again.")
     if was.data == data:
         return say(desk, Account(), f"{path} has this value already (version {was.stat.version})")
+    if sure.plan:
+        _show_write_plan(desk, path, was.stat, len(data or b""), sure)
+        return EXIT_DONE
     change = Write(path, data, was.stat.version)
     account = edit(desk, link, f"set {path}", lambda editor: editor.apply([change]))
     stat = _last(account).stat if account.done else None
     new = f"version {stat.version}, {size(stat.data_length)}" if stat is not None else "written"
     return say(desk, account, f"{path}: {new}; it had version {was.stat.version}, {size(was.stat.data_length)}")
+
+
+def _show_write_plan(desk: Desk, path: str, stat: Stat, new_size: int, sure: Sure) -> None:
+    """Print what `set` would replace, and whether the znode is protected."""
+    protected = held([path])
+    if desk.out.json:
+        sizes = {"size": stat.data_length, "newSize": new_size}
+        desk.out.document({"path": path, "version": stat.version, **sizes, "protected": protected})
+        return
+    desk.out.line(f"{path}: {size(new_size)} would replace version {stat.version}, {size(stat.data_length)}")
+    _show_protected(desk, protected, sure)
 
 
 def create(
@@ -85,6 +99,11 @@ def remove(desk: Desk, path: str, *, recursive: bool, version: int | None, sure:
             raise Blocked(
                 f"{path} has {count(was.stat.children, 'child', 'children')}.", "Nothing was changed; see -r."
             )
+        if sure.plan:
+            removal = Removal(path)
+            removal.add(path, was.stat, unread=False)
+            show(desk, link, removal, sure)
+            return EXIT_DONE
         seen = Delete(path, was.stat.version)
         return say(desk, edit(desk, link, f"rm {path}", lambda editor: editor.apply([seen])), f"{path} deleted")
     found = plan(link, path, desk.pace(READING))
@@ -125,8 +144,12 @@ def _tell(desk: Desk, link: Link, found: Removal, sure: Sure) -> None:
         desk.out.line(f"  {count(number, 'live ephemeral znode')}, {one}: session {owner}{who}")
     if len(found.sessions) > 10:
         desk.out.line(f"  … and of {len(found.sessions) - 10} sessions more")
-    for path, why in list(found.protected.items())[:10]:
-        desk.out.line(f"  {'named' if path in sure.named else 'protected'}: {path}, {why}")
+    _show_protected(desk, found.protected, sure)
+
+
+def _show_protected(desk: Desk, protected: Mapping[str, str], sure: Sure) -> None:
+    for path, reason in list(protected.items())[:10]:
+        desk.out.line(f"  {'named' if path in sure.named else 'protected'}: {path}, {reason}")
 
 
 def guard(paths: Iterable[str], sure: Sure) -> None:

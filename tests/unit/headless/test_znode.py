@@ -23,6 +23,7 @@ from zktui.flags import parser
 from zktui.headless.znode import Desk, Request, attend
 from zktui.headless.znode_access import access_of
 from zktui.settings import Settings
+from zktui.znodes.saved import saved
 
 Run = Callable[..., int]
 
@@ -153,6 +154,35 @@ async def test_read_only_refuses_every_change(run: Run, memory: Memory, words: t
     with pytest.raises(UsageError, match="--read-only refuses"):
         await run(*words, read_only=True)
     assert (memory.commits, memory.requests) == ([], 0)
+
+
+@pytest.mark.parametrize("read_only", [False, True])
+@pytest.mark.parametrize(
+    ("argv", "expected"),
+    [
+        (("rm", "/app/a"), "/app/a: 1 znode, 7 B of data\n"),
+        (("set", "/app/a", "x"), "/app/a: 1 B would replace version 0, 7 B\n"),
+    ],
+)
+async def test_plan_for_one_znode_changes_nothing(
+    run: Run, memory: Memory, tmp_path: Path, capfd, argv: tuple[str, ...], expected: str, read_only: bool
+) -> None:
+    assert await run(*argv, "--plan", read_only=read_only) == 0
+    assert capfd.readouterr().out == expected
+    assert memory.commits == []
+    assert not saved(tmp_path), "a plan saves no backup"
+
+
+@pytest.mark.parametrize("argv", [("rm", "/cluster/id"), ("set", "/cluster/id", "other")])
+async def test_plan_reports_a_protected_znode_and_keeps_it(run: Run, memory: Memory, capfd, argv) -> None:
+    memory.make(cluster__id=b"abc")
+    assert await run(*argv, "--plan") == 0
+    assert "  protected: /cluster/id, the id of a Kafka cluster" in capfd.readouterr().out
+    assert await run(*argv, "--plan", "-o", "json") == 0
+    assert list(json.loads(capfd.readouterr().out)["protected"]) == ["/cluster/id"]
+    with pytest.raises(ZktuiError, match="/cluster/id is protected"):
+        await run(*argv)
+    assert memory.commits == []
 
 
 async def test_a_value_is_written_over_the_version_that_was_meant(run: Run, memory: Memory) -> None:
