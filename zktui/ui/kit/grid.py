@@ -349,10 +349,11 @@ class Grid(LineView, inherit_bindings=False):
             self.post_message(self.Moved(self, self.cursor_uid))
         body = max(1, self.size.height - 1)
         top = self.scroll_offset.y
+        # Without force, Textual ignores a scroll until the next frame has added the scrollbar.
         if line < top:
-            self.scroll_to(y=line, animate=False)
+            self.scroll_to(y=line, animate=False, force=True)
         elif line >= top + body:
-            self.scroll_to(y=line - body + 1, animate=False)
+            self.scroll_to(y=line - body + 1, animate=False, force=True)
 
     def action_move(self, by: int) -> None:
         self._move(self._cursor + by)
