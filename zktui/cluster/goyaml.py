@@ -10,6 +10,7 @@ from typing import Any, ClassVar
 
 import yaml
 from yaml.composer import Composer
+from yaml.scanner import ScannerError
 
 # libyaml, where it is there, takes a tenth of the time, and allows tabs where go-yaml, its port, does.
 _LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -152,6 +153,11 @@ def load(data: bytes) -> Any:
         return loader.construct_document(composer.get_node()) if composer.check_node() else None
     except RecursionError:
         raise Unusable("it is nested too deeply") from None
+    except ScannerError as error:
+        # Newer builds of libyaml have a depth limit of their own, and reach it first.
+        if "nesting depth" in (error.problem or ""):
+            raise Unusable("it is nested too deeply") from None
+        raise
     except (ValueError, TypeError):
         raise Unusable("a value does not fit its tag") from None
     finally:
