@@ -1,11 +1,26 @@
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from tests.ui.fakes import World
+from tests.ui.virtual_time import VirtualTimeLoop
 from zktui.session import Session
+
+
+def pytest_asyncio_loop_factories() -> dict[str, Callable[[], asyncio.AbstractEventLoop]]:
+    return {"virtual-time": VirtualTimeLoop}
+
+
+@pytest.fixture(autouse=True)
+async def virtual_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Run the UI on the test's loop clock. A test that is not async starts its own, ordinary loop."""
+    loop = asyncio.get_running_loop()
+    if isinstance(loop, VirtualTimeLoop):
+        loop.drive_ui(monkeypatch)
 
 
 @pytest.fixture

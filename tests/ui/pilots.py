@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable
 from typing import cast
 
 from textual.pilot import Pilot
 
+from tests.deadline import DEADLINE
 from zktui.ui.app import ZktuiApp
 from zktui.ui.shell.main import MainScreen
 
-DEADLINE = 10.0
-LOOK = 0.01
+LOOK = 0.05
 """Seconds between two looks."""
 
 
@@ -33,11 +34,12 @@ async def painted(pilot: Pilot[None]) -> None:
 
 
 async def until(pilot: Pilot[None], holds: Callable[[], bool]) -> None:
-    """Let the app work until `holds`. Raises TimeoutError at the deadline."""
-    async with asyncio.timeout(DEADLINE):
-        while not holds():
-            # Without a delay, it waits up to a second for the app to be idle, which one that keeps painting never is.
-            await pilot.pause(LOOK)
+    """Let the app work until `holds`. Fails at the deadline."""
+    end = time.monotonic() + DEADLINE
+    while not holds():
+        assert time.monotonic() < end, f"the expected state was not reached; the screen shows:\n{screen_text(pilot)}"
+        # Without a delay, it waits up to a second for the app to be idle, which one that keeps painting never is.
+        await pilot.pause(LOOK)
 
 
 def screen_text(pilot: Pilot[None]) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable
 from typing import cast
 
@@ -11,20 +12,18 @@ from textual.content import Content
 from textual.pilot import Pilot
 from textual.widget import Widget
 
+from tests.deadline import DEADLINE
 from zktui.core.logring import LogLine
 from zktui.ui.kit.keybar import KeyBar
 from zktui.ui.kit.keyboard import Keyboard
 from zktui.ui.kit.theme import THEMES
 
-DEADLINE = 10.0
-
 
 async def until(condition: Callable[[], object], what: str = "the condition") -> None:
     """Returns as soon as the condition holds; fails after DEADLINE seconds."""
-    loop = asyncio.get_running_loop()
-    end = loop.time() + DEADLINE
+    end = time.monotonic() + DEADLINE
     while not condition():
-        assert loop.time() < end, f"{what} did not come true in {DEADLINE} s"
+        assert time.monotonic() < end, f"{what} did not come true in {DEADLINE} s"
         await asyncio.sleep(0.005)
 
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+from itertools import count
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -69,6 +71,7 @@ async def test_children_that_come_in_the_middle_of_the_view_show_up(world: World
 
 async def test_a_long_list_follows_its_count(world: World, session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(browsing, "MANY", 5)
+    monkeypatch.setattr(browsing, "time", SimpleNamespace(monotonic=count().__next__))  # a listing takes a second
     async with desk(world, session, *(f"/queue/{n}" for n in range(6))) as (at, pilot):
         await at.press(pilot, "down", "right", "down", "enter")
         monkeypatch.setattr(browsing, "REST", 1e9)
