@@ -7,9 +7,12 @@ PY := $(VENV)/bin/python
 PYTHON ?= $(shell for p in python3.11 python3.12 python3.13 python3 python; do \
 	"$$p" -c 'import sys; sys.exit(sys.version_info < (3, 11))' >/dev/null 2>&1 && { echo "$$p"; break; }; done)
 PIP := $(PY) -m pip --quiet --disable-pip-version-check
-EMBEDDED := tests/unit tests/ui tests/snapshots tests/scenarios tests/embedded tests/chaos
+PYTEST := $(PY) -m pytest -n auto --dist loadfile
+# Marker expressions; pyproject.toml describes the markers.
+FAST := not (cluster or slow or explore) or smoke
+ALL := not (e2e or tour or bench)
 
-.PHONY: help demo test quick unit pythons chaos tour e2e vectors drain-table lint format screenshots bench lock clean need-python need-java need-maven zookeeper
+.PHONY: help demo test-tools test test-all test-sample coverage quick unit pythons chaos tour e2e e2e-smoke vectors drain-table lint format screenshots bench lock clean need-python need-java need-maven zookeeper
 .DEFAULT_GOAL := help
 
 help: ## this list
@@ -18,8 +21,26 @@ help: ## this list
 demo: $(VENV)/.run need-java zookeeper ## a live three-member ensemble on four nodes, and zktui on it
 	@$(PY) -m zktui demo $(ARGS)
 
-test: $(VENV)/.dev need-java zookeeper ## every test, with real ZooKeeper servers in it
-	@$(PY) -m pytest -n auto --dist loadfile $(ARGS) $(EMBEDDED)
+test-tools: ## install tmux, without which the tests that type keys are skipped (root, on Debian or Ubuntu)
+	@command -v tmux >/dev/null || { apt-get -qq update && apt-get -qq install --no-install-recommends -y tmux; }
+
+test: $(VENV)/.dev need-java zookeeper ## unit, UI and snapshot tests, and a short set against real ZooKeeper servers
+	@$(PYTEST) -m "$(FAST)" $(ARGS)
+
+test-all: $(VENV)/.dev need-java zookeeper ## also the slow tests, every scenario on the demo cluster, and new random seeds
+	@$(PYTEST) -m "$(ALL)" $(ARGS)
+
+# Two runs, because the slow tests use all of the CPU, and ZooKeeper servers that are starved of it time out.
+test-sample: $(VENV)/.dev need-java zookeeper ## the slow tests, and at least one of each other kind that `make test` leaves out
+	@$(PYTEST) -m slow $(ARGS)
+	@$(PYTEST) -m sample $(ARGS)
+
+coverage: $(VENV)/.dev need-java zookeeper ## line and branch coverage of `make test`, also as htmlcov/index.html
+	@$(PY) -m coverage erase
+	@$(PY) -m coverage run -m pytest -n auto --dist loadfile -m "$(FAST)" $(ARGS)
+	@$(PY) -m coverage combine --quiet
+	@$(PY) -m coverage html --quiet
+	@$(PY) -m coverage report
 
 quick: $(VENV)/.dev need-java zookeeper ## what your change can touch, in two minutes (ARGS=HEAD~3: what changed since then)
 	@$(PY) -m tests.quick $(ARGS)
@@ -30,22 +51,22 @@ chaos: $(VENV)/.dev need-java zookeeper ## docs/faults.md: every command while t
 tour: $(VENV)/.dev need-java zookeeper ## every lesson by its keys in tmux, and zktui serve in Chromium
 	@$(PY) -m pytest $(ARGS) tests/tour
 
-UNIT := tests/unit
-unit: $(VENV)/.dev need-java zookeeper ## the unit tests alone
-	@$(PY) -m pytest -n auto --dist loadfile $(ARGS) $(UNIT)
+unit: $(VENV)/.dev need-java zookeeper ## the unit tests of `make test`
+	@$(PYTEST) -m "$(FAST)" $(ARGS) tests/unit
 
-# Those in which a Python could differ: what is parsed, decoded, connected and printed.
-ANYWHERE := $(addprefix tests/unit/,core cluster checks headless workload)
-pythons: need-python ## the quick unit tests on every other Python from 3.11 on that is installed, each in a .venv of its own
-	@failed=; for version in 3.11 3.12 3.13 3.14; do \
+pythons: need-python ## the portable unit tests on every other installed Python from 3.11 on (NEWEST=1: on one)
+	@failed=; tested=; for version in 3.14 3.13 3.12 3.11; do \
+		test -z "$(NEWEST)" -o -z "$$tested" || break; \
 		for python in python$$version "$${PYENV_ROOT:-$$HOME/.pyenv}"/versions/$$version.*/bin/python; do \
 			"$$python" -c 'import ensurepip' 2>/dev/null || continue; \
 			test "$$version" != "$$($(PYTHON) -c 'import sys; print("%d.%d" % sys.version_info[:2])')" || continue 2; \
-			echo "Python $$version:"; folder=$$(mktemp -d); \
-			$(MAKE) --no-print-directory VENV="$$folder/venv" PYTHON="$$python" UNIT="$(ANYWHERE)" unit || failed="$$failed $$version"; \
+			echo "Python $$version:"; tested=1; folder=$$(mktemp -d); \
+			$(MAKE) --no-print-directory VENV="$$folder/venv" PYTHON="$$python" FAST="portable and not slow" unit || failed="$$failed $$version"; \
 			rm -rf "$$folder"; continue 2; \
 		done; echo "Python $$version: not installed here"; \
-	done; test -z "$$failed" || { echo "Failed on Python$$failed"; exit 1; }
+	done; \
+	test -n "$$tested" || { echo "No other Python from 3.11 on is installed, so nothing was tested."; exit 2; }; \
+	test -z "$$failed" || { echo "Failed on Python$$failed"; exit 1; }
 
 lint: $(VENV)/.dev ## ruff, pyright strict and the import contracts
 	@$(VENV)/bin/ruff check zktui tests
@@ -57,18 +78,22 @@ format: $(VENV)/.dev ## put the code in ruff's format
 	@$(VENV)/bin/ruff format zktui tests
 	@$(VENV)/bin/ruff check --fix zktui tests
 
-# Scenarios that no node has a say in: what is typed, read from files, imported and printed. `make test` plays them.
-NO_NODES := bad_input loaded places throttled
-# 75: this machine can't run a part. The build says why, and the tests of that part are skipped by name.
+E2E := $(PY) -m pytest -n 2 --dist loadgroup --no-loadscope-reorder
+# Exit code 75: this machine can't run a part. The build says why, and the tests of that part are skipped by name.
 e2e: $(VENV)/.dev need-java zookeeper ## the same scenarios on a real Kubernetes built here (NODES=kwok: what needs no kubelet)
 ifeq ($(NODES),kwok)
 	@$(PY) -m tests.e2e build --nodes kwok
-	@ZKTUI_NODES=kwok ZKTUI_CLUSTER=kwok $(PY) -m pytest $(ARGS) tests/e2e tests/scenarios/test_budgets.py
+	@ZKTUI_NODES=kwok ZKTUI_CLUSTER=kwok $(PY) -m pytest -m "e2e or kwok" $(ARGS)
 else
+	@$(PY) -m tests.e2e build --nodes kwok || [ $$? = 75 ]
 	@$(PY) -m tests.e2e build || [ $$? = 75 ]
-	@ZKTUI_CLUSTER=real $(PY) -m pytest -n 2 --dist loadgroup --no-loadscope-reorder $(NO_NODES:%=--ignore=tests/scenarios/test_%.py) \
-		$(ARGS) tests/e2e tests/scenarios
+	@ZKTUI_CLUSTER=real $(E2E) -m "e2e or (scenario and not no_nodes)" $(ARGS)
 endif
+
+e2e-smoke: $(VENV)/.dev need-java zookeeper ## drain, resume, rollout, port-forward and exec on a real Kubernetes
+	@set -e; ZKTUI_KUBERNETES=$${ZKTUI_KUBERNETES:-$$($(PY) -m tests.e2e.conda)}; export ZKTUI_KUBERNETES; \
+	$(PY) -m tests.e2e build || [ $$? = 75 ]; \
+	ZKTUI_CLUSTER=real $(PY) -m pytest -m e2e_smoke $(ARGS)
 
 vectors: $(VENV)/.dev ## record anew what a real API server answers (ARGS='leases cordons' only these, ARGS=--check compares)
 	@$(PY) -m tests.e2e.record $(ARGS)
@@ -89,7 +114,7 @@ lock: $(VENV)/.dev ## make the lock files anew from pyproject.toml (ARGS=--upgra
 	@$(LOCK) $(ARGS) --group build -o requirements-build.lock
 
 clean: ## remove .venv and caches of this checkout
-	rm -rf $(VENV) .pytest_cache .ruff_cache .import_linter_cache
+	rm -rf $(VENV) .pytest_cache .ruff_cache .import_linter_cache .coverage htmlcov
 	find zktui tests -name __pycache__ -type d -prune -exec rm -rf {} +
 
 # --- set-up ---------------------------------------------------------------------------------------------------------

@@ -12,9 +12,10 @@ import pytest
 from _pytest.terminal import TerminalReporter
 
 from tests.scenarios.stage import CLUSTER, Stage
+from tests.tiers import pytest_itemcollected
 from tests.workers import pytest_xdist_auto_num_workers, pytest_xdist_make_scheduler
 
-__all__ = ["pytest_xdist_auto_num_workers", "pytest_xdist_make_scheduler"]
+__all__ = ["pytest_itemcollected", "pytest_xdist_auto_num_workers", "pytest_xdist_make_scheduler"]
 
 os.environ["TZ"] = "UTC"  # screens show local time
 time.tzset()
@@ -37,6 +38,12 @@ the others idle."""
 
 _left_out: list[str] = []
 _failed = pytest.StashKey[bool]()
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """pytest accepts options only from this file when it is given no path, so the benchmark's are here."""
+    parser.addoption("--quick", action="store_true", help="one round of each part of the benchmark, and no page")
+    parser.addoption("--update", action="store_true", help="put the parts chosen by -k into the page")
 
 
 @pytest.fixture(scope="session")
@@ -62,6 +69,7 @@ def pytest_collection_finish() -> None:
     """Thousands of tests and their modules stay to the end: the collector need not walk them again and again."""
     gc.collect()
     gc.freeze()
+    gc.set_threshold(50_000)  # Textual allocates so much that the default of 700 slows the UI tests down
 
 
 def _turn(item: pytest.Item) -> int:

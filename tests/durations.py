@@ -1,6 +1,6 @@
 """Seconds that each test took when they were last measured: what `make test` begins with, and `make quick` leaves out.
 
-To measure them anew: `make test ARGS=--junitxml=times.xml`, then `.venv/bin/python -m tests.durations times.xml`.
+To measure them again: `make test-all ARGS=--junitxml=times.xml`, then `.venv/bin/python -m tests.durations times.xml`.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ import functools
 import json
 import sys
 from collections import defaultdict
+from collections.abc import Iterable
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -26,9 +27,10 @@ def measured() -> Durations:
     return json.loads(TABLE.read_text())
 
 
-def of_file(path: str) -> float:
-    """Zero for a file that is newer than the table."""
-    return sum(measured().get(path, {}).values())
+def of_tests(path: str, names: Iterable[str]) -> float:
+    """Return the seconds that these tests of a file take, or zero for a file that is newer than the table."""
+    table = measured().get(path, {})
+    return sum(table.get(name, 0.0) for name in {REST, *names})
 
 
 def read(report: Path) -> Durations:

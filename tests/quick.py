@@ -139,7 +139,7 @@ def parts(touched: Mapping[str, int], measured: durations.Durations) -> list[Par
     found = [
         Part(file, test, seconds, distance)
         for module, distance in touched.items()
-        if _is_test(module) and not module.startswith(("tests.e2e.", "tests.bench."))
+        if _is_test(module) and not module.startswith(("tests.e2e.", "tests.bench.", "tests.tour."))
         for file in [file_of(module)]
         for test, seconds in ({REST: 0.0} | measured.get(file, {})).items()
     ]
@@ -170,7 +170,7 @@ def told(left: Collection[Part]) -> str:
     lines = [f"  {part.seconds:4.0f} s  {part}" for part in longest[:NAMED]]
     more = [f"          and {len(left) - NAMED} shorter ones"] if len(left) > NAMED else []
     return "\n".join(
-        ["Left out for want of time, though the change can touch them (make test plays all):", *lines, *more]
+        ["Left out for want of time, though the change can touch them (make test-all runs them):", *lines, *more]
     )
 
 
@@ -189,7 +189,8 @@ def main() -> int:
     if not chosen:
         say(told(left) if left else "No test can be touched by that.")
         return 0
-    command = [sys.executable, "-m", "pytest", "-q", "-n", "auto", "--dist", "loadfile", *arguments(chosen, left)]
+    options = ["-q", "-n", "auto", "--dist", "loadfile", "-m", "not explore"]
+    command = [sys.executable, "-m", "pytest", *options, *arguments(chosen, left)]
     code = subprocess.run(command, cwd=ROOT, check=False).returncode
     if left:
         say(told(left))

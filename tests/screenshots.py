@@ -18,6 +18,7 @@ import resvg_py
 from PIL import Image
 from textual.pilot import Pilot
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.data import Znodes
 from tests.scenarios.stage import Stage
 from tests.ui.pilots import screen_text
@@ -31,7 +32,6 @@ FOLDER = Path(__file__).resolve().parent.parent / "screenshots"
 SIZE = (120, 36)
 SMALL = (80, 23)
 FONT = "DejaVu Sans Mono"
-DEADLINE = 90.0
 
 TREE = {
     "/brokers": b"",
@@ -58,7 +58,7 @@ class Photographer:
     async def see(self, *texts: str) -> None:
         """Wait until the screen shows all of the texts. Raises AssertionError with the screen as it is."""
         try:
-            async with asyncio.timeout(DEADLINE):
+            async with asyncio.timeout(CLUSTER_DEADLINE):
                 while not all(text in screen_text(self.pilot) for text in texts):
                     await self.pilot.pause(0.1)
         except TimeoutError:
@@ -100,7 +100,7 @@ async def cast(shots: Photographer, node: str, frames: list[tuple[str, int]]) ->
     await then("enter", "READY", lasting=4000)
     await then("s", "Drain")
     await shots.press("y")
-    async with asyncio.timeout(DEADLINE):
+    async with asyncio.timeout(CLUSTER_DEADLINE):
         while "YOURS" not in screen_text(shots.pilot):
             frames.append((shots.svg(), 500))
             await asyncio.sleep(1.0)
@@ -115,7 +115,7 @@ def develop(frames: list[tuple[str, int]]) -> None:
 
 async def cursor_to(shots: Photographer, line: Callable[[str], bool]) -> None:
     """Press Down until the line under the cursor is the wanted one."""
-    async with asyncio.timeout(DEADLINE):
+    async with asyncio.timeout(CLUSTER_DEADLINE):
         while not any(line(text) for text in screen_text(shots.pilot).splitlines() if text.startswith("▸ ")):
             await shots.press("down")
 

@@ -8,6 +8,7 @@ its longest file: what is left for the end is short.
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping, Sequence
 
 import pytest
 from xdist.remote import Producer
@@ -25,14 +26,15 @@ MOST = 8
 class Scheduler(LoadFileScheduling):
     def _assign_work_unit(self, node: WorkerController) -> None:
         number = int(node.gateway.id.removeprefix("gw"))
-        following = next_file(list(self.workqueue), waits=number % 4 != 0)
+        selected = {file: [nodeid.partition("::")[2] for nodeid in tests] for file, tests in self.workqueue.items()}
+        following = next_file(selected, waits=number % 4 != 0)
         self.workqueue.move_to_end(following, last=False)
         super()._assign_work_unit(node)
 
 
-def next_file(files: list[str], *, waits: bool) -> str:
-    """The longest of this kind, else the longest of the other."""
-    return max(files, key=lambda file: (file.startswith(WAIT) is waits, durations.of_file(file)))
+def next_file(files: Mapping[str, Sequence[str]], *, waits: bool) -> str:
+    """Return the file whose selected tests take longest, preferring the given kind."""
+    return max(files, key=lambda file: (file.startswith(WAIT) is waits, durations.of_tests(file, files[file])))
 
 
 def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> Scheduler | None:

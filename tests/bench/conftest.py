@@ -35,11 +35,6 @@ _page = pytest.StashKey[Page]()
 _chosen = pytest.StashKey[bool]()
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--quick", action="store_true", help="one round of each part of the benchmark, and no page")
-    parser.addoption("--update", action="store_true", help="put the parts chosen by -k into the page")
-
-
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[_page] = Page(quick=bool(config.getoption("--quick")))
 
@@ -51,10 +46,11 @@ def pytest_deselected(items: list[pytest.Item]) -> None:
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """The large cluster comes last: it would run beside what is measured on the small one."""
-    items.sort(key=lambda item: ORDER.index(item.path.stem) if item.path.stem in ORDER else -1)
-    for item in items:
-        if item.path.is_relative_to(HERE):
-            item.add_marker(pytest.mark.timeout(1800))
+    items.sort(key=_position)
+
+
+def _position(item: pytest.Item) -> int:
+    return ORDER.index(item.path.stem) if item.path.parent == HERE and item.path.stem in ORDER else -1
 
 
 @pytest.fixture(scope="session")

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.chaos.storms import Storm
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.between import Between
 from tests.scenarios.keys import Terminal
@@ -22,8 +23,6 @@ from tests.scenarios.stage import Stage
 
 OWN = ("fault of zktui's own", "Traceback", "zktui failed to")
 CLIENTS = "/api/v1/namespaces/default/services/zk-cs"
-LONGEST = 600.0
-"""Seconds for a command to come to its end."""
 CODES = (0, 1, 3, 4)
 """As docs/json.md has them, without those for wrong usage and for Ctrl-C."""
 NEXT = r"(?i)not known|nothing (was|is left|had)|try |check |log in|ask for|look |see |kubectl |zktui (resume|rollout)"
@@ -95,7 +94,7 @@ def play(stage: Stage, name: str, fault: str, seed: int, folder: Path) -> Seen:
         began = time.monotonic()
         if what.command:
             words = what.command.replace("NODE", node).split()
-            ended = stage.zktui(*words, timeout=LONGEST, **environment)
+            ended = stage.zktui(*words, **environment)
             code, said = ended.code, f"{ended.out}\n{ended.err}"
         else:
             code, said = _look(stage, environment, storm, mine)
@@ -142,7 +141,7 @@ def _mended(stage: Stage, what: Play, state: Path) -> Iterator[str]:
     """The trouble is over: whatever was left half done can be ended."""
     if what.moves == 1 and stage.zktui("where", XDG_STATE_HOME=str(state)).code == 0:
         return
-    ended = stage.zktui(*what.mends.split(), timeout=LONGEST, XDG_STATE_HOME=str(state))
+    ended = stage.zktui(*what.mends.split(), XDG_STATE_HOME=str(state))
     if ended.code:
         yield f"zktui {what.mends} ends with {ended.code} later: {ended.out[-1500:]}{ended.err[-1500:]}"
 
@@ -169,7 +168,7 @@ class Witness:
 
     def __exit__(self, *_: object) -> None:
         self._over.set()
-        self._thread.join(10)
+        self._thread.join(DEADLINE)
         self.api.close()
 
     def _pods(self) -> list[Any]:
@@ -188,7 +187,7 @@ def _look(stage: Stage, environment: dict[str, str], storm: Storm, folder: Path)
     terminal = Terminal([sys.executable, "-m", "zktui"], {**stage.environment(), **environment}, folder, 100, 30)
     seen: list[str] = []
     try:
-        end = time.monotonic() + 60
+        end = time.monotonic() + CLUSTER_DEADLINE
         while time.monotonic() < end:
             seen.append(terminal.screen())
             stormy = storm.since is None or time.monotonic() - storm.since < storm.seconds

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.chaos.storms import FAULTS, Storm
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.between import Between
 from tests.scenarios.keys import Terminal
 from tests.scenarios.play import serving
@@ -84,7 +85,7 @@ def soak(folder: Path, seconds: float, seed: int) -> Soaked:
             environment = {**stage.environment(), "KUBECONFIG": str(way.kubeconfig)}
             terminal = Terminal([sys.executable, "-m", "zktui"], environment, folder)
             try:
-                terminal.wait("quorum 3/3", deadline=60.0)
+                terminal.wait("quorum 3/3", deadline=CLUSTER_DEADLINE)
                 while len(at_rest) < 3:
                     began = time.monotonic()
                     storm = Storm(rng.choice(sorted(FAULTS)), STORM, rng)
@@ -143,7 +144,7 @@ def _resting(pid: int) -> int:
 def _recovered(stage: Stage, terminal: Terminal) -> Iterator[str]:
     """The trouble is over: the screen tells each member as the cluster does."""
     try:
-        members = serving(stage, LONGEST_BACK_OFF + 90)["members"]  # one that was killed often is in CrashLoopBackOff
+        members = serving(stage, LONGEST_BACK_OFF + CLUSTER_DEADLINE)["members"]  # one may be in CrashLoopBackOff
     except AssertionError as error:
         yield f"the picture was not judged, as the ensemble did not recover: {error}\n{terminal.screen()}"
         return
@@ -155,7 +156,7 @@ def _recovered(stage: Stage, terminal: Terminal) -> Iterator[str]:
         return rows and "quorum 3/3" in screen and "stale" not in screen
 
     try:
-        eventually("the picture to be right", right, 60.0, 0.5)
+        eventually("the picture to be right", right, every=0.5)
     except AssertionError as error:
         yield f"{error}\n{terminal.screen()}"
 

@@ -19,8 +19,8 @@ SLOW = "no answer"
 FATES = random.Random(SEED).sample(sorted(FAULTS.keys() - {SLOW}), len(PLAYS))
 
 
-@pytest.mark.timeout(300)
 @pytest.mark.parametrize(("name", "fault"), list(zip(PLAYS, FATES, strict=True)))
+@pytest.mark.sample
 def test_a_wire_in_trouble(stage: Stage, folder: Path, name: str, fault: str) -> None:
     seen = play(stage, name, fault, SEED, folder)
     assert seen.hit

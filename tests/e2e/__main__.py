@@ -47,8 +47,6 @@ def main(arguments: list[str]) -> int:
         if options.command == "status":
             return _status(running)
         part = needs.real(say) if options.nodes == REAL else needs.kwok()
-        if options.command == "build" and not needs.kwok().lacks:
-            build(KWOK)  # with real nodes too: the tests want both
         if part.lacks:
             tell(f"SKIPPED: {part.name}: this machine lacks {'; '.join(part.lacks)}")
             return SKIPPED

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, TypeVar, cast
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.e2e import controlplane, gobuild, machine, network, nodes
 from tests.e2e.controlplane import ControlPlane
 from tests.e2e.gobuild import Say
@@ -22,7 +23,6 @@ T = TypeVar("T")
 
 CHECKOUT = Path(__file__).parents[2]
 REAL, KWOK = "real", "kwok"
-NODE_SECONDS = 120.0
 SOCKET_PATH = 107
 """Characters that Linux allows for the path of a socket (sun_path, with its end)."""
 LONGEST_SOCKET = "node-1/kubelet/pods-api/4294967295"
@@ -145,9 +145,9 @@ class Cluster:
             return sum(condition(node, "Ready") for node in found) == count
 
         try:
-            eventually("all nodes to be Ready", ready, NODE_SECONDS)
+            eventually("all nodes to be Ready", ready, CLUSTER_DEADLINE)
             # Pods are refused until the namespace has its ServiceAccount.
-            eventually("a ServiceAccount", lambda: names(plane, "serviceaccounts"), 30.0)
+            eventually("a ServiceAccount", lambda: names(plane, "serviceaccounts"), DEADLINE)
         except TimeoutError as why:
             logs = "\n".join(self.ledger.tail(path.stem) for path in sorted((self.folder / "log").iterdir()))
             raise RuntimeError(f"{why}\n{logs}") from why

@@ -11,11 +11,11 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import gobuild
 from tests.e2e.ledger import Ledger
 from tests.e2e.pki import Authority
 
-START_SECONDS = 60.0
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 
 
@@ -145,7 +145,7 @@ def _controllers(plane: ControlPlane, signing: Path) -> None:
 
 
 def _wait_ready(plane: ControlPlane) -> None:
-    end = time.monotonic() + START_SECONDS
+    end = time.monotonic() + CLUSTER_DEADLINE
     while True:
         try:
             if plane.kubectl("get", "--raw", "/readyz") == "ok":

@@ -27,6 +27,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, cast
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e.verdict import Answer, Look, Verdict, judge
 from tests.e2e.writer import FAILURES, Writer
 
@@ -35,9 +36,6 @@ EVERY = 0.1
 EVERY_BY_TLS = 0.5
 SILENCE = 2.0
 """Seconds after which a member that has not answered counts as silent: a busy machine is no outage."""
-BEGIN_SECONDS = 120.0
-END_SECONDS = 120.0
-"""For all members to serve: before judging begins, and after what was judged has ended."""
 CLIENT_PORT = 2181
 READY = "judging"
 
@@ -194,17 +192,17 @@ class Judge:
         watching = [asyncio.create_task(w.follow()) for w in (self._pods, self._slices)]
         looking = asyncio.create_task(self._look_all_the_while())
         try:
-            await self._whole(BEGIN_SECONDS)
+            await self._whole(CLUSTER_DEADLINE)
             self._writer = Writer(published(self._slices.objects, self._door.port), **self._door.client())
             await asyncio.to_thread(self._writer.start)
-            await self._until(lambda: self._written, BEGIN_SECONDS)
-            await self._whole(BEGIN_SECONDS)
+            await self._until(lambda: self._written, CLUSTER_DEADLINE)
+            await self._whole(CLUSTER_DEADLINE)
             # The first look judged is one at a whole ensemble, however soon after this something is done to it.
             self._looks[:] = sorted(self._looks, key=lambda look: look.at)[-1:]
             begun()
             await over.wait()
             with contextlib.suppress(TimeoutError):
-                await self._whole(END_SECONDS)
+                await self._whole(CLUSTER_DEADLINE)
             await asyncio.to_thread(self._writer.stop)
             looking.cancel()
             await asyncio.gather(*self._asking)

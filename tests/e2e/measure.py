@@ -23,9 +23,10 @@ from pathlib import Path
 
 import msgspec
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import measured, needs
 from tests.e2e.__main__ import SKIPPED, complain, say
-from tests.e2e.judge import END_SECONDS, READY
+from tests.e2e.judge import READY
 from tests.e2e.measured import Run
 from tests.e2e.shapes import SHAPES, ShapedStage
 from tests.e2e.verdict import Verdict
@@ -36,7 +37,7 @@ SETTLE = 65.0
 wait for nothing."""
 QUIET = 0.4
 """Of the processors; more in use than an idle cluster needs disturbs the figures."""
-JUDGED = END_SECONDS + 120.0
+JUDGED = 2 * CLUSTER_DEADLINE
 ROOT = Path(__file__).parents[2]
 
 

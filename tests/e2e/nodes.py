@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
+from tests.deadline import DEADLINE
 from tests.e2e import gobuild, network, store
 from tests.e2e.ledger import Ledger
 from tests.e2e.network import Net
@@ -134,7 +135,7 @@ def _only_child(pid: int) -> int | None:
     return int(children[0]) if children else None
 
 
-def _eventually(what: str, look: Callable[[], T | None], seconds: float = 5.0) -> T:
+def _eventually(what: str, look: Callable[[], T | None], seconds: float = DEADLINE) -> T:
     end = time.monotonic() + seconds
     while not (found := look()):
         if time.monotonic() > end:

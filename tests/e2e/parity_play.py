@@ -54,7 +54,7 @@ def played(rig: Rig, case: Case, programs: tuple[str, ...]) -> dict[str, Seen]:
             f"{program} left {node}'s cordon otherwise"
         )
         if case.with_member:
-            eventually("the ensemble to be whole again", lambda: whole(rig), 180.0, 1.0)
+            eventually("the ensemble to be whole again", lambda: whole(rig), every=1.0)
     return seen
 
 

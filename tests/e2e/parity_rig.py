@@ -14,6 +14,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import images
 from tests.e2e.parity import Case, Content, End, Fate, Owner
 from tests.e2e.stage import RealStage
@@ -37,7 +38,6 @@ FINALIZER = "zktui.test/held"
 HOSTNAME = "kubernetes.io/hostname"
 AGED = 2.2
 """Seconds past its deletionTimestamp for a pod that terminates for long: kubectl counts whole ones."""
-PATIENCE = 120.0
 
 
 @dataclass(frozen=True)
@@ -65,7 +65,7 @@ class Rig:
 
     # -- the cluster: asked without a program for each question, which would cost more than the drains
 
-    def kubectl(self, *words: str, timeout: float = 60.0) -> Ended:
+    def kubectl(self, *words: str, timeout: float = CLUSTER_DEADLINE) -> Ended:
         return self.stage.kubectl(*words, timeout=timeout)
 
     def must(self, *words: str) -> str:
@@ -116,14 +116,14 @@ class Rig:
         if objects:
             self.apply(*objects)
         if wanted:
-            eventually(f"the pods of {sorted(wanted)}", lambda: self._as_wanted(wanted), PATIENCE, 0.3)
+            eventually(f"the pods of {sorted(wanted)}", lambda: self._as_wanted(wanted), every=0.3)
         if ending := [c for c in wanted.values() if c.deleted]:
             names = [c.key for c in ending]
             for name in names:
                 self.api.delete(f"{PLACES['Pod']}/{name}", grace=1)
-            eventually(f"{names} to be terminating for long", lambda: self._aged(names), PATIENCE, 0.3)
+            eventually(f"{names} to be terminating for long", lambda: self._aged(names), every=0.3)
         if any(content.budgets for content in wanted.values()):
-            eventually("the budgets to be judged", self._budgets_judged, PATIENCE, 0.2)
+            eventually("the budgets to be judged", self._budgets_judged, every=0.2)
         self.laid, self._identities = case, _identities(self.pods())
 
     def _pod(self, content: Content, node: str, owner: str) -> dict[str, Any]:
@@ -205,7 +205,7 @@ class Rig:
             if held:
                 self.api.send("PATCH", f"{PLACES['Pod']}/{name}", {"metadata": held}, PATCH_TYPES["merge"])
         self.api.delete(PLACES["Pod"], grace=0)
-        eventually(f"no pod in {SPACE}", lambda: not self.pods(), PATIENCE, 0.3)
+        eventually(f"no pod in {SPACE}", lambda: not self.pods(), every=0.3)
 
     # -- draining
 
@@ -237,7 +237,7 @@ class Rig:
     def _kubectl_drain(self, case: Case, node: str) -> tuple[End, set[str], str]:
         where = f"--selector={HOSTNAME}={node}" if case.by_label else node
         dry = ["--dry-run=server"] if case.dry else []
-        ended = self.kubectl("drain", where, *case.options, *dry, timeout=PATIENCE)
+        ended = self.kubectl("drain", where, *case.options, *dry)
         said = ended.out + ended.err
         began = self._named(re.findall(rf"evicting pod {SPACE}/(\S+)", said))
         if ended.code == 0:
@@ -250,7 +250,7 @@ class Rig:
     def _zktui_maintain(self, case: Case, node: str) -> tuple[End, set[str], str]:
         where = f"--selector={HOSTNAME}={node}" if case.by_label else node
         how = ["--plan", "-o", "json"] if case.dry else ["--yes", "--hold", "leave", "-o", "jsonl"]
-        ended = self.stage.zktui("maintain", where, *case.options, *how, timeout=PATIENCE)
+        ended = self.stage.zktui("maintain", where, *case.options, *how)
         said = ended.out + ended.err
         lines = [ended.json()] if case.dry else ended.documents()
         plan, journal = lines[0], lines[1:]

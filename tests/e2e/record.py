@@ -20,6 +20,7 @@ from types import FrameType
 
 import aiohttp
 
+from tests.deadline import DEADLINE
 from tests.e2e import cluster, controlplane, needs
 from tests.e2e.__main__ import SKIPPED, build, complain, say, tell
 from tests.e2e.cluster import KWOK, REAL, Cluster
@@ -28,7 +29,7 @@ from tests.e2e.ledger import Ledger
 from tests.scenarios.guard import Guard
 from tests.vectors import catalogue
 from tests.vectors.compare import differences
-from tests.vectors.wire import DEADLINE, Exchange, play
+from tests.vectors.wire import Exchange, play
 
 STRANGER = "zktui-demo"
 """A user whom no role names. The embedded server's own user is called so too: refusals name him."""

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import gobuild, needs
 from tests.e2e.__main__ import build, say, up
 from tests.e2e.cluster import KWOK, REAL, Cluster
@@ -19,8 +20,6 @@ from tests.scenarios.stage import Ended, Stage, eventually, run
 from zktui.demo.cluster import with_members
 
 MANIFEST = Path(__file__).parents[2] / "manifests" / "zookeeper.yaml"
-START_DEADLINE = 180.0
-"""For members whose JVMs start side by side on few cores."""
 
 ATTACH = "ZKTUI_E2E_FOLDER"
 """The folder of a cluster that `python -m tests.e2e up` started: used as it is, and left running."""
@@ -39,7 +38,7 @@ class BuiltStage(Stage):
         environment["PATH"] = f"{gobuild.binaries('kubernetes')}:{environment.get('PATH', os.defpath)}"
         return environment
 
-    def kubectl(self, *arguments: str, timeout: float = 60.0) -> Ended:
+    def kubectl(self, *arguments: str, timeout: float = 2 * CLUSTER_DEADLINE) -> Ended:
         program = gobuild.binaries("kubernetes") / "kubectl"
         return run([str(program), *arguments], self.environment(), timeout=timeout)
 
@@ -104,10 +103,8 @@ class RealStage(BuiltStage):
         api = Api(self.kubeconfig)
         try:
             # By the pods first: each look by zktui starts a program.
-            eventually(
-                "real members to be Ready", lambda: self._living() and ready_pods(api) == self.members, START_DEADLINE
-            )
-            eventually("a quorum of real members", self._serving, START_DEADLINE, 1.0)
+            eventually("real members to be Ready", lambda: self._living() and ready_pods(api) == self.members)
+            eventually("a quorum of real members", self._serving, every=1.0)
         except AssertionError as why:
             pods = self.kubectl("describe", "pods").out[-6000:]
             logs = self.kubectl("logs", "--selector", "app=zk", "--prefix", "--tail", "20").out

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.e2e import cluster, controlplane, machine, nodes
 from tests.e2e.cluster import Cluster
 from tests.e2e.controlplane import ControlPlane
@@ -79,20 +80,20 @@ def test_simulated_nodes_have_a_real_budget_and_eviction(simulated: ControlPlane
         budget = json.loads(simulated.kubectl("get", "pdb", "zk-pdb", "-o", "json"))
         return budget.get("status", {}).get("disruptionsAllowed") == 1
 
-    eventually("a budget of one", allowed, 60.0)
+    eventually("a budget of one", allowed)
     pods = {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in cluster.items(simulated, "pods")}
     assert len(set(pods.values())) == 3, "the manifest's anti-affinity holds"
     for node in set(pods.values()):
         simulated.kubectl("cordon", node)
     simulated.kubectl("cordon", *(set(cluster.names(simulated, "nodes")) - set(pods.values())))
     assert evict(simulated, "zk-0").returncode == 0
-    eventually("zk-0 to wait for a node", lambda: waits(simulated, "zk-0"), 30.0)
-    eventually("the budget to be spent", lambda: not allowed(), 30.0)
+    eventually("zk-0 to wait for a node", lambda: waits(simulated, "zk-0"), DEADLINE)
+    eventually("the budget to be spent", lambda: not allowed(), DEADLINE)
     refused = evict(simulated, "zk-1")
     assert refused.returncode == 1
     assert "Cannot evict pod as it would violate the pod's disruption budget." in refused.stderr
     simulated.kubectl("uncordon", *cluster.names(simulated, "nodes"))
-    eventually("a budget of one again", allowed, 60.0)
+    eventually("a budget of one again", allowed)
 
 
 def waits(plane: ControlPlane, pod: str) -> bool:
@@ -124,7 +125,7 @@ RUN = f"{STARTS_ONE}; c.up(cluster.REAL, 1, lambda text: None); sys.stdin.read()
 def killed_run(state: Path, *, with_its_guard: bool) -> tuple[list[Started], Net]:
     """What a run had started when it was killed, in the middle of a start."""
     with subprocess.Popen([sys.executable, "-c", RUN, str(state)], stdin=subprocess.PIPE, cwd=cluster.CHECKOUT) as run:
-        eventually("its node", lambda: any(p.name == "node-1-init" for p in Ledger(state).processes), 60.0)
+        eventually("its node", lambda: any(p.name == "node-1-init" for p in Ledger(state).processes))
         ledger = Ledger(state)
         (guard,) = (pid for pid in children(run.pid) if b"read -r _" in typed(pid))
         if with_its_guard:
@@ -158,7 +159,7 @@ def assert_nothing_left(state: Path, processes: list[Started], net: Net) -> None
 def test_a_run_that_is_killed_leaves_nothing(folder: Path, stage: RealStage) -> None:
     state = folder / "run"
     processes, net = killed_run(state, with_its_guard=False)
-    eventually("its folder to be gone, which is the last of it", lambda: not state.exists(), 60.0)
+    eventually("its folder to be gone, which is the last of it", lambda: not state.exists())
     assert_nothing_left(state, processes, net)
     assert stage.cluster.dead() is None, "another cluster is not touched"
 
@@ -221,7 +222,7 @@ def test_a_guard_acts_when_its_process_is_killed_and_not_when_dismissed(folder: 
         assert process.stdout.readline() == b"ready\n"
         assert not killed.exists()
         process.kill()
-    eventually("the guard to act", killed.exists, 10.0)
+    eventually("the guard to act", killed.exists, DEADLINE)
     assert not dismissed.exists()
 
 
@@ -229,7 +230,7 @@ def test_down_cleans_up_after_an_up_that_was_killed(folder: Path, stage: RealSta
     state = folder / "crashed"
     command = [sys.executable, "-m", "tests.e2e", "up", "--count", "2", "--folder", str(state)]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL, cwd=Path(__file__).parents[2]) as starting:
-        eventually("its first node", lambda: any(p.name == "node-1" for p in Ledger(state).processes), 60.0)
+        eventually("its first node", lambda: any(p.name == "node-1" for p in Ledger(state).processes))
         starting.send_signal(signal.SIGKILL)
     crashed = Cluster(state)
     processes = list(crashed.ledger.processes)

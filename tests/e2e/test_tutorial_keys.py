@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.e2e.stage import RealStage
 from tests.scenarios.keys import Terminal, to_node
 from tests.scenarios.stage import eventually, has
@@ -58,7 +59,7 @@ def choose(terminal: Terminal, member: str) -> str:
     terminal.press("m")
     row = re.compile(rf"^\W*(node-\d) +\w+ +\w+ +{member} ", re.MULTILINE)
     (node,) = row.findall(terminal.wait("Which nodes?", "SCHEDULING", row))
-    to_node(terminal, node, deadline=30.0)
+    to_node(terminal, node)
     terminal.press("Enter")
     return node
 
@@ -74,7 +75,7 @@ def leave_cordoned(terminal: Terminal) -> None:
 
     while (row := option()) != "hold":
         terminal.press("Down")
-        eventually("the cursor to move on", lambda old=row: option() != old, 30.0, 0.05)
+        eventually("the cursor to move on", lambda old=row: option() != old, DEADLINE, 0.05)
     terminal.press("Left")
     terminal.wait("left cordoned")
     terminal.press("Enter")
@@ -98,7 +99,7 @@ def drained_onto_the_spare_node(stage: RealStage, terminal: Terminal, before: di
     leave_cordoned(terminal)
     terminal.wait("READY", spare)
     drain(terminal, node)
-    terminal.wait("DONE", f"{node} is still cordoned", "left cordoned", f"{node} → {spare}", deadline=120)
+    terminal.wait("DONE", f"{node} is still cordoned", "left cordoned", f"{node} → {spare}", deadline=CLUSTER_DEADLINE)
     assert cordoned(stage) == {node}
     assert homes(stage) == {**before, "zk-0": spare}
     terminal.press("Enter")
@@ -114,8 +115,8 @@ def drained_with_nowhere_to_go(stage: RealStage, terminal: Terminal, before: dic
     leave_cordoned(terminal)
     terminal.wait("READY", "nowhere")
     drain(terminal, node)
-    terminal.wait("DONE", f"{node} is still cordoned", deadline=60)
-    eventually("zk-1 to be Pending", lambda: homes(stage).get("zk-1") == "", 30.0)
+    terminal.wait("DONE", f"{node} is still cordoned", deadline=CLUSTER_DEADLINE)
+    eventually("zk-1 to be Pending", lambda: homes(stage).get("zk-1") == "", DEADLINE)
     terminal.press("Enter")
     terminal.wait("Ensemble zk", "Unschedulable", "quorum 2/3", "zk-pdb allows 0")
     return node
@@ -143,7 +144,7 @@ def test_the_chapter_on_maintenance(stage: RealStage, terminal: Terminal) -> Non
     before = homes(stage)
     zk_cli(stage, "zk-0", "deleteall", "/hello")
     assert "Created /hello" in zk_cli(stage, "zk-0", "create", "/hello", "world")
-    terminal.wait("quorum 3/3", "zk-pdb allows 1", deadline=60)
+    terminal.wait("quorum 3/3", "zk-pdb allows 1", deadline=CLUSTER_DEADLINE)
 
     first = drained_onto_the_spare_node(stage, terminal, before)
     second = drained_with_nowhere_to_go(stage, terminal, before)
@@ -158,22 +159,22 @@ def test_the_chapter_on_maintenance(stage: RealStage, terminal: Terminal) -> Non
     terminal.wait(f"Uncordon {freed}?", "was not cordoned by this run")
     terminal.type(freed)
     terminal.press("Enter")
-    terminal.wait("zk-1 started recently", deadline=90)
+    terminal.wait("zk-1 started recently", deadline=CLUSTER_DEADLINE)
     assert homes(stage)["zk-1"] == freed
-    terminal.wait("YOURS", f"{third} is drained", "zk-2 has nowhere else to run", deadline=90)
+    terminal.wait("YOURS", f"{third} is drained", "zk-2 has nowhere else to run", deadline=CLUSTER_DEADLINE)
     assert homes(stage)["zk-2"] == ""
     assert cordoned(stage) == {first, second, third} - {freed}
     terminal.press("u")
-    terminal.wait("DONE", "No node is left cordoned by this run", deadline=90)
+    terminal.wait("DONE", "No node is left cordoned by this run", deadline=CLUSTER_DEADLINE)
     assert homes(stage)["zk-2"] == third
 
     # Uncordon the rest.
     (rest,) = {first, second} - {freed}
     assert stage.kubectl("uncordon", rest).code == 0
     terminal.press("Enter")
-    terminal.wait("quorum 3/3", "zk-pdb allows 1", deadline=30)
+    terminal.wait("quorum 3/3", "zk-pdb allows 1")
     # Above the logs: their markers keep the words of the runs.
-    eventually("no cordon on screen", lambda: "cordoned" not in terminal.screen().partition("─Logs")[0], 10.0)
+    eventually("no cordon on screen", lambda: "cordoned" not in terminal.screen().partition("─Logs")[0], DEADLINE)
     assert cordoned(stage) == set()
     assert "world" in zk_cli(stage, "zk-2", "get", "/hello").splitlines()
     terminal.press("q")

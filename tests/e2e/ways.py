@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e.judge import ask
 from tests.e2e.verdict import LEADING, SERVING
 from tests.scenarios.keys import Terminal, to_node
@@ -21,9 +22,6 @@ from tests.scenarios.stage import Stage, eventually, kubectl_program
 NODES = ("node-1", "node-2", "node-3", "node-4")
 DWELL = 10.0
 """Seconds for which zktui lets a member serve before the next may go: syncLimit x tickTime of both shapes."""
-BACK = 180.0
-"""Seconds within which a member must be back."""
-LONGEST = 900.0
 DRAIN = ("--ignore-daemonsets", "--delete-emptydir-data", "--timeout=300s")
 
 
@@ -61,7 +59,7 @@ class Bench:
         return found
 
     def kubectl(self, *words: str) -> str:
-        ended = self.stage.kubectl(*words, timeout=400.0)
+        ended = self.stage.kubectl(*words)
         assert ended.code == 0, ended
         return ended.out
 
@@ -105,7 +103,7 @@ class Bench:
                 return False
             return asyncio.run(ask(now.address))[0] in SERVING
 
-        eventually(f"{before.name} to serve again", serves, BACK, 0.2)
+        eventually(f"{before.name} to serve again", serves)
 
     def arrange(self, settle: float) -> None:
         """The same start for all: the last node is the empty one, and every member has been Ready for so long."""
@@ -125,7 +123,7 @@ class Bench:
             since = [member.ready_since for member in self.members().values()]
             return all(at is not None and time.time() - at > settle for at in since)
 
-        eventually("every member to have been Ready for long", settled, settle + BACK, 1.0)
+        eventually("every member to have been Ready for long", settled, settle + CLUSTER_DEADLINE, 1.0)
 
     def _whole(self) -> None:
         def whole() -> bool:
@@ -134,7 +132,7 @@ class Bench:
                 return False
             return all(mode in SERVING for mode in self.modes().values())
 
-        eventually("three serving members", whole, BACK, 0.5)
+        eventually("three serving members", whole, every=0.5)
 
 
 def by_kubectl(bench: Bench, _: Path) -> Took:
@@ -166,7 +164,7 @@ def headless(bench: Bench, folder: Path) -> Took:
     """
     command = ("maintain", "--ensemble-nodes", "--yes", "--hold", "0", "-o", "jsonl")
     began = time.monotonic()
-    ended = bench.stage.zktui(*command, timeout=LONGEST)
+    ended = bench.stage.zktui(*command, timeout=4 * CLUSTER_DEADLINE)
     took = time.monotonic()
     (folder / "headless.jsonl").write_text(ended.out)
     assert ended.code == 0, ended
@@ -186,7 +184,7 @@ def by_keys(bench: Bench, folder: Path) -> Took:
     environment = {**bench.stage.environment(), "XDG_STATE_HOME": str(folder / "state")}
     terminal = Terminal([sys.executable, "-m", "zktui"], environment, folder, 160, 45)
     try:
-        terminal.wait("quorum 3/3", "allows 1", deadline=60)
+        terminal.wait("quorum 3/3", "allows 1", deadline=CLUSTER_DEADLINE)
         terminal.press("m")
         terminal.wait("Which nodes?", *NODES)
         for node in NODES:
@@ -224,7 +222,7 @@ def _until_done(terminal: Terminal) -> None:
         return "✔ DONE" in screen and "No node is left cordoned" in screen
 
     try:
-        eventually("the run to be done", done, LONGEST, 0.1)
+        eventually("the run to be done", done, 4 * CLUSTER_DEADLINE, 0.1)
     except AssertionError as why:
         raise AssertionError(f"{why}\n{terminal.screen()}") from why
 

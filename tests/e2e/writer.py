@@ -18,13 +18,12 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException, NoNodeError
 from kazoo.handlers.threading import KazooTimeoutError
 
+from tests.deadline import DEADLINE
 from tests.e2e.verdict import Writes
 
 EVERY = 0.05
 """Seconds from one write to the next, as long as they are answered so fast."""
-START_SECONDS = 30.0
-CHECK_SECONDS = 30.0
-PATIENCE = 60.0
+PATIENCE = 2 * DEADLINE
 """Seconds after which a write without any outcome is given up; kazoo ends them all sooner."""
 FAILURES = (KazooException, KazooTimeoutError)
 
@@ -46,7 +45,7 @@ class Writer:
         self._unanswered: list[str] = []
 
     def start(self) -> None:
-        self._client.start(timeout=START_SECONDS)
+        self._client.start(timeout=DEADLINE)
         self._client.create(self.root)
         self._thread.start()
 
@@ -101,10 +100,10 @@ class Writer:
 
     def _remove(self) -> None:
         # Each waited for with a limit: without one, kazoo waits as long as there is no server.
-        names = self._client.get_children_async(self.root).get(timeout=CHECK_SECONDS)
+        names = self._client.get_children_async(self.root).get(timeout=DEADLINE)
         for removal in [self._client.delete_async(f"{self.root}/{name}") for name in names]:
-            removal.get(timeout=CHECK_SECONDS)
-        self._client.delete_async(self.root).get(timeout=CHECK_SECONDS)
+            removal.get(timeout=DEADLINE)
+        self._client.delete_async(self.root).get(timeout=DEADLINE)
 
     def _longest_gap(self) -> tuple[float, float]:
         """Its seconds, and when it began (monotonic)."""
@@ -116,9 +115,9 @@ def _children(host: str, path: str, options: Mapping[str, Any]) -> set[str] | No
     """Of a znode, through this very member, once it has caught up with the leader; None when it can't be asked."""
     client: Any = KazooClient(hosts=host, **options)
     try:
-        client.start(timeout=CHECK_SECONDS)
-        client.sync_async(path).get(timeout=CHECK_SECONDS)
-        return set(client.get_children_async(path).get(timeout=CHECK_SECONDS))
+        client.start(timeout=DEADLINE)
+        client.sync_async(path).get(timeout=DEADLINE)
+        return set(client.get_children_async(path).get(timeout=DEADLINE))
     except NoNodeError:
         return set()
     except FAILURES:

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.embedded.audit import Audit, Servers
 from tests.scenarios.play import is_ready
 from zktui import wiring
@@ -22,9 +23,6 @@ from zktui.core.clock import SystemClock
 from zktui.demo.cluster import DemoCluster
 from zktui.session import Session
 from zktui.settings import Settings
-
-SETTLE = 100.0
-"""Seconds for the ensemble to be well again after a schedule, back-offs of its containers and all."""
 
 
 class Clock(SystemClock):
@@ -57,7 +55,7 @@ class Place:
 
     async def well(self) -> None:
         """Three members Ready and serving."""
-        await until("three serving members", self._well, SETTLE)
+        await until("three serving members", self._well, CLUSTER_DEADLINE)
 
     def _well(self) -> bool:
         pods = self.servers.pods()
@@ -116,7 +114,7 @@ def clocks_that_can_be_set() -> Generator[None]:
         yield
 
 
-async def eventually(what: str, look: Callable[[], Awaitable[bool]], deadline: float = 60.0) -> None:
+async def eventually(what: str, look: Callable[[], Awaitable[bool]], deadline: float = CLUSTER_DEADLINE) -> None:
     """Like `until`, for what itself takes time."""
     end = time.monotonic() + deadline
     while not await look():

@@ -11,8 +11,9 @@ import sys
 import time
 from dataclasses import replace
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.embedded.audit import EVICTIONS, LEASES, NODES, journals
-from tests.embedded.place import SETTLE, Clock, Place, eventually, until
+from tests.embedded.place import Clock, Place, eventually, until
 from tests.embedded.weather import ANY_CHANGE, OF_EVICTIONS, Weather
 from zktui.maintenance.model.refusals import CannotBegin
 from zktui.maintenance.model.run import (
@@ -36,7 +37,7 @@ WILD = 8.0
 """Seconds after its first eviction for which a run is left to itself; then it is aborted."""
 STUCK = 60.0
 """Seconds after which a run that has evicted nobody is aborted."""
-LAST_WORDS = 60.0
+LAST_WORDS = 2 * DEADLINE
 """Seconds in which an aborted run must have ended, whatever happens."""
 
 HAPPENINGS = (
@@ -230,7 +231,7 @@ class Schedule:
         self, session: Session, nodes: list[str], options: Options, *, patient: bool
     ) -> Reviewed | None:
         """A plan that may begin. On a calm cluster there is one; beside another run there need not be."""
-        end = time.monotonic() + SETTLE
+        end = time.monotonic() + CLUSTER_DEADLINE
         while True:
             plan = await session.desk.review(nodes, options)
             codes = frozenset(finding.code for finding in plan.unacknowledged)
@@ -316,7 +317,7 @@ class Schedule:
     async def _begun(self, nodes: list[str]) -> tuple[asyncio.subprocess.Process, str]:
         """The process, and its run's id. One whose review says stop, since it could not read in time, is begun anew."""
         home, seen = self.audit.folders[0].parent, set[str]()
-        end = time.monotonic() + SETTLE
+        end = time.monotonic() + CLUSTER_DEADLINE
         while True:
             process = await asyncio.create_subprocess_exec(
                 *(sys.executable, "-m", "zktui", "maintain", *nodes, "--yes", "--dwell", "1s", "--no-probe"),
@@ -336,7 +337,7 @@ class Schedule:
                 return bool(seen) or process.returncode is not None
 
             try:
-                await until("its journal", looked, SETTLE)
+                await until("its journal", looked, CLUSTER_DEADLINE)
             except BaseException:
                 await _kill(process)
                 raise

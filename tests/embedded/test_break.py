@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.play import PODS, by_name, kubectl, needs_kubectl, whole
 from tests.scenarios.stage import Stage, eventually
@@ -38,10 +39,11 @@ def role(stage: Stage, pod: str) -> str:
     return by_name(stage.status())[pod]["role"]
 
 
+@pytest.mark.sample
 def test_the_leader_is_killed(stage: Stage) -> None:
     leader = stage.member("leader")["pod"]
     assert broken(stage, "kill-member=leader") == f"{leader} is killed"
-    eventually("its restart", lambda: by_name(stage.status())[leader]["restarts"] >= 1, 30.0)
+    eventually("its restart", lambda: by_name(stage.status())[leader]["restarts"] >= 1, DEADLINE)
 
 
 def test_a_frozen_leader_is_followed_by_another(stage: Stage) -> None:
@@ -49,15 +51,15 @@ def test_a_frozen_leader_is_followed_by_another(stage: Stage) -> None:
     assert broken(stage, "freeze-member=leader") == f"{leader} is frozen"
     assert "frozen " + leader in broken(stage, "list")
     others = [pod for pod in ("zk-0", "zk-1", "zk-2") if pod != leader]
-    eventually("another leader", lambda: "leader" in [role(stage, pod) for pod in others], 60.0)
+    eventually("another leader", lambda: "leader" in [role(stage, pod) for pod in others])
     assert broken(stage, f"thaw-member={leader}") == f"{leader} goes on"
 
 
 def test_a_member_that_is_cut_off_does_not_serve(stage: Stage) -> None:
     follower = stage.member("follower")["pod"]
     assert broken(stage, f"cut-member={follower}") == f"{follower} is cut off"
-    eventually("it not to serve", lambda: role(stage, follower) not in ("leader", "follower"), 60.0)
-    eventually("two to be left", lambda: stage.status()["quorum"]["serving"] == 2, 60.0)
+    eventually("it not to serve", lambda: role(stage, follower) not in ("leader", "follower"))
+    eventually("two to be left", lambda: stage.status()["quorum"]["serving"] == 2)
     assert broken(stage, f"join-member={follower}") == f"{follower} is joined again"
 
 
@@ -65,16 +67,16 @@ def test_a_stopped_node_takes_its_member_along(stage: Stage, api: Api) -> None:
     member = stage.member("follower")
     pod, node = member["pod"], member["node"]
     assert f"{node} is stopped" in broken(stage, f"stop-node={node}")
-    eventually("two to be left", lambda: stage.status()["quorum"]["serving"] == 2, 60.0)
+    eventually("two to be left", lambda: stage.status()["quorum"]["serving"] == 2)
 
     def ready() -> str:
         conditions = api.get(f"/api/v1/nodes/{node}")["status"]["conditions"]
         return next(one["status"] for one in conditions if one["type"] == "Ready")
 
-    eventually("the node to be Unknown", lambda: ready() == "Unknown", 90.0)
+    eventually("the node to be Unknown", lambda: ready() == "Unknown")
     uid = api.get(f"{PODS}/{pod}")["metadata"]["uid"]
     assert f"{node} is started" in broken(stage, f"start-node={node}")
-    eventually("the node to be Ready", lambda: ready() == "True", 60.0)
+    eventually("the node to be Ready", lambda: ready() == "True")
     assert api.get(f"{PODS}/{pod}")["metadata"]["uid"] == uid, "the same pod, started again"
 
 
@@ -83,7 +85,7 @@ def test_an_api_server_in_trouble(stage: Stage) -> None:
     assert stage.zktui("status").code != 0
     assert broken(stage, "nothing") == "all is whole again"
     broken(stage, "restart-api=1")
-    eventually("the API server to be back", lambda: stage.zktui("status").code == 0, 30.0)
+    eventually("the API server to be back", lambda: stage.zktui("status").code == 0, DEADLINE)
 
 
 def test_what_there_is_not_is_refused(stage: Stage) -> None:
@@ -100,9 +102,9 @@ def test_pkill_in_a_pod_ends_its_server_and_no_other_java(stage: Stage, tmp_path
     try:
         before = {pod: member["restarts"] for pod, member in by_name(stage.status()).items()}
         assert kubectl(stage, "exec", "zk-1", "--", "pkill", "java") == ""
-        eventually("zk-1's restart", lambda: by_name(stage.status())["zk-1"]["restarts"] > before["zk-1"], 60.0)
+        eventually("zk-1's restart", lambda: by_name(stage.status())["zk-1"]["restarts"] > before["zk-1"])
         assert kubectl(stage, "exec", "zk-1", "--", "sh", "-c", "pkill java") == ""
-        eventually("its second", lambda: by_name(stage.status())["zk-1"]["restarts"] > before["zk-1"] + 1, 60.0)
+        eventually("its second", lambda: by_name(stage.status())["zk-1"]["restarts"] > before["zk-1"] + 1)
         after = {pod: member["restarts"] for pod, member in by_name(whole(stage)).items()}
         assert {pod: after[pod] - before[pod] for pod in before} == {"zk-0": 0, "zk-1": 2, "zk-2": 0}
         assert beside.poll() is None, "a Java of the user's was ended"

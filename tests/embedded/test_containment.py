@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.embedded.test_break import SLEEPER
 from zktui.demo.cluster import DemoCluster, NotContained
 from zktui.demo.node.runtime import ExecProcess
@@ -58,7 +59,7 @@ def restarts(cluster: DemoCluster, name: str) -> int:
 
 async def restarted(cluster: DemoCluster, name: str, count: int) -> Object:
     """The status of the pod's container, once it is Ready again after so many restarts."""
-    async with asyncio.timeout(60):
+    async with asyncio.timeout(CLUSTER_DEADLINE):
         while True:
             pod = cluster.store.get("pods", "default", name)
             status = pod["status"]["containerStatuses"][0]
@@ -85,6 +86,7 @@ async def test_freezing_and_killing_still_reach_the_server(cluster: DemoCluster)
     await until(lambda: not Path(f"/proc/{pid}").exists())
 
 
+@pytest.mark.sample
 async def test_a_pod_can_end_its_own_server_and_nothing_else(
     cluster: DemoCluster, beside: subprocess.Popen[bytes]
 ) -> None:
@@ -112,6 +114,6 @@ async def test_a_pod_can_end_its_own_server_and_nothing_else(
 
 
 async def until(met: Callable[[], bool]) -> None:
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(DEADLINE):
         while not met():  # noqa: ASYNC110 - processes of the system tell nobody
             await asyncio.sleep(0.02)

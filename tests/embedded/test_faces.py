@@ -15,6 +15,7 @@ import pytest
 import yaml
 from yarl import URL
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.keys import Terminal
 from tests.scenarios.stage import has
 
@@ -104,13 +105,14 @@ def served(stage, *flags):
         finally:
             server.send_signal(signal.SIGINT)
             try:
-                server.wait(30)
+                server.wait(DEADLINE)
             finally:
                 server.kill()
         assert server.returncode == 0
 
 
 @pytest.mark.parametrize("flags", [(), ("--allow-changes",)])
+@pytest.mark.sample
 async def test_the_web_server_wants_its_secret_its_host_and_its_origin(stage, flags):
     with served(stage, *flags) as link:
         assert link.host == "127.0.0.1"
@@ -127,7 +129,10 @@ async def test_the_web_server_wants_its_secret_its_host_and_its_origin(stage, fl
             for origin in (None, "null", "http://127.0.0.1:1"):
                 with pytest.raises(aiohttp.WSServerHandshakeError, match="403"):
                     await browser.ws_connect(link / "ws", origin=origin)
-            async with browser.ws_connect(link / "ws", origin=str(link.origin())) as screen, asyncio.timeout(60):
+            async with (
+                browser.ws_connect(link / "ws", origin=str(link.origin())) as screen,
+                asyncio.timeout(CLUSTER_DEADLINE),
+            ):
                 drawn = b""
                 while b"quorum 3/3" not in drawn:
                     drawn += await screen.receive_bytes()

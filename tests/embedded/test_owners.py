@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.scenarios.stage import Stage, eventually, kubectl_program
 
 VOTERS = ("zoo1", "zoo2", "zoo3")
@@ -64,14 +65,14 @@ def bare(tmp_path: Path) -> Generator[Stage]:
         pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
     playing = Stage(tmp_path, 4, 0)
     try:
-        eventually("the kubeconfig", playing.kubeconfig.exists, 30.0)
+        eventually("the kubeconfig", playing.kubeconfig.exists, DEADLINE)
         yield playing
     finally:
         playing.strike()
 
 
 def typed(stage: Stage, *words: str) -> str:
-    ended = stage.kubectl(*words, timeout=90.0)
+    ended = stage.kubectl(*words)
     assert ended.code == 0, ended
     return ended.out
 

@@ -33,6 +33,10 @@ def rig(tmp_path_factory: pytest.TempPathFactory) -> Generator[Rig]:
         stage.strike()
 
 
-@pytest.mark.parametrize("case", [pytest.param(case, id=case.name) for case in CASES if not case.real_only])
+def _param(case: Case) -> object:
+    return pytest.param(case, id=case.name, marks=[pytest.mark.sample] if case.name == "managed" else [])
+
+
+@pytest.mark.parametrize("case", [_param(case) for case in CASES if not case.real_only])
 def test_both_do_the_same(rig: Rig, case: Case) -> None:
     hold_both_to(rig, case)

@@ -1,97 +1,97 @@
 """Random schedules through the whole program: real adapters, the real engine, real ZooKeeper servers, real time.
 
-Each is judged from outside (audit.py). They are played in the order of their seeds until SCHEDULES_SECONDS are over and
-everything that can go wrong has gone wrong once. `SCHEDULES=100 pytest …` plays so many; `ZKTUI_SEED=17 pytest …` plays
-that one: the same faults in the same order, though not at the very same instants.
+Each is judged from outside (audit.py). `SCHEDULES=100 pytest …` explores that many new seeds. `ZKTUI_SEED=17 pytest …`
+replays one: the same faults in the same order, though not at the very same instants.
 """
 
 from __future__ import annotations
 
 import asyncio
 import os
-import time
+import random
 import traceback
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.embedded.place import Place, clocks_that_can_be_set, opened
 from tests.embedded.schedule import FATES, HAPPENINGS, ROUND, Schedule
 
 SEED = os.environ.get("ZKTUI_SEED", "")
-COUNT = int(os.environ.get("SCHEDULES", "0"))
-SECONDS = float(os.environ.get("SCHEDULES_SECONDS", "90"))
-LANES = 3
-"""Clusters side by side: most of the time a schedule waits for its members."""
-WANTED = {*HAPPENINGS, *FATES, "killed", "taken up"}
-"""A schedule in which nothing goes wrong proves nothing."""
-PATIENCE = 4
-"""Rounds, at most, until all of it has happened: on a busy machine some runs don't come far."""
-SLOWEST = 120
-"""Seconds that one schedule may take, with others beside it."""
+EXPLORED = int(os.environ.get("SCHEDULES", "3"))
+CLUSTERS = 3
+"""Clusters that run concurrently: most of the time a schedule waits for its members."""
+REQUIRED = {*HAPPENINGS, *FATES, "killed", "taken up"}
+"""Faults that the schedules must cause between them. A schedule in which nothing goes wrong proves nothing."""
+MAX_ROUNDS = 4
+"""On a busy machine some runs do not get far, so a fault may need another round of seeds to occur."""
+SAMPLE_SEEDS = (0, 1, 2)
 
 
 @dataclass
-class Season:
-    """The schedules of one session, in the order of their seeds."""
-
-    began: float = field(default_factory=time.monotonic)
-    begun: list[int] = field(default_factory=list[int])
-    wrong: list[str] = field(default_factory=list[str])
-    """Each with its log and the command that plays it again."""
-    seen: Counter[str] = field(default_factory=Counter[str])
-
-    def next(self) -> int | None:
-        """The next seed; None when it is enough."""
-        number = len(self.begun)
-        if SEED:
-            more = number == 0
-        elif COUNT:
-            more = number < COUNT
-        else:
-            in_time = time.monotonic() - self.began < SECONDS
-            more = number < ROUND or in_time or (number < PATIENCE * ROUND and not self.seen.keys() >= WANTED)
-        if not more:
-            return None
-        self.begun.append(int(SEED) if SEED else number)
-        return self.begun[-1]
-
-    async def lane(self, folder: Path) -> None:
-        """One cluster, and one schedule after another on it."""
-        async with opened(folder) as place:
-            while (seed := self.next()) is not None:
-                await self._play(place, seed)
-
-    async def _play(self, place: Place, seed: int) -> None:
-        schedule = Schedule(place, seed)
-        try:
-            await schedule.play()
-        except Exception as error:  # noqa: BLE001  # whatever it is, it is told with its seed
-            where = "".join(traceback.format_tb(error.__traceback__)[-2:])
-            again = f"ZKTUI_SEED={seed} .venv/bin/pytest tests/embedded/test_schedules.py"
-            told = "\n".join(schedule.log)
-            broken = "\n".join(schedule.audit.broken)
-            self.wrong.append(f"seed {seed}: {type(error).__name__}: {error}\n{where}{told}\n{broken}\nAgain: {again}")
-        self.seen.update(schedule.weather.seen)
-
-    def __str__(self) -> str:
-        seeds = f"{self.begun[0]} to {self.begun[-1]}" if len(self.begun) > 1 else f"{self.begun}"
-        return f"random schedules on clusters: seeds {seeds} in {time.monotonic() - self.began:.0f} s"
+class Results:
+    seeds: list[int] = field(default_factory=list[int])
+    failures: list[str] = field(default_factory=list[str])
+    """Each with its log and the command that replays it."""
+    faults: Counter[str] = field(default_factory=Counter[str])
 
 
-@pytest.mark.timeout(SLOWEST * (max(COUNT, PATIENCE * ROUND) / LANES + 1))
-async def test_promises_hold_whatever_happens(tmp_path: Path, record_property: Callable[[str, object], None]) -> None:
-    season = Season()
+async def run_schedules(seeds: Iterable[int], clusters: int, directory: Path, results: Results) -> None:
+    """Run the seeds in order, each on the next cluster that is free."""
+    remaining = iter(seeds)
+
+    async def run_cluster(cluster_directory: Path) -> None:
+        async with opened(cluster_directory) as place:
+            for seed in remaining:
+                await run_schedule(place, seed, results)
+
     with clocks_that_can_be_set():
-        async with asyncio.TaskGroup() as lanes:
-            for number in range(1 if SEED else min(LANES, COUNT or LANES)):
-                (tmp_path / f"{number}").mkdir()
-                lanes.create_task(season.lane(tmp_path / f"{number}"))
-    record_property("told", str(season))
-    assert not season.wrong, "\n\n".join(season.wrong)
-    if not SEED and not COUNT:
-        missing = WANTED - season.seen.keys()
-        assert not missing, f"never happened: {missing}"
+        async with asyncio.TaskGroup() as tasks:
+            for number in range(clusters):
+                (directory / f"{number}").mkdir()
+                tasks.create_task(run_cluster(directory / f"{number}"))
+
+
+async def run_schedule(place: Place, seed: int, results: Results) -> None:
+    results.seeds.append(seed)
+    schedule = Schedule(place, seed)
+    try:
+        await schedule.play()
+    except Exception as error:  # noqa: BLE001  # any failure is reported with its seed
+        where = "".join(traceback.format_tb(error.__traceback__)[-2:])
+        replay = f"ZKTUI_SEED={seed} .venv/bin/pytest tests/embedded/test_schedules.py"
+        log = "\n".join([*schedule.log, *schedule.audit.broken])
+        results.failures.append(f"seed {seed}: {type(error).__name__}: {error}\n{where}{log}\nAgain: {replay}")
+    results.faults.update(schedule.weather.seen)
+
+
+@pytest.mark.sample
+async def test_promises_hold_for_fixed_seeds(tmp_path: Path) -> None:
+    results = Results()
+    await run_schedules([int(SEED)] if SEED else SAMPLE_SEEDS, 1, tmp_path, results)
+    assert not results.failures, "\n\n".join(results.failures)
+
+
+@pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
+@pytest.mark.timeout(CLUSTER_DEADLINE * (MAX_ROUNDS * ROUND + EXPLORED) / CLUSTERS)
+@pytest.mark.explore
+async def test_promises_hold_for_every_fault_and_new_seeds(
+    tmp_path: Path, record_property: Callable[[str, object], None]
+) -> None:
+    results = Results()
+
+    def seeds() -> Iterator[int]:
+        yield from random.SystemRandom().sample(range(MAX_ROUNDS * ROUND, 10**9), EXPLORED)
+        for seed in range(MAX_ROUNDS * ROUND):
+            if seed < ROUND or not results.faults.keys() >= REQUIRED:
+                yield seed
+
+    await run_schedules(seeds(), CLUSTERS, tmp_path, results)
+    record_property("told", f"random schedules on clusters: seeds {results.seeds}")
+    assert not results.failures, "\n\n".join(results.failures)
+    missing = REQUIRED - results.faults.keys()
+    assert not missing, f"never happened: {missing}"

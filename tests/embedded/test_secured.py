@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.stage import Stage, eventually, kubectl_program
 from zktui.demo.node import zookeeper
 
@@ -70,7 +71,7 @@ def bare(tmp_path: Path) -> Generator[Stage]:
         pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
     playing = Stage(tmp_path, 3, 0)
     try:
-        eventually("the kubeconfig", playing.kubeconfig.exists, 60.0)
+        eventually("the kubeconfig", playing.kubeconfig.exists)
         yield playing
     finally:
         playing.strike()
@@ -100,10 +101,11 @@ def listed(address: str, *properties: str) -> str:
     found = zookeeper.find(lambda _: None)
     client = [str(found.java), "-Dzookeeper.fips-mode=false", *properties, "-cp", found.classpath]
     words = ["org.apache.zookeeper.ZooKeeperMain", "-server", f"{address}:2181", "ls", "/"]
-    done = subprocess.run([*client, *words], capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run([*client, *words], capture_output=True, text=True, timeout=CLUSTER_DEADLINE, check=False)
     return done.stdout + done.stderr
 
 
+@pytest.mark.sample
 def test_certificates_and_passwords_are_asked_for(bare: Stage, tmp_path: Path) -> None:
     path = tmp_path / "manifest.json"
     path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": manifest()}))

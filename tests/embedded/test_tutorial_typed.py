@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.stage import Stage, eventually, kubectl_program
 
 MANIFEST = Path(__file__).with_name("tutorial.yaml")
-pytestmark = pytest.mark.timeout(300)
 CPU = "/spec/template/spec/containers/0/resources/requests/cpu"
 MEMBERS = ("zk-0", "zk-1", "zk-2")
 NODES = tuple(f"node-{number}" for number in range(1, 5))
@@ -30,7 +30,7 @@ class Typed:
         self._program = program
         self.home: dict[str, str] = {}
 
-    def __call__(self, *words: str, code: int = 0, timeout: float = 90.0) -> str:
+    def __call__(self, *words: str, code: int = 0, timeout: float = CLUSTER_DEADLINE) -> str:
         """What `kubectl words…` prints, both streams."""
         ended = self.stage.kubectl(*words, timeout=timeout)
         assert ended.code == code, ended
@@ -47,7 +47,7 @@ class Typed:
             ended = self.stage.kubectl("exec", pod, "--", "zkCli.sh", *words)
             return ended.out + ended.err if ended.code == 0 else None
 
-        return eventually(f"{pod} to answer {words}", served, 60.0).splitlines()
+        return eventually(f"{pod} to answer {words}", served).splitlines()
 
     def watching(self, *words: str) -> subprocess.Popen[str]:
         """A command that goes on; kill it to read what it printed."""
@@ -72,7 +72,7 @@ def typed(tmp_path_factory: pytest.TempPathFactory) -> Generator[Typed]:
         pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
     stage = Stage(tmp_path_factory.mktemp("tutorial"), 4, 0)
     try:
-        eventually("the kubeconfig", stage.kubeconfig.exists, 30.0)
+        eventually("the kubeconfig", stage.kubeconfig.exists, DEADLINE)
         yield Typed(stage, program)
     finally:
         stage.strike()
@@ -96,6 +96,7 @@ def in_order(wanted: list[tuple[str, str, str]], seen: list[tuple[str, str, str]
 # -- Creating an ensemble ----------------------------------------------------------------------------------
 
 
+@pytest.mark.sample
 def test_creating(typed: Typed) -> None:
     watch = typed.watching("get", "pods", "-w", "-l", "app=zk")
     try:
@@ -105,10 +106,10 @@ def test_creating(typed: Typed) -> None:
             "poddisruptionbudget.policy/zk-pdb created",
             "statefulset.apps/zk created",
         ]
-        eventually("three members", typed.ready, 150.0)
+        eventually("three members", typed.ready)
     finally:
         watch.terminate()
-    seen = states(watch.communicate(timeout=10)[0])
+    seen = states(watch.communicate(timeout=DEADLINE)[0])
     each = [("0/1", "Pending"), ("0/1", "ContainerCreating"), ("0/1", "Running"), ("1/1", "Running")]
     assert in_order([(pod, *state) for pod in MEMBERS for state in each], seen), seen
     assert [row[:3] for row in typed.rows("get", "pods", "-l", "app=zk")] == [[p, "1/1", "Running"] for p in MEMBERS]
@@ -125,6 +126,7 @@ def test_creating(typed: Typed) -> None:
 # -- Identity, consensus, sanity ---------------------------------------------------------------------------
 
 
+@pytest.mark.sample
 def test_identity(typed: Typed) -> None:
     for number, pod in enumerate(MEMBERS):
         assert typed("exec", pod, "--", "hostname") == f"{pod}\n"
@@ -178,7 +180,7 @@ def test_sanity(typed: Typed) -> None:
 def test_storage(typed: Typed) -> None:
     # Newer ones add "from default namespace".
     assert typed("delete", "statefulset", "zk").startswith('statefulset.apps "zk" deleted')
-    eventually("the members to be gone", lambda: typed("get", "pods").startswith("No resources found"), 60.0)
+    eventually("the members to be gone", lambda: typed("get", "pods").startswith("No resources found"))
     applied = typed("apply", "-f", str(MANIFEST)).splitlines()
     assert applied == [
         "service/zk-hs unchanged",
@@ -186,7 +188,7 @@ def test_storage(typed: Typed) -> None:
         "poddisruptionbudget.policy/zk-pdb configured",
         "statefulset.apps/zk created",
     ]
-    eventually("three members", typed.ready, 150.0)
+    eventually("three members", typed.ready)
     assert typed.zk("zk-2", "get", "/hello")[-1] == "world"
     claims = typed.rows("get", "pvc", "-l", "app=zk")
     assert [[row[0], row[1], *row[3:5]] for row in claims] == [
@@ -253,7 +255,7 @@ def test_non_root(typed: Typed) -> None:
 def test_updating_the_process(typed: Typed) -> None:
     patch = json.dumps([{"op": "replace", "path": CPU, "value": "0.3"}])
     assert typed("patch", "sts", "zk", "--type=json", f"-p={patch}") == "statefulset.apps/zk patched\n"
-    said = typed("rollout", "status", "sts/zk", "--timeout=200s", timeout=210.0).splitlines()
+    said = typed("rollout", "status", "sts/zk", "--timeout=200s").splitlines()
     assert re.fullmatch(r"statefulset rolling update complete 3 pods at revision zk-\w+\.\.\.", said[-1])
     assert {re.sub(r"\d|zk-\w+", "_", line) for line in said[:-1]} == {
         "Waiting for _ pods to be ready...",
@@ -269,7 +271,7 @@ def test_updating_the_process(typed: Typed) -> None:
 
 def test_undoing(typed: Typed) -> None:
     assert typed("rollout", "undo", "sts/zk").startswith("statefulset.apps/zk rolled back\n")
-    typed("rollout", "status", "sts/zk", "--timeout=200s", timeout=210.0)
+    typed("rollout", "status", "sts/zk", "--timeout=200s")
     pods = json.loads(typed("get", "pods", "-l", "app=zk", "-o", "json"))["items"]
     assert {pod["spec"]["containers"][0]["resources"]["requests"]["cpu"] for pod in pods} == {"500m"}
     assert typed("rollout", "history", "sts/zk").split()[-4:] == ["2", "<none>", "3", "<none>"]
@@ -287,10 +289,10 @@ def test_a_process_that_fails(typed: Typed) -> None:
     watch = typed.watching("get", "pod", "-w", "-l", "app=zk")
     try:
         assert typed("exec", "zk-0", "--", "pkill", "java") == ""
-        eventually("zk-0 to have restarted", lambda: "1 (" in typed("get", "pod", "zk-0") and typed.ready(), 60.0)
+        eventually("zk-0 to have restarted", lambda: "1 (" in typed("get", "pod", "zk-0") and typed.ready())
     finally:
         watch.terminate()
-    seen = states(watch.communicate(timeout=10)[0])
+    seen = states(watch.communicate(timeout=DEADLINE)[0])
     assert in_order([("zk-0", "0/1", "Error"), ("zk-0", "0/1", "Running"), ("zk-0", "1/1", "Running")], seen), seen
     restarts = {row[0]: row[3].split()[0] for row in typed.rows("get", "pods", "-l", "app=zk")}
     assert restarts == {"zk-0": "1", "zk-1": "0", "zk-2": "0"}
@@ -298,9 +300,9 @@ def test_a_process_that_fails(typed: Typed) -> None:
 
 def test_a_probe_that_fails(typed: Typed) -> None:
     assert typed("exec", "zk-0", "--", "rm", "/usr/bin/zookeeper-ready") == ""
-    eventually("zk-0 not to be ready", lambda: typed.rows("get", "pod", "zk-0")[0][1] == "0/1", 60.0)
-    eventually("zk-0 to be restarted", lambda: "2 (" in typed("get", "pod", "zk-0"), 90.0)
-    eventually("zk-0 to be ready again", typed.ready, 90.0)
+    eventually("zk-0 not to be ready", lambda: typed.rows("get", "pod", "zk-0")[0][1] == "0/1")
+    eventually("zk-0 to be restarted", lambda: "2 (" in typed("get", "pod", "zk-0"))
+    eventually("zk-0 to be ready again", typed.ready)
     told = typed("get", "events", "--field-selector", "involvedObject.name=zk-0,reason=Unhealthy")
     assert "Readiness probe failed: sh: 1: zookeeper-ready: not found" in told
     assert "Liveness probe failed: sh: 1: zookeeper-ready: not found" in told
@@ -345,7 +347,7 @@ def test_the_first_drain_moves_a_member(typed: Typed) -> None:
         "pod/zk-0 evicted",
         f"node/{first} drained",
     ]
-    eventually("zk-0 on the spare node", typed.ready, 60.0)
+    eventually("zk-0 on the spare node", typed.ready)
     (spare,) = set(NODES) - set(typed.home.values())
     assert node_of(typed, "zk-0") == spare
 
@@ -372,12 +374,12 @@ def test_the_third_is_refused_by_the_budget(typed: Typed) -> None:
 def test_uncordoned_it_goes_on(typed: Typed) -> None:
     first, third = typed.home["zk-0"], typed.home["zk-2"]
     assert typed("uncordon", first) == f"node/{first} uncordoned\n"
-    eventually("zk-1 to be ready again", typed.ready, 60.0)
+    eventually("zk-1 to be ready again", typed.ready)
     assert node_of(typed, "zk-1") == first
-    eventually("the budget to allow one", lambda: typed.rows("get", "pdb", "zk-pdb")[0][3] == "1", 20.0)
+    eventually("the budget to allow one", lambda: typed.rows("get", "pdb", "zk-pdb")[0][3] == "1", DEADLINE)
     assert f"pod/zk-2 evicted\nnode/{third} drained\n" in drain(typed, third)
     second = typed.home["zk-1"]
     assert typed("uncordon", second, third) == f"node/{second} uncordoned\nnode/{third} uncordoned\n"
-    eventually("all three again", typed.ready, 90.0)
+    eventually("all three again", typed.ready)
     assert [row[:2] for row in typed.rows("get", "nodes")] == [[name, "Ready"] for name in NODES]
     assert typed.zk("zk-2", "get", "/hello")[-1] == "world"

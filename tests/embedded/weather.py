@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from aiohttp import web
 
+from tests.deadline import DEADLINE
 from tests.embedded.audit import EVICTIONS, LEASE, LEASES, NODES, POLL, Audit
 from tests.embedded.place import until
 from tests.refusals import REFUSALS
@@ -198,7 +199,7 @@ class Weather:
 
     async def landed(self) -> None:
         """Whatever was held has been carried out."""
-        await until("what was held at the API server", lambda: not self._held, 10.0)
+        await until("what was held at the API server", lambda: not self._held, DEADLINE)
 
     def clear(self) -> None:
         """Nobody is refused, nobody stands still, no node is cordoned, and nobody has the lease."""

@@ -11,6 +11,7 @@ from typing import Any
 import kubernetes
 import kubernetes.stream as streaming
 
+from tests.deadline import DEADLINE
 from tests.scenarios.stage import Ended, eventually
 from zktui.cluster.access import Access
 
@@ -51,7 +52,7 @@ class Api:
         headers = {**dict(self._access.headers()), "Accept": "application/json", "Content-Type": kind}
         sent = None if body is None else json.dumps(body).encode()
         answer = self._access.pool.request(
-            method, self._access.server + path, body=sent, headers=headers, retries=False, timeout=30.0
+            method, self._access.server + path, body=sent, headers=headers, retries=False, timeout=DEADLINE
         )
         lower = {name.lower(): value for name, value in answer.headers.items()}
         return Reply(answer.status, lower, json.loads(answer.data) if answer.data else None)
@@ -96,9 +97,9 @@ class Api:
         reply = self.send("DELETE", path, None if grace is None else {"gracePeriodSeconds": grace})
         assert reply.code in (200, 202, 404), reply
 
-    def gone(self, path: str, deadline: float = 60.0) -> None:
+    def gone(self, path: str) -> None:
         """Wait until the object is absent."""
-        eventually(f"{path} to be gone", lambda: self.send("GET", path).code == 404, deadline)
+        eventually(f"{path} to be gone", lambda: self.send("GET", path).code == 404)
 
     def evict(self, namespace: str, pod: str, uid: str | None = None, *, dry_run: bool = False) -> Reply:
         """POST one eviction; with `uid` as its precondition if that is given, as kubectl does without."""
@@ -135,7 +136,7 @@ class Api:
             if stdin is not None:
                 socket.write_stdin(stdin)
             try:
-                socket.run_forever(timeout=30)
+                socket.run_forever(timeout=DEADLINE)
                 out, err = socket.read_stdout(), socket.read_stderr()
                 return Ended(int(socket.returncode), str(out or ""), str(err or ""))
             finally:

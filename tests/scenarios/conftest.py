@@ -22,25 +22,22 @@ NOT_ON_EMBEDDED: dict[str, str] = {}
 """Scenarios, by name, that the embedded cluster can't play, and why: none."""
 
 
-ON_KWOK = "test_budgets.py"
 NOT_ON_KWOK = {
     "test_a_terminating_pod_is_evicted_again": "its pods take no time to end",
     "test_one_eviction_at_a_time": "its pods are Ready from birth",
     "test_an_unready_pod[AlwaysAllow]": "its pods are Ready from birth",
 }
-"""Scenarios about objects alone, and those of them that kwok can't play, and why."""
+"""Scenarios marked `kwok` that it cannot run after all, with the reason."""
 
 
 @pytest.hookimpl(tryfirst=True)  # before xdist looks for groups
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Real nodes and members start, and move, slower than processes on this machine."""
+    """Group the scenarios by file, and skip those that the chosen cluster cannot run."""
     for item in items:
         if not item.path.is_relative_to(Path(__file__).parent):
             continue
         # Side by side with others (pytest -n), a file's scenarios share one cluster and follow each other.
         item.add_marker(pytest.mark.xdist_group(item.path.stem))
-        if CLUSTER != "embedded":
-            item.add_marker(pytest.mark.timeout(900))
         if why := _left_out(item):
             item.add_marker(pytest.mark.skip(reason=why))
 
@@ -48,7 +45,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def _left_out(item: pytest.Item) -> str:
     if CLUSTER == "embedded" and item.name in NOT_ON_EMBEDDED:
         return f"not on the embedded cluster: {NOT_ON_EMBEDDED[item.name]}"
-    if CLUSTER == "kwok" and item.path.name != ON_KWOK:
+    if CLUSTER == "kwok" and not item.get_closest_marker("kwok"):
         return "NODES=kwok: it needs pods that run"
     if CLUSTER == "kwok" and item.name in NOT_ON_KWOK:
         return f"NODES=kwok: {NOT_ON_KWOK[item.name]}"
@@ -112,7 +109,7 @@ def theatre(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
         return
     playing = Stage(tmp_path_factory.mktemp("theatre"), len(NODES), 0)
     try:
-        eventually("the kubeconfig", playing.kubeconfig.exists, 60.0)
+        eventually("the kubeconfig", playing.kubeconfig.exists)
         yield playing
     finally:
         playing.strike()

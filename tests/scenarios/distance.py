@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 
 import yaml
 
+from tests.deadline import DEADLINE
 from zktui.cluster.access import Access
 from zktui.demo.certificates import Certificate
 
@@ -101,7 +102,7 @@ class Distance:
         self._access.close()
 
     def _do(self, work: Coroutine[Any, Any, Any]) -> Any:
-        return asyncio.run_coroutine_threadsafe(work, self._loop).result(10)
+        return asyncio.run_coroutine_threadsafe(work, self._loop).result(DEADLINE)
 
     async def _listen(self) -> int:
         tls = self._own.server_context() if self.slow else None

@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+from tests.deadline import DEADLINE
+
 UNLESS_DISMISSED = 'read -r _ || exec "$@"'
 """Its standard input is a pipe from the process that it watches: it ends with that process, without a line."""
 
@@ -25,4 +27,4 @@ class Guard:
     def dismiss(self) -> None:
         """What it was there for is done. Safe to call again."""
         if self._process.returncode is None:
-            self._process.communicate(b"done\n", timeout=10)
+            self._process.communicate(b"done\n", timeout=DEADLINE)

@@ -12,6 +12,7 @@ import uuid
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from tests.deadline import DEADLINE
 from tests.scenarios.guard import Guard
 from tests.scenarios.stage import eventually
 
@@ -57,7 +58,7 @@ class Terminal:
     def screen(self) -> str:
         return self._tmux("capture-pane", "-p")
 
-    def wait(self, *texts: str | re.Pattern[str], without: str | None = None, deadline: float = 30.0) -> str:
+    def wait(self, *texts: str | re.Pattern[str], without: str | None = None, deadline: float = DEADLINE) -> str:
         """The screen once it shows all of the texts, and not `without`. Fails with the screen as it is.
 
         Widgets are painted one by one, so the rest of that screen may be a frame old: name all that is expected.
@@ -74,7 +75,7 @@ class Terminal:
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self.screen()}") from None
 
-    def exit_code(self, deadline: float = 20.0) -> int:
+    def exit_code(self, deadline: float = DEADLINE) -> int:
         screen = self.wait("EXIT-CODE", deadline=deadline)
         code = int(screen.split("EXIT-CODE")[1].split()[0])
         if code:
@@ -93,14 +94,14 @@ class Terminal:
             if "EXIT-CODE" not in self.screen():
                 os.kill(self.pid, signal.SIGHUP)
                 try:
-                    self.wait("EXIT-CODE", deadline=10.0)
+                    self.wait("EXIT-CODE")
                 except AssertionError:
                     self.kill()
         subprocess.run(["tmux", "-S", self._socket, "kill-server"], capture_output=True, check=False)
         self._guard.dismiss()
 
 
-def to_node(terminal: Terminal, node: str, deadline: float = 5.0) -> None:
+def to_node(terminal: Terminal, node: str) -> None:
     """Move the cursor of the wizard's list of nodes down to this one, looking at the screen after each key."""
 
     def under_cursor() -> str:
@@ -108,6 +109,6 @@ def to_node(terminal: Terminal, node: str, deadline: float = 5.0) -> None:
         found = re.search(r"^▸\W*([\w.-]+)", terminal.screen(), re.MULTILINE)
         return found[1] if found is not None else ""
 
-    while (at := eventually("the cursor", under_cursor, deadline, 0.05)) != node:
+    while (at := eventually("the cursor", under_cursor, DEADLINE, 0.05)) != node:
         terminal.press("Down")
-        eventually(f"the cursor to leave {at}", lambda old=at: under_cursor() not in ("", old), deadline, 0.05)
+        eventually(f"the cursor to leave {at}", lambda old=at: under_cursor() not in ("", old), DEADLINE, 0.05)

@@ -26,7 +26,7 @@ LOADED = (
 
 
 def command(arguments: Sequence[str], environment: Mapping[str, str], timeout: float) -> tuple[int, str, str]:
-    """Exit code, output and errors of one command. Raises subprocess.TimeoutExpired, once it has been killed."""
+    """Exit code, output and errors of one command. Raises subprocess.TimeoutExpired, with the end of its output."""
     with TemporaryDirectory(prefix="zktui-command-") as name:
         folder = Path(name)
         process = _nursery().Process(target=_live, args=(tuple(arguments), dict(environment), folder), daemon=True)
@@ -34,7 +34,9 @@ def command(arguments: Sequence[str], environment: Mapping[str, str], timeout: f
         try:
             process.join(timeout)
             if process.exitcode is None:
-                raise subprocess.TimeoutExpired(["zktui", *arguments], timeout)
+                error = subprocess.TimeoutExpired(["zktui", *arguments], timeout)
+                error.add_note("".join(path.read_text()[-8000:] for path in sorted(folder.iterdir())))
+                raise error
             return process.exitcode, (folder / "out").read_text(), (folder / "err").read_text()
         finally:
             # Also when the tests are broken off: no command outlives them.

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.stage import Stage, eventually, kubectl_program
 from zktui.maintenance.model.run import KEPT_ANNOTATION, LEASE_NAME, RUN_ANNOTATION
@@ -28,14 +29,14 @@ def nodes(stage: Stage) -> dict[str, Any]:
     return {node["name"]: node for node in stage.zktui("status", "-o", "json").json()["nodes"]}
 
 
-def serving(stage: Stage, deadline: float = 90.0) -> Any:
+def serving(stage: Stage, deadline: float = CLUSTER_DEADLINE) -> Any:
     """The ensemble once all three members serve and are Ready, whatever is cordoned."""
     return _well(stage, deadline)["ensembles"][0]
 
 
 def whole(stage: Stage) -> Any:
     """The ensemble once all of it serves and no node is cordoned: what every scenario must leave behind."""
-    document = _well(stage, 90.0)
+    document = _well(stage)
     assert not [node["name"] for node in document["nodes"] if node["unschedulable"]], "a cordon was left behind"
     return document["ensembles"][0]
 
@@ -47,7 +48,7 @@ def restore(stage: Stage) -> None:
     """
     put_back(stage)
     with contextlib.suppress(AssertionError):
-        _well(stage, 90.0)
+        _well(stage)
 
 
 def put_back(stage: Stage) -> list[str]:
@@ -77,7 +78,7 @@ def put_back(stage: Stage) -> list[str]:
     return left
 
 
-def _well(stage: Stage, deadline: float) -> Any:
+def _well(stage: Stage, deadline: float = CLUSTER_DEADLINE) -> Any:
     """By the pods first: asking the API server costs little, while each look by zktui starts a program."""
     api = Api(stage.kubeconfig)
     try:
@@ -108,10 +109,10 @@ def ready_pods(api: Api) -> int:
     )
 
 
-def kubectl(stage: Stage, *arguments: str, code: int = 0, timeout: float = 90.0) -> str:
+def kubectl(stage: Stage, *arguments: str, code: int = 0) -> str:
     """What kubectl printed, both streams, once it ended with `code`. Skips where there is none."""
     needs_kubectl()
-    ended = stage.kubectl(*arguments, timeout=timeout)
+    ended = stage.kubectl(*arguments)
     assert ended.code == code, ended
     return ended.out + ended.err
 

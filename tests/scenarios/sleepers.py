@@ -8,6 +8,7 @@ from __future__ import annotations
 import uuid
 from typing import Any
 
+from tests.deadline import DEADLINE
 from tests.scenarios.api import Api, Reply
 from tests.scenarios.stage import eventually
 
@@ -31,7 +32,7 @@ class Sleepers:
         eventually("the namespace's ServiceAccount", lambda: api.send("GET", account).code == 200)
         api.create(f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets", self._stateful_set(count))
         for name in self.names:
-            eventually(f"{name} to run", lambda pod=name: self.phase(pod) == "Running", 60.0)
+            eventually(f"{name} to run", lambda pod=name: self.phase(pod) == "Running")
         self.all_ready()
 
     def _stateful_set(self, count: int) -> Any:
@@ -139,7 +140,7 @@ class Sleepers:
             return budget if seen and all(found.get(key) == value for key, value in status.items()) else None
 
         try:
-            return eventually(f"budget {name} with {status}", look, 15.0)
+            return eventually(f"budget {name} with {status}", look, DEADLINE)
         except AssertionError as why:
             raise AssertionError(f"{why}\n{self.budget(name)['status']}") from why
 

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.e2e import gobuild
 from tests.scenarios import nursery
 from tests.scenarios.guard import Guard
@@ -24,8 +25,6 @@ T = TypeVar("T")
 
 CLUSTER = os.environ.get("ZKTUI_CLUSTER", "embedded")
 """Which cluster the scenarios are played on: embedded, real or kwok."""
-
-START_DEADLINE = 90.0
 
 
 @dataclass(frozen=True)
@@ -46,7 +45,7 @@ class Ended:
         return [json.loads(line) for line in self.out.splitlines()]
 
 
-def eventually(what: str, look: Callable[[], T | None], deadline: float = 60.0, every: float = 0.2) -> T:
+def eventually(what: str, look: Callable[[], T | None], deadline: float = CLUSTER_DEADLINE, every: float = 0.2) -> T:
     """The first value of `look` that is true. Fails, naming what was waited for, after `deadline` seconds."""
     end = time.monotonic() + deadline
     while True:
@@ -78,7 +77,7 @@ class Stage:
 
     def ready(self) -> Stage:
         """Wait until every member serves in one quorum."""
-        eventually("a quorum of the demo's members", self._serving, START_DEADLINE, 0.5)
+        eventually("a quorum of the demo's members", self._serving, every=0.5)
         return self
 
     def _serving(self) -> bool:
@@ -106,14 +105,14 @@ class Stage:
             "XDG_CACHE_HOME": str(self.folder / "cache"),
         }
 
-    def zktui(self, *arguments: str, timeout: float = 240.0, **environment: str) -> Ended:
+    def zktui(self, *arguments: str, timeout: float = 3 * CLUSTER_DEADLINE, **environment: str) -> Ended:
         """Run the program itself, as a user would; what can be alike without a start of Python, without one."""
         whole = {**self.environment(), **environment}
         if nursery.alike(whole):
             return Ended(*nursery.command(arguments, whole, timeout))
         return run([sys.executable, "-m", "zktui", *arguments], whole, timeout=timeout)
 
-    def kubectl(self, *arguments: str, timeout: float = 60.0) -> Ended:
+    def kubectl(self, *arguments: str, timeout: float = 2 * CLUSTER_DEADLINE) -> Ended:
         return run(["kubectl", *arguments], self.environment(), timeout=timeout)
 
     def status(self) -> Any:
@@ -130,17 +129,17 @@ class Stage:
         if self.process.poll() is None:
             self.process.send_signal(signal.SIGINT)
         try:
-            self.process.wait(30)
+            self.process.wait(DEADLINE)
         except subprocess.TimeoutExpired:
             self.process.kill()
-            self.process.wait(10)
+            self.process.wait(DEADLINE)
             raise AssertionError(f"the demo did not end after Ctrl-C:\n{self.output.read_text()}") from None
         finally:
             self._guard.dismiss()
             self._log.close()
 
 
-def run(command: list[str], environment: Mapping[str, str], timeout: float = 60.0) -> Ended:
+def run(command: list[str], environment: Mapping[str, str], timeout: float = CLUSTER_DEADLINE) -> Ended:
     done = subprocess.run(
         command,
         env=dict(environment),

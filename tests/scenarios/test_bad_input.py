@@ -13,6 +13,8 @@ import yaml
 
 from tests.scenarios.stage import Ended, Stage, on_terminal
 
+pytestmark = pytest.mark.no_nodes
+
 COMMANDS = [("status",), ("maintain", "node-1", "--plan"), ()]
 """Headless, planning, and the interactive program, which must say it in the terminal and take no screen."""
 

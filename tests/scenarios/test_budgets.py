@@ -16,6 +16,8 @@ from zktui.cluster.connect import Connection, connect
 from zktui.core.kube import Budget, PodKey
 from zktui.core.ports import Answer, Evicted, Refused
 
+pytestmark = pytest.mark.kwok
+
 T = TypeVar("T")
 NOBODY = "00000000-0000-4000-8000-000000000000"
 """A UID that no pod has."""
@@ -88,6 +90,7 @@ def test_numbers_and_percentages(sleepers: Sleepers, spec: dict[str, Any], desir
     assert sleepers.budget("edge")["status"]["disruptionsAllowed"] == allowed, "a dry run spends nothing"
 
 
+@pytest.mark.sample
 def test_one_eviction_at_a_time(sleepers: Sleepers, stage: Stage) -> None:
     """The first goes and closes the budget until another pod is Ready; the refusal is what zktui reads it to be."""
     assert sleepers.make_budget("edge", maxUnavailable=1).code == 201

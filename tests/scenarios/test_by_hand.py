@@ -5,8 +5,6 @@ from __future__ import annotations
 import uuid
 from typing import Any
 
-import pytest
-
 from tests.scenarios.api import Api
 from tests.scenarios.data import Znodes
 from tests.scenarios.play import by_name, kubectl, nodes, pod, serving, whole
@@ -20,7 +18,6 @@ def drain(stage: Stage, node: str, *more: str, code: int = 0) -> str:
     return kubectl(stage, "drain", node, "--ignore-daemonsets", "--delete-emptydir-data", *more, code=code)
 
 
-@pytest.mark.timeout(400)
 def test_three_nodes_one_after_another(stage: Stage, api: Api, znodes: Znodes) -> None:
     before = by_name(whole(stage))
     first, second, third = (before[f"zk-{number}"] for number in range(3))

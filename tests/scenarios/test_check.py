@@ -59,6 +59,7 @@ def of(usual: dict[str, str], *chapters: str) -> dict[str, str]:
     return {code: result for code, result in usual.items() if code.partition(".")[0] in chapters}
 
 
+@pytest.mark.sample
 def test_a_healthy_ensemble(healthy: dict[str, Any]) -> None:
     checks = healthy
     assert not_passing(checks).items() <= OF_THE_CLUSTER.items()

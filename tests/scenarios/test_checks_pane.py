@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.keys import Terminal
 from tests.scenarios.play import whole
@@ -15,7 +16,6 @@ from tests.scenarios.stage import Stage, eventually, has
 from tests.scenarios.test_tutorial_nodes import homes, nodes_with, spares
 
 
-@pytest.mark.timeout(300)
 def test_by_keys(stage: Stage, api: Api, folder: Path) -> None:
     """All chapters, then one alone after something has changed, at two sizes; and a key right after Escape."""
     if not has("tmux"):
@@ -28,13 +28,15 @@ def test_by_keys(stage: Stage, api: Api, folder: Path) -> None:
         terminal.press("4")
         terminal.wait("· not run  11 Maintenance", "Not run yet: c runs this chapter, r runs all.")
         terminal.press("r")
-        screen = terminal.wait("looked at", re.compile(r"✓ pass +2 Identity"), without="not run", deadline=90.0)
+        screen = terminal.wait(
+            "looked at", re.compile(r"✓ pass +2 Identity"), without="not run", deadline=CLUSTER_DEADLINE
+        )
         assert "✗" not in screen, "nothing fails on a healthy ensemble"
         terminal.press("End")
         terminal.wait("11 Maintenance · maintenance.order", "first: zktui maintain", "lands on")
         with nodes_with(api, "spec", {name: {"unschedulable": True} for name in spares(api, home)}):
             terminal.press("c")
-            terminal.wait("! warn", "nowhere to land", deadline=60.0)
+            terminal.wait("! warn", "nowhere to land", deadline=CLUSTER_DEADLINE)
         terminal.resize(80, 24)
         terminal.wait("▸4 Checks", "! warn")
         terminal.press("/")
@@ -47,7 +49,7 @@ def test_by_keys(stage: Stage, api: Api, folder: Path) -> None:
         terminal.type("Run checks: 10")
         terminal.wait("zktui check 10")
         terminal.press("Enter")
-        eventually("the palette to close", lambda: "zktui check 10" not in terminal.screen(), 30.0)
+        eventually("the palette to close", lambda: "zktui check 10" not in terminal.screen(), DEADLINE)
         terminal.wait("looked at")
         terminal.press("?")
         terminal.wait("Keys and marks")

@@ -5,8 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from tests.scenarios.shapes import Shape, grown
 from tests.scenarios.stage import Stage, eventually
 from tests.scenarios.theatre import (
@@ -35,10 +33,9 @@ def told(stage: Stage, shape: Shape, serving: int, voters: int) -> Any:
         quorum = found["quorum"]
         return found if (quorum["serving"], quorum["voters"]) == (serving, voters) else None
 
-    return eventually(f"{serving} of {voters} voters to serve", look, 90.0, 1.0)
+    return eventually(f"{serving} of {voters} voters to serve", look, every=1.0)
 
 
-@pytest.mark.timeout(240)
 def test_three_of_five_that_could_spare_none(theatre: Stage, folder: Path) -> None:
     """Grown from three to five where there is room for three: their replicas are whole, and one less is an outage."""
     with playing(theatre, grown(3, 3), folder) as play:
@@ -69,7 +66,6 @@ def running(stage: Stage, shape: Shape) -> dict[str, tuple[str, str]]:
     }
 
 
-@pytest.mark.timeout(300)
 def test_old_members_that_do_not_count_the_new_one(theatre: Stage, folder: Path) -> None:
     """Scaled without a restart of those that there were. They go on counting three voters, and the new one four."""
     four = grown(4, 4)

@@ -6,6 +6,7 @@ import uuid
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.data import Znodes
 from tests.scenarios.play import by_name, container, events_of, is_ready, kubectl, pod, whole
@@ -25,9 +26,8 @@ def test_pkill_java(stage: Stage, api: Api, znodes: Znodes, role: str) -> None:
     eventually(
         "the container to be started again",
         lambda: container(pod(api, name)).get("restartCount") == restarts + 1,
-        60.0,
     )
-    eventually("its readiness to be back", lambda: is_ready(pod(api, name)), 60.0)
+    eventually("its readiness to be back", lambda: is_ready(pod(api, name)))
     after = whole(stage)
     found = pod(api, name)
     assert {m["pod"]: m["uid"] for m in after["members"]} == {m["pod"]: m["uid"] for m in before["members"]}
@@ -43,4 +43,6 @@ def test_pkill_java(stage: Stage, api: Api, znodes: Znodes, role: str) -> None:
     for member in after["members"]:
         assert znodes.get(member, path) == b"kept"
     # A busy kubelet can fail to ask containerd about a container that has ended, and says so in place of its log.
-    eventually("its log", lambda: "ZooKeeper" in kubectl(stage, "logs", name, "--previous", "--tail", "200"), 30.0, 1.0)
+    eventually(
+        "its log", lambda: "ZooKeeper" in kubectl(stage, "logs", name, "--previous", "--tail", "200"), DEADLINE, 1.0
+    )

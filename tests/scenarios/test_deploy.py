@@ -55,9 +55,10 @@ def test_every_member_has_an_address_under_its_name(stage: Stage, api: Api) -> N
         assert end["conditions"]["ready"] is True
 
 
+@pytest.mark.sample
 def test_applying_it_again_moves_nobody(stage: Stage, api: Api) -> None:
     kubectl(stage, "apply", "-f", str(MANIFEST))
-    eventually("what a former scenario left of an update to be over", lambda: settled(api), 240.0)
+    eventually("what a former scenario left of an update to be over", lambda: settled(api))
     before = whole(stage)
     generation = api.get(STATEFUL_SET)["metadata"]["generation"]
     said = kubectl(stage, "apply", "-f", str(MANIFEST)).splitlines()
@@ -87,7 +88,6 @@ def test_what_the_events_tell(stage: Stage, api: Api) -> None:
     assert ("SuccessfulCreate", "Create Pod zk-0 in StatefulSet zk successful") in made
 
 
-@pytest.mark.timeout(240)
 def test_deleted_and_applied_again(stage: Stage, api: Api, znodes: Znodes) -> None:
     """The pods go with their StatefulSet; the claims stay, and so does what was written."""
     needs_kubectl()

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.data import Znodes
 from tests.scenarios.keys import Terminal, to_node
 from tests.scenarios.play import by_name, nodes, whole
@@ -34,6 +35,8 @@ def assert_drained(before: Any, after: Any, pod: str, znodes: Znodes, path: str,
 
 
 @pytest.mark.parametrize("role", ["follower", "leader"])
+@pytest.mark.smoke
+@pytest.mark.e2e_smoke
 def test_maintain_a_members_node(stage: Stage, znodes: Znodes, role: str) -> None:
     before = whole(stage)
     victim = next(m for m in before["members"] if m["role"] == role)
@@ -121,6 +124,7 @@ def uncordon(stage: Stage, node: str) -> None:
         connection.close()
 
 
+@pytest.mark.sample
 def test_the_leaders_node_by_keys(stage: Stage, znodes: Znodes, folder: Path) -> None:
     if not has("tmux"):
         pytest.skip("tmux is not on the PATH")
@@ -141,11 +145,11 @@ def test_the_leaders_node_by_keys(stage: Stage, znodes: Znodes, folder: Path) ->
         terminal.wait(f"Drain {leader['node']}?")
         terminal.press("y")
         # What a person who looks up must be told while the member is away, and then that it is back.
-        terminal.wait("budget allows 0", f"{leader['pod']} is on its way", deadline=30)
-        terminal.wait("YOURS", f"{leader['node']} is drained", "quorum 3/3", deadline=60)
+        terminal.wait("budget allows 0", f"{leader['pod']} is on its way")
+        terminal.wait("YOURS", f"{leader['node']} is drained", "quorum 3/3", deadline=CLUSTER_DEADLINE)
         assert nodes(stage)[leader["node"]]["unschedulable"] is True
         terminal.press("u")
-        terminal.wait("DONE", "No node is left cordoned", deadline=30)
+        terminal.wait("DONE", "No node is left cordoned")
         terminal.press("Enter")
         terminal.wait("Znodes", "quorum 3/3")  # of the main screen: the run's own also names the ensemble
         terminal.press("q")

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.between import THROTTLED, Between
 from tests.scenarios.play import PODS, nodes, whole
@@ -131,7 +132,7 @@ def test_a_node_that_somebody_uncordons_in_mid_drain_pauses_and_stays_theirs(sta
         told = eventually("the run to pause", paused)
         assert told == [f"someone uncordoned {node} while it was drained: resume to cordon it again"]
         process.send_signal(signal.SIGINT)
-        assert process.wait(60) == 130
+        assert process.wait(CLUSTER_DEADLINE) == 130
     lines = journal(stage.folder, newest(stage.folder))
     assert [line["kind"] for line in lines if line["kind"] in ("cordon", "uncordon")] == ["cordon"]
     assert f"kubectl uncordon {node}" not in "\n".join(line["text"] for line in lines)

@@ -27,6 +27,7 @@ def test_identity(stage: Stage, api: Api, number: int) -> None:
         assert (ended.code, ended.out, ended.err) == (0, expected.format(n=number, myid=number + 1), ""), command
 
 
+@pytest.mark.e2e_smoke
 def test_the_roles_that_the_servers_name_themselves(stage: Stage, api: Api) -> None:
     for name, member in by_name(whole(stage)).items():
         said = api.exec("default", name, "zkServer.sh", "--config", "/opt/zookeeper/conf", "status")
@@ -69,6 +70,7 @@ def test_the_process_and_whose_it_is(stage: Stage, api: Api) -> None:
     assert folder[2:4] == ["zookeeper", "zookeeper"]
 
 
+@pytest.mark.e2e_smoke
 def test_exit_codes_and_streams(stage: Stage, api: Api) -> None:
     whole(stage)
     assert api.exec("default", "zk-0", "true").code == 0

@@ -9,8 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-import pytest
-
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.e2e.measure import judging
 from tests.e2e.ways import Bench
 from tests.scenarios.api import Api
@@ -31,7 +30,6 @@ def closed(api: Api, *names: str) -> Iterator[None]:
             api.patch(f"/api/v1/nodes/{name}", {"spec": {"unschedulable": None}})
 
 
-@pytest.mark.timeout(300)
 def test_the_node_is_given_back_though_the_quorum_was_lost_meanwhile(stage: Stage, api: Api) -> None:
     """The held node is the only one that can take a member: nothing but its uncordon brings the quorum back."""
     before = by_name(whole(stage))
@@ -39,13 +37,13 @@ def test_the_node_is_given_back_though_the_quorum_was_lost_meanwhile(stage: Stag
     spare = nodes(stage).keys() - {member["node"] for member in before.values()}
     with maintaining(stage, victim["node"], "--hold", "15s") as process:
         with closed(api, other["node"], *spare):
-            eventually("the lease to say that a node is held", lambda: held(api), 90.0)
+            eventually("the lease to say that a node is held", lambda: held(api))
             assert nodes(stage)[victim["node"]]["unschedulable"] is True
             api.delete(f"{PODS}/{other['pod']}")
-            eventually("one member to be left", lambda: stage.status()["quorum"]["serving"] <= 1, 30.0)
-            eventually("the node to be given back", lambda: not nodes(stage)[victim["node"]]["unschedulable"], 60.0)
+            eventually("one member to be left", lambda: stage.status()["quorum"]["serving"] <= 1, DEADLINE)
+            eventually("the node to be given back", lambda: not nodes(stage)[victim["node"]]["unschedulable"])
             eventually("a majority", lambda: stage.status()["quorum"]["serving"] == 2)
-        assert process.wait(150) == 0
+        assert process.wait(CLUSTER_DEADLINE) == 0
     moved = by_name(whole(stage))
     assert {name for name in before if moved[name]["uid"] != before[name]["uid"]} == {victim["pod"], other["pod"]}
 
@@ -61,10 +59,9 @@ def restarting(stage: Stage, log: Path) -> Iterator[subprocess.Popen[bytes]]:
         finally:
             if process.poll() is None:
                 process.kill()
-            process.wait(10)
+            process.wait(DEADLINE)
 
 
-@pytest.mark.timeout(400)
 def test_a_maintenance_begun_between_the_steps_of_a_rollout(stage: Stage, api: Api, folder: Path) -> None:
     """It waits until the rollout, which it names, is over. Never are two members away."""
     before: dict[str, Any] = by_name(whole(stage))
@@ -72,9 +69,9 @@ def test_a_maintenance_begun_between_the_steps_of_a_rollout(stage: Stage, api: A
         judging(Bench(stage), folder / "client.log") as judgement,
         restarting(stage, folder / "rollout.log") as process,
     ):
-        eventually("zk-2 to be replaced", lambda: renewed(api, "zk-2", before), 120.0)
+        eventually("zk-2 to be replaced", lambda: renewed(api, "zk-2", before))
         ended = stage.zktui("maintain", before["zk-0"]["node"], "--yes", "--dwell", "2s", "-o", "jsonl")
-        assert process.wait(10) == 0, (folder / "rollout.log").read_text()
+        assert process.wait(DEADLINE) == 0, (folder / "rollout.log").read_text()
     assert ended.code == 0, ended
     told = [event["text"] for event in ended.documents() if event["kind"] in ("note", "gate", "wait")]
     assert any("rollout" in text for text in told), told

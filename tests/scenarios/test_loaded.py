@@ -6,6 +6,8 @@ import pytest
 
 from tests.scenarios.stage import Stage
 
+pytestmark = pytest.mark.no_nodes
+
 SCREEN = ("textual", "rich")
 CHECKS = ("zktui.checks",)
 DRILLS = ("zktui.drills.desk", "zktui.drills.process", "zktui.drills.swapping")

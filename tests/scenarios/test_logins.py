@@ -15,6 +15,7 @@ import pytest
 import yaml
 
 from tests.chaos.storms import Storm
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.between import Between
 from tests.scenarios.keys import Terminal
 from tests.scenarios.play import by_name, whole
@@ -102,6 +103,6 @@ def test_the_screen_says_how_to_log_in_again_and_goes_on_afterwards(stage: Stage
             between.logins.update(dict.fromkeys(between.logins, -math.inf))
             terminal.wait("quorum not known", "(401)", "my-company-production)")
             expired.unlink()
-            terminal.wait("quorum 3/3", without="(401)", deadline=60.0)
+            terminal.wait("quorum 3/3", without="(401)", deadline=CLUSTER_DEADLINE)
             terminal.press("q")
             assert terminal.exit_code() == 0

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.keys import Terminal
 from tests.scenarios.play import PODS, by_name, kubectl, pod, whole
@@ -23,6 +24,7 @@ from zktui.core.ports import LogBatch
 CONTAINER = "kubernetes-zookeeper"
 
 
+@pytest.mark.e2e_smoke
 def test_the_last_lines(stage: Stage) -> None:
     whole(stage)
     lines = kubectl(stage, "logs", "zk-0", "--tail", "20").splitlines()
@@ -33,7 +35,6 @@ def test_the_last_lines(stage: Stage) -> None:
     assert len(kubectl(stage, "logs", "zk-0", "--limit-bytes", "100").encode()) == 100
 
 
-@pytest.mark.timeout(240)
 def test_followed_to_the_pods_end_and_on_from_the_next_ones_birth(stage: Stage, api: Api) -> None:
     before = whole(stage)
     member = next(m for m in before["members"] if m["role"] == "follower")
@@ -45,14 +46,14 @@ def test_followed_to_the_pods_end_and_on_from_the_next_ones_birth(stage: Stage, 
         first = [line async for line in lines(stream, 5)]
         api.delete(f"{PODS}/{old.name}")
         ended = ""
-        async with asyncio.timeout(90):
+        async with asyncio.timeout(CLUSTER_DEADLINE):
             async for batch in stream:
                 first += batch.lines
                 ended = batch.ended or ended
-        eventually("a pod of that name again", lambda: reborn(api, old), 60.0)
+        eventually("a pod of that name again", lambda: reborn(api, old))
         new = PodKey("default", old.name, pod(api, old.name)["metadata"]["uid"])
         following = connection.logs.follow(new, CONTAINER, tail=500)
-        async with asyncio.timeout(90):
+        async with asyncio.timeout(CLUSTER_DEADLINE):
             second = [line async for line in until(following, "LOOKING")]
         return first, ended, second
 
@@ -89,7 +90,6 @@ def reborn(api: Api, old: PodKey) -> bool:
     return pod(api, old.name)["metadata"].get("uid", old.uid) != old.uid
 
 
-@pytest.mark.timeout(240)
 def test_on_the_screen(stage: Stage, api: Api, folder: Path) -> None:
     """The pane of logs says that there is a new pod, and goes on with the new one's lines."""
     if not has("tmux"):
@@ -100,17 +100,17 @@ def test_on_the_screen(stage: Stage, api: Api, folder: Path) -> None:
     try:
         terminal.wait("quorum 3/3", "Logs  zk-0 zk-1 zk-2 · follow", "INFO")
         api.delete(f"{PODS}/{name}")
-        screen = terminal.wait(re.compile(rf"{name} has a new pod.*\(uid \w+\)"), deadline=90.0)
+        screen = terminal.wait(re.compile(rf"{name} has a new pod.*\(uid \w+\)"), deadline=CLUSTER_DEADLINE)
         uid = pod(api, name)["metadata"]["uid"]
         assert f"(uid {uid[:8]})" in screen
-        terminal.wait("quorum 3/3", deadline=60.0)
+        terminal.wait("quorum 3/3", deadline=CLUSTER_DEADLINE)
         terminal.press("q")
         assert terminal.exit_code() == 0
     finally:
         terminal.close()
 
 
-@pytest.mark.timeout(240)
+@pytest.mark.sample
 def test_printed_they_are_every_line_that_kubectl_prints(stage: Stage) -> None:
     """Merged by time, none twice and none lost, each member's in its own order."""
     before = whole(stage)
@@ -126,7 +126,6 @@ def test_printed_they_are_every_line_that_kubectl_prints(stage: Stage) -> None:
     assert before["leader"] in leads
 
 
-@pytest.mark.timeout(240)
 def test_what_happened_names_who_was_elected(stage: Stage) -> None:
     leader = whole(stage)["leader"]
     ended = stage.zktui("incident", "--since", "1d", "-o", "json")

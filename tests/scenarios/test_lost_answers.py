@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
+
 from tests.scenarios.between import LOST, REPLY_LOST, RETRY_AFTER, THROTTLED, Between
 from tests.scenarios.play import by_name, whole
 from tests.scenarios.stage import Stage
@@ -14,6 +16,7 @@ EVICT = r"^POST /api/v1/namespaces/default/pods/[^/]+/eviction"
 LEASE = r"^PUT /apis/coordination.k8s.io/"
 
 
+@pytest.mark.sample
 def test_each_change_s_answer_is_lost_once(stage: Stage, folder: Path) -> None:
     """The eviction is throttled first, as by API priority and fairness; then granted, and nobody hears of it."""
     before = whole(stage)

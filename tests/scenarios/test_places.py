@@ -17,7 +17,10 @@ from typing import NamedTuple
 import pytest
 import yaml
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.stage import CLUSTER, Ended, Stage, eventually, on_terminal
+
+pytestmark = pytest.mark.no_nodes
 
 ZKTUI = f"{sys.executable} -m zktui"
 ASCII: Mapping[str, str] = {"LC_ALL": "C", "PYTHONUTF8": "0"}
@@ -104,7 +107,7 @@ def played(stage: Stage, folder: Path, line: str, environment: Mapping[str, str]
         cwd=folder,
         stdin=subprocess.DEVNULL,
         capture_output=True,
-        timeout=60,
+        timeout=CLUSTER_DEADLINE,
         check=False,
     )
     return Ended(done.returncode, done.stdout.decode(), done.stderr.decode())
@@ -173,7 +176,7 @@ def test_a_signal_gives_the_terminal_back(
     said = b""
     while b"\x1b[?1049l" not in said:
         said += os.read(terminal, 65536)
-    assert eventually("its end", lambda: process.poll() is not None, 20)
+    assert eventually("its end", lambda: process.poll() is not None, DEADLINE)
     assert process.returncode == 130
     assert_no_fault(stage, Ended(process.returncode, "", said.decode(errors="replace")))
 
@@ -181,5 +184,5 @@ def test_a_signal_gives_the_terminal_back(
 def test_a_terminal_that_is_closed_ends_it(stage: Stage, screen: tuple[subprocess.Popen[bytes], int]) -> None:
     process, terminal = screen
     os.close(terminal)  # which sends SIGHUP to its own session alone
-    assert eventually("its end", lambda: process.poll() is not None, 20)
+    assert eventually("its end", lambda: process.poll() is not None, DEADLINE)
     assert_no_fault(stage, Ended(0, "", ""))

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.scenarios.between import Between
 from tests.scenarios.play import needs_kubectl, whole
 from tests.scenarios.stage import Stage, eventually
@@ -28,7 +29,7 @@ def connection(stage: Stage) -> Generator[Connection]:
 
 def ask(sock: socket.socket, word: bytes) -> bytes:
     """A four-letter word's answer: all that comes until the server closes."""
-    sock.settimeout(10.0)
+    sock.settimeout(DEADLINE)
     sock.sendall(word)
     said = b""
     while part := sock.recv(4096):
@@ -36,6 +37,7 @@ def ask(sock: socket.socket, word: bytes) -> bytes:
     return said
 
 
+@pytest.mark.e2e_smoke
 def test_every_members_port(stage: Stage, connection: Connection) -> None:
     for member in whole(stage)["members"]:
         with connection.dialer.dial(PodKey("default", member["pod"], member["uid"]), 2181, 10.0) as sock:
@@ -45,6 +47,7 @@ def test_every_members_port(stage: Stage, connection: Connection) -> None:
 
 
 @pytest.mark.parametrize("refused", [1, 1000], ids=["the first WebSocket", "every WebSocket"])
+@pytest.mark.e2e_smoke
 async def test_by_spdy(stage: Stage, folder: Path, refused: int) -> None:
     """Within a WebSocket where the server speaks that, and bare: a short answer, a long one, and a command."""
     member = whole(stage)["members"][0]
@@ -127,7 +130,7 @@ def test_port_forward_by_kubectl(stage: Stage) -> None:
             with socket.create_connection(("127.0.0.1", int(found[1])), 5.0) as sock:
                 return ask(sock, b"ruok")
 
-        assert eventually("an answer through kubectl", answer, 10.0) == b"imok"
+        assert eventually("an answer through kubectl", answer, DEADLINE) == b"imok"
     finally:
         process.terminate()
-        process.communicate(timeout=10)
+        process.communicate(timeout=DEADLINE)

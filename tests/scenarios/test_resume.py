@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.data import Znodes
 from tests.scenarios.play import by_name, kubectl, nodes, restore, whole
@@ -37,7 +38,7 @@ def maintaining(stage: Stage, *arguments: str, **environment: str) -> Generator[
         finally:
             if process.poll() is None:
                 process.kill()
-            process.wait(10)
+            process.wait(DEADLINE)
 
 
 def journal(folder: Path, run_id: str, part: int = 1) -> list[dict[str, Any]]:
@@ -62,7 +63,7 @@ def killed_once(stage: Stage, process: subprocess.Popen[bytes], before: str, kin
         lines = journal(stage.folder, run_id) if run_id != before else []
         return run_id if any(e["kind"] == kind and pod in e.get("pod", "") for e in lines) else ""
 
-    run_id = eventually(f"the journal to tell of {kind} {pod}", told, 90.0, 0.02)
+    run_id = eventually(f"the journal to tell of {kind} {pod}", told, every=0.02)
     kill(process)
     return run_id
 
@@ -77,7 +78,7 @@ def held(api: Api, before: str = "") -> str:
 
 def killed_in_hold(stage: Stage, api: Api, process: subprocess.Popen[bytes], before: str) -> str:
     """SIGKILL once the lease of the new run says that a node is held; the run's id."""
-    run_id = eventually("the lease to say that a node is held", lambda: held(api, before), 90.0)
+    run_id = eventually("the lease to say that a node is held", lambda: held(api, before))
     kill(process)
     return run_id
 
@@ -89,7 +90,7 @@ def shorten(api: Api) -> None:
 
 def kill(process: subprocess.Popen[bytes]) -> None:
     process.send_signal(signal.SIGKILL)
-    process.wait(10)
+    process.wait(DEADLINE)
     assert process.returncode == -signal.SIGKILL, "it has ended by itself"
 
 
@@ -125,7 +126,6 @@ def assert_finished(stage: Stage, before: Any, victim: Any, run_id: str, ended: 
     assert f"run {run_id}" not in stage.zktui("where").out
 
 
-@pytest.mark.timeout(240)  # an eviction of which nobody knows whether it was sent is waited out for 60 s
 @pytest.mark.parametrize("kind", ["evict", "gone"])
 def test_killed_in_the_middle_of_a_drain(stage: Stage, api: Api, znodes: Znodes, kind: str) -> None:
     before = whole(stage)
@@ -166,6 +166,7 @@ def test_killed_in_the_middle_of_a_drain(stage: Stage, api: Api, znodes: Znodes,
         assert znodes.get(member, path) == b"written before"
 
 
+@pytest.mark.e2e_smoke
 def test_killed_in_hold(stage: Stage, api: Api, znodes: Znodes) -> None:
     before = whole(stage)
     victim = next(m for m in before["members"] if m["role"] == "leader")
@@ -183,6 +184,7 @@ def test_killed_in_hold(stage: Stage, api: Api, znodes: Znodes) -> None:
     assert evictions(journal(stage.folder, run_id, 2)) == []
 
 
+@pytest.mark.sample
 def test_ended_instead_of_resumed(stage: Stage, api: Api) -> None:
     """Nothing is uncordoned but named, and the lines that are printed do finish it by hand."""
     before = whole(stage)
@@ -209,7 +211,6 @@ def test_ended_instead_of_resumed(stage: Stage, api: Api) -> None:
     whole(stage)
 
 
-@pytest.mark.timeout(420)  # a lease is watched for its whole duration before it counts as expired
 def test_taken_over_from_another_state_folder_by_the_typed_word(stage: Stage, api: Api, znodes: Znodes) -> None:
     """Another machine has no journal of it: only the lease's own silence tells, and a person who types."""
     before = whole(stage)
@@ -229,7 +230,7 @@ def test_taken_over_from_another_state_folder_by_the_typed_word(stage: Stage, ap
     wrong = stage.zktui("resume", "--take-over", "20000101-000000-0000", XDG_STATE_HOME=elsewhere)
     assert wrong.code == 2, wrong
 
-    ended = stage.zktui("resume", "--take-over", run_id, "-o", "jsonl", timeout=400, XDG_STATE_HOME=elsewhere)
+    ended = stage.zktui("resume", "--take-over", run_id, "-o", "jsonl", XDG_STATE_HOME=elsewhere)
 
     assert "Watching its lease" in ended.err
     assert_finished(stage, before, victim, run_id, ended, znodes)
@@ -249,13 +250,13 @@ def test_a_living_run_is_nobody_elses(stage: Stage) -> None:
             run_id = newest(stage.folder)
             return run_id != last and any(e["kind"] == "hold" for e in journal(stage.folder, run_id))
 
-        eventually("the node to be held", held, 60.0)
+        eventually("the node to be held", held)
         (found,) = where(stage)["runs"]
         assert (found["free"], found["wait"]) == (False, None)
         refused = stage.zktui("resume", "--take-over", found["run"])
         assert refused.code == 3 and "under way" in refused.err
         os.kill(process.pid, signal.SIGINT)
-        assert process.wait(30) == 130
+        assert process.wait(DEADLINE) == 130
     # It named what it left; whoever resumes it gives that back.
     resumed = stage.zktui("resume", "--yes", "--hold", "0")
     assert resumed.code == 0, resumed

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.data import Znodes
 from tests.scenarios.play import (
@@ -35,7 +36,7 @@ def as_it_was(stage: Stage, api: Api) -> Generator[None]:
     yield
     if api.get(STATEFUL_SET)["spec"]["template"] != before:
         api.patch(STATEFUL_SET, [{"op": "replace", "path": "/spec/template", "value": before}], "json")
-        eventually("the update back", lambda: settled(api), 240.0)
+        eventually("the update back", lambda: settled(api))
 
 
 def patch(stage: Stage, *changes: tuple[str, Any]) -> str:
@@ -54,7 +55,6 @@ def order_of_births(api: Api, before: Any) -> list[str]:
     return [p["metadata"]["name"] for p in sorted(pods, key=lambda p: p["metadata"]["creationTimestamp"])]
 
 
-@pytest.mark.timeout(400)
 @pytest.mark.usefixtures("as_it_was")
 def test_rolling_update_and_undo(stage: Stage, api: Api, znodes: Znodes) -> None:
     before = whole(stage)
@@ -64,9 +64,9 @@ def test_rolling_update_and_undo(stage: Stage, api: Api, znodes: Znodes) -> None
     numbers = history(stage)
 
     assert patch(stage, ("resources/requests/cpu", "0.3")) == "statefulset.apps/zk patched\n"
-    plan = eventually("the update to begin", lambda: no_go(stage), 30.0)
+    plan = eventually("the update to begin", lambda: no_go(stage), DEADLINE)
     assert "update" in plan.lower()
-    said = kubectl(stage, "rollout", "status", "statefulset", "zk", "--timeout=240s", timeout=260.0)
+    said = kubectl(stage, "rollout", "status", "statefulset", "zk", "--timeout=240s")
     new = api.get(STATEFUL_SET)["status"]["updateRevision"]
     assert new != old
     assert said.endswith(f"statefulset rolling update complete 3 pods at revision {new}...\n")
@@ -79,7 +79,7 @@ def test_rolling_update_and_undo(stage: Stage, api: Api, znodes: Znodes) -> None
 
     # Newer clients warn of what was applied before.
     assert kubectl(stage, "rollout", "undo", "statefulset", "zk").startswith("statefulset.apps/zk rolled back\n")
-    kubectl(stage, "rollout", "status", "statefulset", "zk", "--timeout=240s", timeout=260.0)
+    kubectl(stage, "rollout", "status", "statefulset", "zk", "--timeout=240s")
     after = whole(stage)
     assert order_of_births(api, between) == ["zk-2", "zk-1", "zk-0"]
     assert [revision(api, name) for name in by_name(after)] == [old] * 3
@@ -101,7 +101,6 @@ def no_go(stage: Stage) -> str | None:
     return ended.out if ended.code == 3 and "no-go" in ended.out else None
 
 
-@pytest.mark.timeout(400)
 @pytest.mark.usefixtures("as_it_was")
 def test_probes_that_fail_and_undo(stage: Stage, api: Api) -> None:
     """Readiness and liveness ask a port that nobody listens on: one member is lost to the update, and no more."""
@@ -114,11 +113,10 @@ def test_probes_that_fail_and_undo(stage: Stage, api: Api) -> None:
         ("livenessProbe/periodSeconds", 1),
         ("livenessProbe/failureThreshold", 3),
     )
-    bad = eventually("another revision", lambda: other_revision(api), 30.0)
+    bad = eventually("another revision", lambda: other_revision(api), DEADLINE)
     eventually(
         "zk-2 to be started again by its liveness probe",
         lambda: revision(api, "zk-2") == bad and (container(pod(api, "zk-2")).get("restartCount") or 0) >= 1,
-        120.0,
     )
     broken = pod(api, "zk-2")
     assert not is_ready(broken)
@@ -138,7 +136,7 @@ def test_probes_that_fail_and_undo(stage: Stage, api: Api) -> None:
     assert now["zk-2"]["ready"] is False
 
     kubectl(stage, "rollout", "undo", "statefulset", "zk")
-    after = by_name(serving(stage, 120.0))
+    after = by_name(serving(stage))
     assert (after["zk-0"]["uid"], after["zk-1"]["uid"]) == (old["zk-0"]["uid"], old["zk-1"]["uid"])
     assert after["zk-2"]["uid"] not in (old["zk-2"]["uid"], broken["metadata"]["uid"])
     kubectl(stage, "rollout", "status", "statefulset", "zk", "--timeout=60s")

@@ -69,12 +69,13 @@ def test_data_that_ends_with_its_pod(theatre: Stage, folder: Path) -> None:
         assert verdict.writes.kept, "the new member has everything from the others"
 
 
+@pytest.mark.sample
 def test_checks_of_deployments(theatre: Stage, folder: Path) -> None:
     """What is well passes, whoever makes the pods, and each line is one that the API server takes."""
     played = deployments(claims=True)
     with playing(theatre, played, folder):
         chapters = ("deploy", "identity", "discovery", "storage", "node-failure", "process")
-        eventually("a quorum of all", lambda: "3/3" in theatre.zktui("-n", played.name, "status").out, 90.0)
+        eventually("a quorum of all", lambda: "3/3" in theatre.zktui("-n", played.name, "status").out)
         ended = theatre.zktui("-n", played.name, "check", *chapters, "-o", "json")
         (found,) = ended.json()["ensembles"]
         bad = {each["code"] for each in found["checks"] if each["result"] in ("fail", "unknown")}

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from tests.scenarios.play import needs_kubectl
 from tests.scenarios.stage import Stage
 
 
+@pytest.mark.smoke
+@pytest.mark.e2e_smoke
 def test_every_member_with_its_role(stage: Stage) -> None:
     ended = stage.zktui("status", "-o", "json")
     assert ended.code == 0

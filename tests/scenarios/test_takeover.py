@@ -7,17 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.keys import Terminal, to_node
 from tests.scenarios.play import by_name, nodes, serving, whole
 from tests.scenarios.stage import Stage, eventually, has
-from tests.scenarios.test_resume import SENT_AGAIN, evictions, held, journal, newest, shorten, where
+from tests.scenarios.test_resume import evictions, held, journal, newest, shorten, where
 
-EXPIRES = 60.0
-"""Seconds for a lease of 12 s to be seen unchanged for its whole duration, on a busy machine."""
-SPENT = 120.0
-"""Seconds for which an eviction that was cut off in the middle spends its budget: the API server counts it in the
-budget's status first and deletes then, and the disruption controller forgets it after this (DeletionTimeout)."""
 WRONG = "19700101-000000-0000"
 
 
@@ -29,7 +25,7 @@ def sits_down(stage: Stage, name: str, folder: Path) -> Terminal:
 
 def drain_by_keys(terminal: Terminal, node: str, note: str) -> None:
     """From the main screen to a run of this node, with a note from its review on."""
-    terminal.wait("quorum 3/3", "zk-pdb allows 1", deadline=60)
+    terminal.wait("quorum 3/3", "zk-pdb allows 1", deadline=CLUSTER_DEADLINE)
     terminal.press("m")
     terminal.wait("Which nodes?", node)
     to_node(terminal, node)
@@ -46,14 +42,17 @@ def drain_by_keys(terminal: Terminal, node: str, note: str) -> None:
 
 
 def evicted(stage: Stage, name: str, pod: str) -> str:
-    """Id of the operator's run, once its journal says that this pod's eviction is sent."""
+    """Id of the operator's run, once its journal says that the evicted pod is deleted.
+
+    A run that is killed earlier may leave the eviction in doubt, which takes minutes to wait out; test_resume.py does.
+    """
 
     def told() -> str:
         run_id = newest(stage.folder / name)
         lines = journal(stage.folder / name, run_id) if run_id else []
-        return run_id if any((line["kind"], line.get("pod")) == ("evict", pod) for line in lines) else ""
+        return run_id if any((line["kind"], line.get("pod")) == ("gone", pod) for line in lines) else ""
 
-    return eventually(f"the journal to tell of {pod}'s eviction", told, 60.0, 0.02)
+    return eventually(f"the journal to tell of {pod}'s deletion", told, every=0.02)
 
 
 def another_word(terminal: Terminal) -> None:
@@ -67,7 +66,6 @@ def another_word(terminal: Terminal) -> None:
     eventually("the field to be empty", lambda: WRONG not in terminal.screen())
 
 
-@pytest.mark.timeout(420)  # a lease is watched for its whole duration before it counts as expired
 def test_taken_over_by_the_typed_word_and_ended_where_it_was_begun(stage: Stage, api: Api, folder: Path) -> None:
     if not has("tmux"):
         pytest.skip("tmux is not on the PATH")
@@ -83,28 +81,28 @@ def test_taken_over_by_the_typed_word_and_ended_where_it_was_begun(stage: Stage,
         shorten(api)
 
         bob = sits_down(stage, "bob", folder)
-        bob.wait("HELD", "ann@", "Its lease expires in", run_id, "new disk", node, deadline=30)
-        bob.wait("UNATTENDED", "resume:", deadline=EXPIRES)
+        bob.wait("HELD", "ann@", "Its lease expires in", run_id, "new disk", node)
+        bob.wait("UNATTENDED", "resume:", deadline=CLUSTER_DEADLINE)
         bob.press("r")
         bob.wait("Resume this run?", "may still be working on it", f"type {run_id} to resume it")
         another_word(bob)
         bob.type(run_id)
         bob.wait("enter resume it")
         bob.press("Enter")
-        bob.wait("YOURS", f"{node} is drained", "new disk", deadline=SPENT + 60)
+        bob.wait("YOURS", f"{node} is drained", "new disk", deadline=CLUSTER_DEADLINE)
         moved = by_name(serving(stage))[victim["pod"]]["uid"]
         sent = evictions(journal(stage.folder / "ann", run_id)) + evictions(journal(stage.folder / "bob", run_id, 2))
-        assert set(sent) == {victim["uid"]}, SENT_AGAIN
-        eventually("the lease to say that the node is held", lambda: held(api) == run_id, 10.0)
+        assert sent == [victim["uid"]]
+        eventually("the lease to say that the node is held", lambda: held(api) == run_id, DEADLINE)
         bob.kill()
 
         # At the same machine it is known to be dead: no word, and no waiting.
         back = sits_down(stage, "bob", folder)
-        back.wait("UNATTENDED", "bob@", "from this machine", f"Hold {node}", deadline=30)
+        back.wait("UNATTENDED", "bob@", "from this machine", f"Hold {node}")
         back.press("a")
         back.wait("End this run?", f"{node} stays cordoned")
         back.press("y")
-        back.wait("ABORTED", f"kubectl uncordon {node}", deadline=30)
+        back.wait("ABORTED", f"kubectl uncordon {node}")
         assert nodes(stage)[node]["unschedulable"] is True, "nothing is uncordoned by itself"
         back.press("Enter")
         back.wait("Znodes", "quorum 3/3")

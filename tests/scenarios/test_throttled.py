@@ -9,6 +9,8 @@ import pytest
 from tests.scenarios.between import THROTTLED, Between
 from tests.scenarios.stage import Stage
 
+pytestmark = pytest.mark.no_nodes
+
 COMMANDS = ("status", "deploy --diff", "maintain -l kubernetes.io/hostname=node-4 --plan", "check deploy")
 KINDS = ("nodes", "pods", "statefulsets", "poddisruptionbudgets")
 REQUESTS = {

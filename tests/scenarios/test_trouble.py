@@ -31,6 +31,7 @@ async def troubled(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncGener
         restore(stage)
 
 
+@pytest.mark.sample
 async def test_no_permission_to_look(troubled: Troubled) -> None:
     troubled.deny("list", "statefulsets")
     ended = await troubled.zktui("status")

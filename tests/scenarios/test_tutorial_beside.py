@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.play import kubectl, needs_kubectl, whole
 from tests.scenarios.stage import Stage, eventually, kubectl_program
@@ -141,7 +142,7 @@ def test_every_line_by_hand_can_be_typed(stage: Stage, told: dict[str, Any]) -> 
             env=dict(stage.environment()),
             capture_output=True,
             text=True,
-            timeout=60,
+            timeout=CLUSTER_DEADLINE,
             check=False,
         )
         if done.returncode != 0 or not done.stdout:
@@ -167,7 +168,7 @@ def test_the_line_for_a_missing_budget_makes_one(stage: Stage, api: Api) -> None
         assert command == "kubectl"
         assert kubectl(stage, *words) == "poddisruptionbudget.policy/zk-pdb created\n"
         eventually(
-            "the budget to count", lambda: api.get(BUDGET).get("status", {}).get("disruptionsAllowed") == 1, 30.0
+            "the budget to count", lambda: api.get(BUDGET).get("status", {}).get("disruptionsAllowed") == 1, DEADLINE
         )
         assert stage.zktui("check", "deploy").code == 0
     finally:
@@ -176,5 +177,5 @@ def test_the_line_for_a_missing_budget_makes_one(stage: Stage, api: Api) -> None
         kept = {key: value for key, value in before["metadata"].items() if key in ("name", "labels", "annotations")}
         api.create(BUDGET.rpartition("/")[0], {**before, "metadata": kept, "status": {}})
         eventually(
-            "the budget of before", lambda: api.get(BUDGET).get("status", {}).get("disruptionsAllowed") == 1, 30.0
+            "the budget of before", lambda: api.get(BUDGET).get("status", {}).get("disruptionsAllowed") == 1, DEADLINE
         )

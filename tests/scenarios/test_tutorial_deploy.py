@@ -39,7 +39,7 @@ def space(stage: Stage, api: Api) -> Generator[str]:
         yield name
     finally:
         api.delete(f"/api/v1/namespaces/{name}")
-        api.gone(f"/api/v1/namespaces/{name}", 120.0)
+        api.gone(f"/api/v1/namespaces/{name}")
         for disk in disks:
             api.delete(f"/api/v1/persistentvolumes/{disk}")
 
@@ -69,7 +69,6 @@ def uids(api: Api, space: str) -> dict[str, str]:
     return {item["metadata"]["name"]: item["metadata"]["uid"] for item in items}
 
 
-@pytest.mark.timeout(500)
 def test_deployed_watched_and_deployed_again(stage: Stage, api: Api, space: str) -> None:
     before = whole(stage)
     shown = deploy(stage, space, "--diff", *SMALL)
@@ -174,7 +173,6 @@ def test_what_can_not_be_is_refused_in_words(stage: Stage, options: tuple[str, .
     assert ended.out == ""
 
 
-@pytest.mark.timeout(400)
 def test_the_tutorial_s_own_manifest(stage: Stage, api: Api, space: str) -> None:
     """Its image can't be had everywhere: real servers are asked whether they would take it."""
     four = [name for name in OBJECTS if not name.startswith("configmap")]

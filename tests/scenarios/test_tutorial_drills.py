@@ -19,7 +19,7 @@ from tests.scenarios.stage import Ended, Stage, eventually, kubectl_program
 
 def drilled(stage: Stage, *arguments: str, code: int = 0) -> list[dict[str, Any]]:
     """The events of `zktui drill … --yes -o jsonl` that ended with this exit code."""
-    ended = stage.zktui("drill", *arguments, "--yes", "-o", "jsonl", timeout=600)
+    ended = stage.zktui("drill", *arguments, "--yes", "-o", "jsonl")
     assert ended.code == code, ended
     return ended.documents()
 
@@ -84,7 +84,6 @@ def test_a_member_whose_loss_would_take_quorum(stage: Stage, api: Api) -> None:
                 pod(api, "zk-2")["metadata"].get("uid") not in (None, members["zk-2"]["uid"])
                 and pod(api, "zk-2")["status"].get("phase") == "Pending"
             ),
-            90.0,
         )
         ended = stage.zktui("drill", "process", "zk-0", "--yes")
         assert ended.code == 3, ended
@@ -117,6 +116,7 @@ def test_nothing_is_broken_unasked(stage: Stage, api: Api) -> None:
     assert uids(api) == before
 
 
+@pytest.mark.sample
 def test_deleted_and_applied_again_with_its_pods_where_they_are(stage: Stage, api: Api, znodes: Znodes) -> None:
     members = by_name(whole(stage))
     znodes_before = znodes.children(members["zk-0"], "/")
@@ -135,7 +135,6 @@ def test_deleted_and_applied_again_with_its_pods_where_they_are(stage: Stage, ap
     assert znodes.children(by_name(whole(stage))["zk-0"], "/") == znodes_before
 
 
-@pytest.mark.timeout(500)
 def test_deleted_with_its_pods_as_the_tutorial_does(stage: Stage, api: Api, znodes: Znodes) -> None:
     """An outage that was accepted: every pod is another one, on its own claim, and what was written is there."""
     members = by_name(whole(stage))
@@ -169,7 +168,7 @@ def test_deleted_with_its_pods_and_killed_in_the_middle(stage: Stage, api: Api, 
         [*command, "--yes", "-o", "jsonl"], env=dict(stage.environment()), stdout=subprocess.PIPE, text=True
     ) as program:
         try:
-            eventually("the StatefulSet to be deleted", lambda: api.send("GET", STATEFUL_SET).code == 404, 240.0, 0.05)
+            eventually("the StatefulSet to be deleted", lambda: api.send("GET", STATEFUL_SET).code == 404, every=0.05)
         finally:
             program.send_signal(signal.SIGKILL)
     # It may have been quick enough to create it again: then there is less to do by hand.

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.play import STATEFUL_SET, by_name, kubectl, pod, whole
 from tests.scenarios.stage import Ended, Stage, eventually
@@ -33,7 +34,7 @@ def as_it_was(stage: Stage, api: Api) -> Generator[None]:
         operations.append({"op": "remove", "path": "/metadata/annotations/zktui~1partition"})
     if operations:
         api.patch(STATEFUL_SET, operations, "json")
-        eventually("the update back", lambda: settled(api), 240.0)
+        eventually("the update back", lambda: settled(api))
     whole(stage)
 
 
@@ -59,7 +60,6 @@ def partition(api: Api) -> int:
     return rolling.get("partition", 0)
 
 
-@pytest.mark.timeout(500)
 @pytest.mark.usefixtures("as_it_was")
 def test_resources_changed_then_held_by_the_partition_and_let_go(stage: Stage, api: Api) -> None:
     """CPU is lowered, member by member; the way back is held before anybody goes, and then gone."""
@@ -122,8 +122,8 @@ def _finished(api: Api) -> bool:
     return not seen or found["status"]["updateRevision"] == found["status"]["currentRevision"]
 
 
-@pytest.mark.timeout(400)
 @pytest.mark.usefixtures("as_it_was")
+@pytest.mark.e2e_smoke
 def test_interrupted_and_taken_up(stage: Stage, api: Api) -> None:
     """Ctrl-C leaves the rest held; nobody else goes until it is resumed."""
     before = by_name(whole(stage))
@@ -131,9 +131,9 @@ def test_interrupted_and_taken_up(stage: Stage, api: Api) -> None:
     with subprocess.Popen(
         command, env=dict(stage.environment()), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True
     ) as running:
-        eventually("the first member to go", lambda: partition(api) == 2, 60.0)
+        eventually("the first member to go", lambda: partition(api) == 2)
         running.send_signal(signal.SIGINT)
-        out, _ = running.communicate(timeout=120)
+        out, _ = running.communicate(timeout=CLUSTER_DEADLINE)
     assert running.returncode == 130, out
     assert "stopped: stopped on request" in out
     assert "To continue: zktui rollout resume zk" in out
@@ -144,8 +144,8 @@ def test_interrupted_and_taken_up(stage: Stage, api: Api) -> None:
     assert (gone_on["status"], gone_on["replaced"], partition(api)) == ("done", ["zk-1", "zk-0"], 0)
 
 
-@pytest.mark.timeout(300)
 @pytest.mark.usefixtures("as_it_was")
+@pytest.mark.sample
 def test_under_ondelete_the_leader_goes_last(stage: Stage, api: Api) -> None:
     before = whole(stage)
     leader = stage.member("leader")["pod"]
@@ -160,7 +160,6 @@ def _last(leader: str) -> list[str]:
     return [*(name for name in ("zk-2", "zk-1", "zk-0") if name != leader), leader]
 
 
-@pytest.mark.timeout(300)
 @pytest.mark.usefixtures("as_it_was")
 def test_nothing_begins_while_the_ensemble_is_not_whole(stage: Stage, api: Api) -> None:
     before = by_name(whole(stage))
@@ -195,7 +194,6 @@ def _named_and_not_there(stage: Stage) -> None:
     )
 
 
-@pytest.mark.timeout(300)
 @pytest.mark.usefixtures("as_it_was")
 def test_a_member_that_can_t_come_back_is_the_last_to_go(stage: Stage, api: Api) -> None:
     """Nothing can schedule it: the update is held, and the two others go on. The undoing lets it back."""

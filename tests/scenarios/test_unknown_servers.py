@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.play import STATEFUL_SET, is_ready, restore, whole
 from tests.scenarios.stage import Stage, eventually
@@ -73,7 +74,7 @@ class PodSet:
     def stop(self) -> None:
         self._over.set()
         if self._thread.is_alive():
-            self._thread.join(30)
+            self._thread.join(DEADLINE)
 
 
 @pytest.fixture
@@ -103,7 +104,7 @@ def podset(stage: Stage, api: Api) -> Generator[PodSet]:
         api.create(f"/api/v1/namespaces/{SPACE}/services", about)
         for name, node in zip(NAMES, ("node-4", "node-4", "node-1"), strict=True):
             made.create(name, node)
-        eventually("three servers of the pod set", made.ready, 90)
+        eventually("three servers of the pod set", made.ready)
         for name in NAMES:  # nor does the file that they were started with tell
             assert api.exec(SPACE, name, "rm", CONFIG).code == 0
         yield made

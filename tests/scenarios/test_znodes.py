@@ -43,7 +43,7 @@ def test_the_cursor_rests_on_null_and_on_empty_data(stage: Stage, znodes: Znodes
         terminal.close()
 
 
-@pytest.mark.timeout(240)  # an editor, a change and its undoing, each awaited on screen
+@pytest.mark.sample
 def test_a_value_is_edited_in_the_users_own_editor_and_put_back(stage: Stage, znodes: Znodes, folder: Path) -> None:
     if not has("tmux"):
         pytest.skip("tmux is not on the PATH")

@@ -15,6 +15,7 @@ from typing import Any
 
 import yaml
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.stage import Ended, Stage, eventually
 from zktui.demo.cluster import DemoCluster
 
@@ -58,7 +59,7 @@ class Troubled(ABC):
             for pid in pids:
                 os.kill(pid, signal.SIGSTOP)
             for pid in pids:
-                eventually(f"process {pid} to stop", lambda pid=pid: _stopped(pid), 10.0, 0.02)
+                eventually(f"process {pid} to stop", lambda pid=pid: _stopped(pid), DEADLINE, 0.02)
             yield
         finally:
             for pid in pids:
@@ -88,7 +89,7 @@ class InProcess(Troubled):
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
         )
-        async with asyncio.timeout(120):
+        async with asyncio.timeout(CLUSTER_DEADLINE):
             out, err = await process.communicate()
         assert process.returncode is not None
         return Ended(process.returncode, out.decode(), err.decode())
@@ -153,7 +154,7 @@ class OnStage(Troubled):
         kind, _, part = resource.partition("/")
         question = ["auth", "can-i", verb, kind, "--kubeconfig", str(self._kubeconfig)]
         question += [f"--subresource={part}"] if part else []
-        eventually("the right to be gone", lambda: self._stage.kubectl(*question).out.strip() == "no", 30.0)
+        eventually("the right to be gone", lambda: self._stage.kubectl(*question).out.strip() == "no", DEADLINE)
 
     def listed(self, kind: str) -> list[dict[str, Any]]:
         return json.loads(self._must("get", kind, "-n", "default", "-o", "json"))["items"]

@@ -13,6 +13,7 @@ from contextlib import contextmanager
 import aiohttp
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.embedded.test_faces import served
 from tests.scenarios.stage import eventually
 
@@ -47,7 +48,7 @@ def chromium(folder):
 
 async def test_the_screen_in_a_browser(stage, tls, tmp_path):
     with served(stage, *tls) as link, chromium(tmp_path / "profile") as driven:
-        async with aiohttp.ClientSession() as http, asyncio.timeout(100):
+        async with aiohttp.ClientSession() as http, asyncio.timeout(CLUSTER_DEADLINE):
             tab = await (await http.put(f"{driven}/json/new")).json()
             page = await http.ws_connect(tab["webSocketDebuggerUrl"])
             drawn, answered, numbers = bytearray(), [], itertools.count(1)

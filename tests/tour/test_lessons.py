@@ -8,28 +8,42 @@ import sys
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.keys import Terminal, to_node
 from tests.scenarios.stage import eventually, has
 from zktui.ui.lessons.course import LESSONS
 
-PATIENCE = 120.0
 WHOLE = ("quorum 3/3", "allows 1")
 
 
-@pytest.mark.timeout(900)
-def test_the_whole_tour(tmp_path):  # noqa: PLR0915  # one learner, from the first key to the last
+def start_tour(tmp_path):
     if not has("tmux"):
         pytest.skip("tmux is not on the PATH")
     kept = {
         name: value for name, value in os.environ.items() if name in ("PATH", "HOME", "JAVA_HOME", "XDG_CACHE_HOME")
     }
     own = {"XDG_STATE_HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path), "LANG": "C.UTF-8"}
-    terminal = Terminal([sys.executable, "-m", "zktui", "demo", "--lessons"], kept | own, tmp_path, 80, 23)
+    return Terminal([sys.executable, "-m", "zktui", "demo", "--lessons"], kept | own, tmp_path, 80, 23)
+
+
+@pytest.mark.sample
+def test_the_tour_starts_at_the_first_lesson(tmp_path):
+    terminal = start_tour(tmp_path)
+    try:
+        terminal.wait("Lesson 1 of", "kubectl --kubeconfig", *WHOLE, deadline=CLUSTER_DEADLINE)
+        terminal.press("q")
+        assert terminal.exit_code(CLUSTER_DEADLINE) == 0
+    finally:
+        terminal.close()
+
+
+def test_the_whole_tour(tmp_path):  # noqa: PLR0915  # one learner, from the first key to the last
+    terminal = start_tour(tmp_path)
     numbers = iter(range(2, len(LESSONS) + 1))
 
     def do(keys, *texts):
         terminal.press(*keys.split())
-        return terminal.wait(*texts, deadline=PATIENCE)
+        return terminal.wait(*texts, deadline=CLUSTER_DEADLINE)
 
     def palette(words, found):
         do(":", "Search for commands")
@@ -55,7 +69,7 @@ def test_the_whole_tour(tmp_path):  # noqa: PLR0915  # one learner, from the fir
                 return True
             return terminal.press("!") if "quorum 3/3" in terminal.screen() else None
 
-        eventually(shown, happened, PATIENCE, 1.0)
+        eventually(shown, happened, every=1.0)
 
     try:
         assert "kubectl --kubeconfig" in do("", "Lesson 1 of", *WHOLE)
@@ -74,7 +88,7 @@ def test_the_whole_tour(tmp_path):  # noqa: PLR0915  # one learner, from the fir
         do("Escape")
         onward()
         palette("restart", "Restart every member")
-        do("", "s start")
+        do("", "s starts it")  # the footer shows the key before the review has enabled it
         do("s", "y restart")
         do("y", "x stop")
         do("", "r read again")
@@ -109,7 +123,7 @@ def test_the_whole_tour(tmp_path):  # noqa: PLR0915  # one learner, from the fir
         do("Escape", "That was the last lesson")
         do("<", f"Lesson {len(LESSONS) - 1} of")
         do("q")
-        assert terminal.exit_code(60) == 0
+        assert terminal.exit_code(CLUSTER_DEADLINE) == 0
         assert (tmp_path / "zktui" / "lesson").read_text() == str(len(LESSONS) - 2)
     finally:
         terminal.close()

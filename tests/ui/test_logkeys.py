@@ -187,6 +187,7 @@ async def test_older_lines_are_read_for_a_time_before_them(world: World, session
 
 
 @pytest.mark.parametrize("words", ["", "old"])
+@pytest.mark.slow
 async def test_a_time_far_back_in_a_long_history_is_the_one_shown(world, session, words):
     async with desk(world, session) as (at, pilot):
         uid = at.view.members[0].pod.uid

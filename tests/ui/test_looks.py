@@ -32,6 +32,7 @@ def test_the_ratio_is_that_of_wcag():
     assert ratio(Color.parse("#767676"), WHITE) == pytest.approx(4.54, abs=0.01)
 
 
+@pytest.mark.slow
 async def test_every_word_on_screen_is_readable_in_every_theme(session):
     app, faint = ZktuiApp(session), set()
     async with app.run_test(size=(80, 23)) as pilot:

@@ -373,6 +373,7 @@ async def test_a_key_right_after_escape_is_not_lost(
         assert not isinstance(pilot.app.screen, HelpScreen)
 
 
+@pytest.mark.slow
 async def test_every_theme_paints(world: World, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         for name in pilot.app.available_themes:

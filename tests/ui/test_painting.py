@@ -6,6 +6,7 @@ from collections.abc import AsyncGenerator
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.ui.fakes import World, node
 from zktui.core.deltas import Kind
 from zktui.core.view import View
@@ -19,7 +20,7 @@ async def running(painter: Painter) -> AsyncGenerator[list[View]]:
     painter.watch(seen.append)
     task = asyncio.create_task(painter.run())
     try:
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(DEADLINE):
             await painter.reached(painter.view.revision)
         seen.clear()
         yield seen
@@ -41,7 +42,7 @@ async def test_the_first_change_is_painted_at_once_and_a_burst_together(
     monkeypatch.setattr(painting, "REJUDGE", 60.0)
     monkeypatch.setattr(painting, "EVERY", 0.05)
     painter = Painter(world.store)
-    async with running(painter) as seen, asyncio.timeout(5):
+    async with running(painter) as seen, asyncio.timeout(DEADLINE):
         world.upsert(Kind.NODES, node("node-1", unschedulable=True))
         first = world.store.revision
         await painter.reached(first)
@@ -58,7 +59,7 @@ async def test_the_first_change_is_painted_at_once_and_a_burst_together(
 async def test_old_evidence_is_judged_again_without_any_event(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(painting, "REJUDGE", 0.02)
     painter = Painter(world.store)
-    async with running(painter) as seen, asyncio.timeout(5):
+    async with running(painter) as seen, asyncio.timeout(DEADLINE):
         assert painter.view.ensembles[0].quorum.serving == 3
         world.clock.advance(10)
         later = asyncio.Event()
@@ -86,7 +87,7 @@ async def test_an_error_of_a_watcher_ends_the_painter_so_that_it_is_seen(world: 
     start = world.store.revision
     painter.watch(broken)
     task = asyncio.create_task(painter.run())
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(DEADLINE):
         await painter.reached(start)
         world.upsert(Kind.NODES, node("node-9"))
         with pytest.raises(ZeroDivisionError):

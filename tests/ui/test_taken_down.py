@@ -13,9 +13,10 @@ import pytest
 from textual.pilot import Pilot
 from textual.screen import Screen
 
+from tests.deadline import DEADLINE
 from tests.ui import wizard_states as states
 from tests.ui.fakes import World, node
-from tests.ui.pilots import DEADLINE, app_of, painted, until
+from tests.ui.pilots import app_of, painted, until
 from zktui.core.deltas import Kind
 from zktui.logs import feed as logfeed
 from zktui.maintenance.model.run import Options, Plan, RunStatus
@@ -161,6 +162,7 @@ async def test_logs_are_closed_while_lines_come(world: World, session: Session) 
 
 
 @pytest.mark.parametrize("over", ["nothing", "run", "choice"])
+@pytest.mark.slow
 async def test_the_program_is_left_while_everything_comes(world: World, tmp_path: Path, over: str) -> None:
     """By the keys and in the order of the real program, which `run_test` does not keep."""
     session = world.session(tmp_path)

@@ -33,7 +33,7 @@ def server(distribution, tmp_path_factory):  # noqa: F811
             return link.commit([Create("/app", None, OPEN), Create("/app/hers", b"plum", (Acl(31, "sasl", "ann"),))])
 
     try:
-        eventually("the server to serve", filled, 60.0, 0.2)
+        eventually("the server to serve", filled, every=0.2)
         yield address
     finally:
         servers.stop()
@@ -44,6 +44,7 @@ def server(distribution, tmp_path_factory):  # noqa: F811
     [("sasl:ann\ts3cret", "hers", "plum"), ("\t", "hers", "ACL"), ("sasl:ann\twrong", "refused sasl", "")],
     ids=["its owner", "nobody", "a wrong password"],
 )
+@pytest.mark.sample
 async def test_only_its_owner_reads_a_znode(world, session, server, authority, mine, tmp_path, login, connected, read):  # noqa: F811
     session = replace(session, make_links=lambda: PodLinks(LoopbackDialer({}), LoopbackDialer({}), ""))
     with closing(Front(server, tmp_path, authority)) as front:

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator
 from typing import Any
 
+from tests.deadline import DEADLINE
 from tests.ui.fakes import FakeClock, node
 from zktui import wiring
 from zktui.core.deltas import Batch, Kind, Reset
@@ -39,12 +40,12 @@ async def test_it_is_stale_until_it_was_opened_again() -> None:
     feeds = wiring._Feeds(store, clock, [source])  # pyright: ignore[reportPrivateUsage]  # the composition's own part
     feeds.start()
     try:
-        view = await store.until(lambda view: bool(view.stale()), 5.0)
+        view = await store.until(lambda view: bool(view.stale()), DEADLINE)
         fresh = view.sources[Kind.NODES]
         assert (fresh.state, fresh.why) == (SourceState.STALE, "zktui failed to read it (LookupError)")
         assert [each.name for each in view.nodes] == ["node-1"], "what it said is kept"
         clock.advance(wiring.REOPEN)
-        view = await store.until(lambda view: not view.stale(), 5.0)
+        view = await store.until(lambda view: not view.stale(), DEADLINE)
         assert [each.name for each in view.nodes] == ["node-2"]
     finally:
         await feeds.stop()

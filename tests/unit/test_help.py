@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.deadline import DEADLINE
 from zktui.commands.rbac import ROLES, manifest
 from zktui.flags import parser
 from zktui.parsing import Parser, subcommands
@@ -33,7 +34,12 @@ PARSERS = {each.prog: each for each in every(parser())}
 def run(code: str, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
     whole = {**os.environ, **environment}
     return subprocess.run(
-        [sys.executable, "-c", code, *arguments], env=whole, capture_output=True, text=True, check=False, timeout=60
+        [sys.executable, "-c", code, *arguments],
+        env=whole,
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=2 * DEADLINE,
     )
 
 

@@ -13,11 +13,12 @@ def test_each_worker_takes_the_longest_of_its_kind_and_then_of_the_other(monkeyp
     drain, plan, grid, new = "tests/scenarios/a.py", "tests/scenarios/b.py", "tests/ui/c.py", "tests/ui/new.py"
     table = {drain: {"": 5.0, "test_slow": 90.0}, plan: {"": 20.0}, grid: {"": 30.0}}
     monkeypatch.setattr(durations, "measured", lambda: table)
-    files = [new, plan, grid, drain]
+    files = {new: [], plan: [], grid: [], drain: ["test_slow"]}
     assert workers.next_file(files, waits=True) == drain
     assert workers.next_file(files, waits=False) == grid
-    assert workers.next_file([new, grid], waits=True) == grid
-    assert workers.next_file([new, drain], waits=False) == new
+    assert workers.next_file({new: [], grid: []}, waits=True) == grid
+    assert workers.next_file({new: [], drain: []}, waits=False) == new
+    assert workers.next_file({plan: [], drain: ["test_short"]}, waits=True) == plan, "deselected tests do not count"
 
 
 def test_durations_are_read_from_a_junit_report(tmp_path: Path) -> None:

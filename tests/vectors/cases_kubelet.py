@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from tests.vectors.wire import DEADLINE, Case, Object, Wire, pod_body
+from tests.deadline import DEADLINE
+from tests.vectors.wire import Case, Object, Wire, pod_body
 
 FORWARD = "v4.channel.k8s.io"
 EXEC = "v5.channel.k8s.io"

@@ -11,6 +11,7 @@ from typing import Any, Protocol, cast
 
 import aiohttp
 
+from tests.deadline import DEADLINE
 from tests.vectors.normal import Normal
 
 Object = dict[str, Any]
@@ -21,7 +22,6 @@ and one of body, text, events, messages)."""
 KEPT = ("Allow", "Content-Type", "Retry-After", "Warning", "WWW-Authenticate")
 """Reply headers that a client may act on."""
 
-DEADLINE = 20.0
 """Seconds that one reply, or one event of a watch, may take."""
 
 MERGE = "application/merge-patch+json"

@@ -12,6 +12,7 @@ from typing import Any
 
 from aiohttp import web
 
+from tests.deadline import DEADLINE
 from zktui.demo.certificates import Certificate
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
@@ -36,12 +37,12 @@ class ApiServer:
 
     def start(self) -> None:
         self._thread.start()
-        assert self._started.wait(10)
+        assert self._started.wait(DEADLINE)
 
     def stop(self) -> None:
         if self._thread.is_alive():
             self.loop.call_soon_threadsafe(self._stop.set)
-            self._thread.join(10)
+            self._thread.join(DEADLINE)
         assert not self._thread.is_alive()
 
     @property

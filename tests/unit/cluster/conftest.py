@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ApiServer, always
 from zktui.cluster.connect import Connection, connect
 from zktui.cluster.heartbeat import Beat
@@ -13,7 +14,9 @@ from zktui.cluster.transport import Timeouts
 from zktui.cluster.watching import Rhythm
 from zktui.demo.certificates import Certificate
 
-QUICK = Rhythm(beat=Beat(0.05, 0.3), silence=5.0, first_pause=0.01, longest_pause=0.05, denied_pause=0.05)
+QUICK = Rhythm(
+    beat=Beat(0.05, DEADLINE), silence=10 * DEADLINE, first_pause=0.01, longest_pause=0.05, denied_pause=0.05
+)
 
 
 SECURE = pytest.mark.parametrize("server", ["tls"], indirect=True)
@@ -32,11 +35,11 @@ def server(request: pytest.FixtureRequest) -> Iterator[ApiServer]:
 
 @pytest.fixture
 def open_to(server: ApiServer, tmp_path: Path) -> Iterator[Callable[..., Connection]]:
-    """A connection to the server, with quick timings that can be replaced."""
+    """A connection to the server, with quick retries and generous timeouts, which a test can replace."""
     made: list[Connection] = []
 
     def make(**changes: Any) -> Connection:
-        arguments: dict[str, Any] = {"timeouts": Timeouts(1.0, 1.0, 1.0), "rhythm": QUICK, **changes}
+        arguments: dict[str, Any] = {"timeouts": Timeouts(DEADLINE, DEADLINE, DEADLINE), "rhythm": QUICK, **changes}
         connection = connect(server.kubeconfig(tmp_path), **arguments)
         made.append(connection)
         return connection

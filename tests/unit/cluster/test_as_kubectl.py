@@ -19,6 +19,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ANY, ApiServer, always
 from tests.unit.cluster.kubeconfigs import FILES, SERVERS, Case
 from tests.unit.cluster.logins import LOGINS, PLUGINS
@@ -187,6 +188,7 @@ def test_zktui(
 
 @pytest.mark.skipif(KUBECTL is None, reason="needs kubectl")
 @pytest.mark.parametrize("name", CASES)
+@pytest.mark.slow
 def test_kubectl(name: str, ground: Ground, tmp_path: Path) -> None:
     """What the table says of kubectl is so."""
     case = CASES[name]
@@ -207,7 +209,7 @@ def test_kubectl(name: str, ground: Ground, tmp_path: Path) -> None:
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
-        timeout=30,
+        timeout=DEADLINE,
         check=False,
     )
     if case.works:

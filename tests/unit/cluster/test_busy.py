@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ApiServer, Handler, always, cut, in_turn, node, page, refusal, streaming
 from zktui.cluster.connect import Connection
 from zktui.cluster.transport import TRIES
@@ -76,11 +77,12 @@ async def test_a_question_is_put_again_where_its_connection_breaks(server: ApiSe
     assert [reply.value.name for reply in replies if isinstance(reply, Answer)] == ["a", "b"]
 
 
-async def test_a_wait_ends_with_its_asker(server: ApiServer, open_to: Open) -> None:
-    server.on("GET", "/api/v1/nodes", busy(seconds="20"))
+async def test_a_wait_ends_with_its_asker(server: ApiServer, open_to: Open, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("zktui.cluster.transport.PATIENCE", 20 * DEADLINE)
+    server.on("GET", "/api/v1/nodes", busy(seconds=f"{10 * DEADLINE:.0f}"))
     connection = open_to()
     question = asyncio.ensure_future(connection.cluster.nodes())
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(DEADLINE):
         while not server.seen:  # noqa: ASYNC110 - a thread sets no event
             await asyncio.sleep(0.005)
         question.cancel()

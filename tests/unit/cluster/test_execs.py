@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import time
 from collections.abc import Callable
 from typing import Any
 
@@ -157,17 +156,16 @@ async def test_a_connection_that_is_cut_is_no_answer(server: ApiServer, open_to:
 
 
 @pytest.mark.parametrize("greets", [False, True], ids=["no handshake", "no end"])
-async def test_the_time_is_kept(server: ApiServer, open_to: Open, greets: bool) -> None:
+async def test_the_time_is_kept(server: ApiServer, open_to: Open, socket_timeouts: list[float], greets: bool) -> None:
     async def hang(request: web.Request) -> web.StreamResponse:
         ws = web.WebSocketResponse(protocols=["v5.channel.k8s.io"])
         await ws.prepare(request)
         return await stall(request)
 
     server.on("GET", PATH, hang if greets else stall)
-    started = time.monotonic()
     reply = await run(open_to(), timeout=0.4)
     assert isinstance(reply, Unanswered)
-    assert time.monotonic() - started < 5
+    assert max(socket_timeouts) <= 0.4
     assert reply.sent is greets
     if greets:
         assert "did not end within 0.4 s" in reply.why

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ApiServer, Handler, always, event, in_turn, node, page, refusal, streaming
 from zktui.cluster import kept
 from zktui.cluster.connect import Connection
@@ -70,7 +71,7 @@ async def test_a_node_is_watched_once_it_is_asked_for_again(server: ApiServer, o
         assert await names(connection) == ["a"]
     assert asked.count("list") == 1
     more.set()
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(DEADLINE):
         while await names(connection) != ["b"]:
             pass
     assert asked == ["list", "watch"]
@@ -136,7 +137,7 @@ async def test_without_a_watch_each_answer_is_a_list(server: ApiServer, open_to:
 
     asked = serve(server, refused, pod("a", 9))
     connection = open_to()
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(DEADLINE):
         while asked.count("list") < 5:
             assert await names(connection) == ["a"]
 

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ApiServer, always, cut, in_turn, refusal, streaming
 from zktui.cluster.connect import Connection
 from zktui.cluster.loglines import LogBlocks, since_time
@@ -34,12 +35,12 @@ def stamped(second: int, nano: int, text: str) -> bytes:
 async def follow(connection: Connection, cursor: LogCursor | None = None, lines: int = 10**9) -> list[LogBatch]:
     """Batches until the log ends or has told so many lines; closing ends the thread."""
     found: list[LogBatch] = []
-    async with asyncio.timeout(10), aclosing(connection.logs.follow(KEY, "zk", cursor=cursor)) as batches:
+    async with asyncio.timeout(DEADLINE), aclosing(connection.logs.follow(KEY, "zk", cursor=cursor)) as batches:
         async for batch in batches:
             found.append(batch)
             if sum(len(item.lines) for item in found) >= lines:
                 break
-    async with asyncio.timeout(2):
+    async with asyncio.timeout(DEADLINE):
         while any(thread.name == "zktui-log-zk-0" for thread in threading.enumerate()):  # noqa: ASYNC110 - a thread sets no event
             await asyncio.sleep(0.001)
     return found
@@ -165,7 +166,7 @@ async def test_a_fault_of_our_own_ends_the_log_with_a_word_and_is_kept(
 
 
 async def read(connection: Connection, past: Past) -> list[LogBatch]:
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(DEADLINE):
         return [batch async for batch in connection.logs.read(KEY, "zk", past)]
 
 

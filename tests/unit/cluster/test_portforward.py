@@ -11,6 +11,7 @@ from collections.abc import Callable
 import pytest
 from aiohttp import WSMsgType, web
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ApiServer, refusal, stall
 from tests.unit.cluster.conftest import SECURE
 from zktui.cluster.connect import Connection
@@ -42,8 +43,8 @@ async def echo(request: web.Request) -> web.StreamResponse:
 
 
 def dialled(connection: Connection) -> socket.socket:
-    sock = connection.dialer.dial(KEY, 2181, 2.0)
-    sock.settimeout(5)
+    sock = connection.dialer.dial(KEY, 2181, DEADLINE)
+    sock.settimeout(DEADLINE)
     return sock
 
 
@@ -117,7 +118,7 @@ def test_a_way_that_is_lost_before_the_question_is_no_broken_pipe(server: ApiSer
 
     server.on("GET", PATH, lose)
     with dialled(open_to()) as sock:
-        assert select.select([sock], [], [], 5)[0]
+        assert select.select([sock], [], [], DEADLINE)[0]
         with pytest.raises(WayLost, match="without a reply"):
             sock.sendall(b"srvr")
 
@@ -160,7 +161,7 @@ def test_the_way_confirms_a_question_that_the_server_leaves_unanswered(server: A
         asked = time.monotonic()
         sock.sendall(b"srvr")
         while (confirmed := sock.confirmed()) is None:
-            assert time.monotonic() - asked < 10
+            assert time.monotonic() < asked + DEADLINE
             time.sleep(0.005)
         assert asked <= confirmed <= time.monotonic()
         sock.sendall(b"more")
@@ -176,15 +177,14 @@ def test_what_the_api_server_says_when_it_refuses(server: ApiServer, open_to: Op
 
     server.on("GET", PATH, forbidden)
     with pytest.raises(DialError, match=r"pods/portforward is forbidden \(403\)"):
-        open_to().dialer.dial(KEY, 2181, 2.0)
+        open_to().dialer.dial(KEY, 2181, DEADLINE)
 
 
-def test_a_dial_keeps_its_time(server: ApiServer, open_to: Open) -> None:
+def test_a_dial_keeps_its_time(server: ApiServer, open_to: Open, socket_timeouts: list[float]) -> None:
     server.on("GET", PATH, stall)
-    started = time.monotonic()
     with pytest.raises(DialError, match="in time"):
         open_to().dialer.dial(KEY, 2181, 0.3)
-    assert time.monotonic() - started < 10
+    assert max(socket_timeouts) <= 0.3
 
 
 def test_nobody_listens(server: ApiServer, open_to: Open) -> None:
@@ -208,10 +208,10 @@ def test_open_connections_are_counted_by_pod_and_port(server: ApiServer, open_to
     server.on("GET", PATH, echo)
     dialer = open_to().dialer
     assert isinstance(dialer, Holding)
-    with dialer.dial(KEY, 2181, 2.0), dialer.dial(KEY, 2181, 2.0), dialer.dial(KEY, 8080, 2.0):
+    with dialer.dial(KEY, 2181, DEADLINE), dialer.dial(KEY, 2181, DEADLINE), dialer.dial(KEY, 8080, DEADLINE):
         assert (dialer.held(KEY, 2181), dialer.held(KEY, 8080)) == (2, 1)
         assert dialer.held(PodKey("zoo", "zk-0", "uid-1"), 2181) == 0
-    deadline = time.monotonic() + 5
+    deadline = time.monotonic() + DEADLINE
     while dialer.held(KEY, 2181) and time.monotonic() < deadline:
         time.sleep(0.001)  # the pump's thread closes them
     assert dialer.held(KEY, 2181) == 0
@@ -229,7 +229,7 @@ def test_the_callers_close_reaches_the_server(server: ApiServer, open_to: Open) 
 
     server.on("GET", PATH, handler)
     dialled(open_to()).close()
-    assert ended.wait(5)
+    assert ended.wait(DEADLINE)
 
 
 def test_descriptors_beyond_select_are_served(server: ApiServer, open_to: Open) -> None:

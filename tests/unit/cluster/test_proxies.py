@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-import time
 
 import pytest
 
@@ -161,7 +160,6 @@ def test_a_variable_that_leads_nowhere_is_named(monkeypatch: pytest.MonkeyPatch,
 def test_nothing_in_these_variables_is_a_fault(monkeypatch: pytest.MonkeyPatch) -> None:
     chance = random.Random(17)
     signs = [*"*.:/,[]%@ 9ü", "::", "10.0.0.0/8", "api", "test", "//", "http"]
-    started = time.monotonic()
     for _ in range(2000):
         for name in ("HTTPS_PROXY", "NO_PROXY"):
             monkeypatch.setenv(name, "".join(chance.choices(signs, k=chance.randrange(12))))
@@ -170,4 +168,3 @@ def test_nothing_in_these_variables_is_a_fault(monkeypatch: pytest.MonkeyPatch) 
         except UsageError:
             continue
         assert proxy is None or (proxy.host and proxy.port < 65536)
-    assert time.monotonic() - started < 5

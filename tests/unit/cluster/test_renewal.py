@@ -18,6 +18,7 @@ import pytest
 import yaml
 from aiohttp import web
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ApiServer, always, node, refusal, status
 from tests.unit.cluster.conftest import QUICK, SECURE
 from tests.unit.cluster.test_access import plugin
@@ -96,7 +97,7 @@ def in_an_hour() -> str:
 
 
 def at_last(connection: Connection, wanted: object) -> None:
-    end = time.monotonic() + 20
+    end = time.monotonic() + DEADLINE
     while asked(connection) != wanted:
         assert time.monotonic() < end
 
@@ -213,7 +214,7 @@ def test_one_renewal_serves_all_that_ask_at_once(
 
 
 def until(file: Path) -> None:
-    end = time.monotonic() + 20
+    end = time.monotonic() + DEADLINE
     while not file.exists():
         assert time.monotonic() < end
         time.sleep(0.01)
@@ -314,7 +315,7 @@ def test_a_certificate_whose_file_is_renewed(
     before = connection._access.pool
     assert connection._access.pool is before, "connections last as long as the certificate"
     write()
-    end = time.monotonic() + 10
+    end = time.monotonic() + DEADLINE
     while connection._access.pool is before:
         assert time.monotonic() < end
 

@@ -6,10 +6,12 @@ from collections.abc import Callable
 import pytest
 from aiohttp import web
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ApiServer, always, cut, in_turn, node, page, refusal, stall
 from tests.unit.cluster.conftest import SECURE
 from zktui.cluster.connect import Connection
 from zktui.cluster.taints import taint_patch
+from zktui.cluster.transport import Timeouts
 from zktui.core.kube import Budget, Claim, Lease, Node, PodKey, Taint
 from zktui.core.labels import Selector
 from zktui.core.overrides import Override, Rule, Word
@@ -103,7 +105,7 @@ async def test_a_change_without_an_answer_in_time_is_unanswered_and_was_sent_onc
     server: ApiServer, open_to: Open
 ) -> None:
     server.on("POST", EVICTION, stall)
-    reply = await open_to().cluster.evict(POD)
+    reply = await open_to(timeouts=Timeouts(DEADLINE, DEADLINE, change=1.0)).cluster.evict(POD)
     assert isinstance(reply, Unanswered)
     assert reply.sent
     assert "in time" in reply.why

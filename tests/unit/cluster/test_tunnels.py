@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ApiServer, always, streaming
 from tests.unit.cluster.conftest import QUICK
 from tests.unit.cluster.proxyserver import ProxyServer, proxying
@@ -91,7 +92,7 @@ async def test_everything_goes_through_the_proxy(
             assert ran.value.out == "zk-0\n"
             data = bytes(range(256)) * 2048
             with await asyncio.to_thread(connection.dialer.dial, KEY, 2181, 2.0) as sock:
-                sock.settimeout(5)
+                sock.settimeout(DEADLINE)
                 sending = asyncio.create_task(asyncio.to_thread(sock.sendall, data))
                 got = b""
                 while len(got) < len(data):
@@ -195,13 +196,12 @@ def test_a_proxy_whose_name_is_none(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("scheme", ["http", "socks5"])
-def test_a_silent_proxy_is_given_up_in_time(scheme: str) -> None:
+def test_a_silent_proxy_is_given_up_in_time(scheme: str, socket_timeouts: list[float]) -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         proxy = proxy_for("", f"{scheme}://127.0.0.1:{listener.getsockname()[1]}")
-        started = time.monotonic()
         with pytest.raises(ProxyFailed, match="did not answer in time"):
-            tunnels.connect("api.test", 443, proxy, None, "", started + 0.2)
-        assert time.monotonic() - started < 2
+            tunnels.connect("api.test", 443, proxy, None, "", time.monotonic() + 0.2)
+        assert max(socket_timeouts, default=0) <= 0.2
 
 
 def test_an_https_proxy_must_be_vouched_for(tmp_path: Path, certificate: Certificate) -> None:
@@ -226,12 +226,12 @@ def test_any_answer_of_a_proxy_ends_in_a_word_about_it() -> None:
             proxy = proxy_for("", f"{scheme}://u:p@p")
             assert proxy is not None
             ask = tunnels._socks if proxy.socks else _tunnelled
-            started = time.monotonic()
             try:
-                ask(far, proxy, "api.test", 443, started + 1)
+                ask(far, proxy, "api.test", 443, time.monotonic() + DEADLINE)
+            except TimeoutError:
+                pytest.fail("it waited for more although the proxy had closed the connection")
             except OSError as error:
                 assert str(tunnels._failed(proxy, error)).startswith("the proxy ")
-            assert time.monotonic() - started < 0.9
 
 
 def _tunnelled(sock: socket.socket, proxy: Any, host: str, port: int, deadline: float) -> None:
@@ -242,4 +242,4 @@ def test_a_head_comes_in_any_pieces_and_has_a_limit() -> None:
     near, far = socket.socketpair()
     with near, far:
         near.sendall(b"HTTP/1.1 101 Switching Protocols\r\nA: b:c\r\n\r\nrest")
-        assert heads.read(far, time.monotonic() + 1) == (101, "Switching Protocols", {"a": "b:c"}, b"rest")
+        assert heads.read(far, time.monotonic() + DEADLINE) == (101, "Switching Protocols", {"a": "b:c"}, b"rest")

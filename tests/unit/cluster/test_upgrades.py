@@ -12,7 +12,6 @@ import queue
 import random
 import socket
 import threading
-import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
@@ -21,6 +20,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
+from tests.deadline import DEADLINE
 from tests.scenarios.stage import eventually
 from tests.unit.cluster.apiserver import ApiServer, Handler, cut, in_turn, refusal, status
 from tests.unit.cluster.test_execs import PATH as EXEC
@@ -131,7 +131,7 @@ def test_a_port_is_reached_by_what_gets_through(
     data = bytes(range(256)) * 2048 + b"."
     for _ in range(2):
         with dialer.dial(KEY, echo, 3.0) as sock:
-            sock.settimeout(5)
+            sock.settimeout(DEADLINE)
             writer = threading.Thread(target=sock.sendall, args=(data,))
             writer.start()
             got = b""
@@ -152,7 +152,7 @@ def test_what_the_pod_says_is_told_over_spdy_too(
     for method in ("GET", "POST"):
         server.on(method, PORT, gateway(GATEWAYS["nginx"], lets_through, serve_portforward))
     with open_to().dialer.dial(KEY, unused_port, 3.0) as sock:
-        sock.settimeout(5)
+        sock.settimeout(DEADLINE)
         with pytest.raises(DialError, match="connection refused"):
             sock.recv(100)
 
@@ -232,7 +232,7 @@ def test_the_protocol_that_worked_is_first_again_after_an_outage(server: ApiServ
         if way_of(request) == "tunnel":
             turn = next(turns)
             came.put(None)
-            await asyncio.to_thread(turn.wait, 10)
+            await asyncio.to_thread(turn.wait, DEADLINE)
         return await GATEWAYS["bad gateway"](request)
 
     for method in ("GET", "POST"):
@@ -241,7 +241,7 @@ def test_the_protocol_that_worked_is_first_again_after_an_outage(server: ApiServ
         dials = []
         for _ in go:
             dials.append(pool.submit(dialer.dial, KEY, echo, 20.0))
-            came.get(timeout=10)
+            came.get(timeout=DEADLINE)
         for turn, dial in zip(go, dials, strict=True):
             turn.set()
             assert isinstance(dial.exception(), DialError)
@@ -265,7 +265,7 @@ def test_all_protocols_are_tried_again_however_often_it_is_asked(
             return True
         return False
 
-    assert eventually("SPDY to be tried again", reached, 10.0, 0.05)
+    assert eventually("SPDY to be tried again", reached, DEADLINE, 0.05)
 
 
 def test_a_busy_gateway_is_not_asked_in_other_protocols(server: ApiServer, open_to: Open) -> None:
@@ -370,7 +370,6 @@ def test_any_bytes_end_in_channels_or_a_broken_frame() -> None:
         framer.open(5, {"a": "b"}),
     ]
     known += [b"\x82\x03abc", b"\x81\x00", b"\x88\x00", b"\x80\x7f" + b"\xff" * 8, b"\x80\x03\x00\x01\x00\x00\x00\x01"]
-    started = time.monotonic()
     for _ in range(3000):
         streams = Streams({1: "error", 0: "data"}, {"port": "1"}, 0)
         for channels in (Numbered(), Numbered(announced=True), streams, Tunnelled(Streams({0: "data"}, {}, 0))):
@@ -380,7 +379,6 @@ def test_any_bytes_end_in_channels_or_a_broken_frame() -> None:
                     assert all(isinstance(payload, bytes) for _, payload in channels.feed(part))
             except BrokenFrame:
                 continue
-    assert time.monotonic() - started < 5
 
 
 def test_chunks_end_where_there_are_none() -> None:

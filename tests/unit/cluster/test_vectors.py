@@ -13,6 +13,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ApiServer, Handler, by_query, in_turn
 from tests.unit.cluster.conftest import QUICK
 from tests.vectors import catalogue
@@ -151,12 +152,12 @@ async def test_an_old_continue_token_starts_the_list_anew(server: ApiServer, ope
 async def deltas(connection: Connection, done: Callable[[list[Delta]], bool]) -> list[Delta]:
     source = next(source for source in connection.sources(None) if source.kinds == (Kind.PODS,))
     found: list[Delta] = []
-    async with asyncio.timeout(10), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
+    async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
         async for batch in batches:
             found += batch
             if done(found):
                 break
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(DEADLINE):
         while any(thread.name == "zktui-watch-pods" for thread in threading.enumerate()):  # noqa: ASYNC110 - a thread sets no event
             await asyncio.sleep(0.001)
     return [delta for delta in found if not isinstance(delta, Alive)]
@@ -344,4 +345,4 @@ async def test_a_closed_port(server: ApiServer, open_to: Open) -> None:
             return sock.recv(10)
 
     with pytest.raises(DialError, match="connection refused"):
-        await asyncio.wait_for(asyncio.to_thread(read), 10)
+        await asyncio.wait_for(asyncio.to_thread(read), DEADLINE)

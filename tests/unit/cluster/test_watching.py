@@ -10,6 +10,7 @@ from typing import Any, cast
 import pytest
 from aiohttp import web
 
+from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import (
     ApiServer,
     always,
@@ -26,6 +27,7 @@ from tests.unit.cluster.apiserver import (
 from tests.unit.cluster.conftest import QUICK
 from zktui.cluster.connect import Connection
 from zktui.cluster.events import Events
+from zktui.cluster.heartbeat import Beat
 from zktui.cluster.transport import Timeouts
 from zktui.core.deltas import Alive, Batch, Delta, Kind, Lost, Remove, Reset, Upsert
 
@@ -38,12 +40,12 @@ async def gather(connection: Connection, done: Callable[[list[Delta]], bool], ki
     """The deltas of a kind's source until `done`; whether its thread ends when it is closed is checked each time."""
     source = next(source for source in connection.sources(None) if source.kinds == (kind,))
     found: list[Delta] = []
-    async with asyncio.timeout(10), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
+    async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
         async for batch in batches:
             found += batch
             if done(found):
                 break
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(DEADLINE):
         while any(thread.name == f"zktui-watch-{kind}" for thread in threading.enumerate()):  # noqa: ASYNC110 - a thread sets no event
             await asyncio.sleep(0.001)
     return found
@@ -192,7 +194,7 @@ async def test_a_server_that_freezes_is_noticed_by_the_heartbeat_although_the_st
             frozen.set()
         return count(Lost, 1)(found)
 
-    found = await gather(open_to(), until_lost)
+    found = await gather(open_to(rhythm=replace(QUICK, beat=Beat(0.05, 0.5))), until_lost)
     lost = found[-1]
     assert isinstance(lost, Lost)
     assert "did not answer in time" in lost.why
@@ -211,7 +213,7 @@ async def test_a_server_that_freezes_before_the_watch_is_open_is_noticed_too(ser
 
     server.on("GET", "/livez", health)
     server.on("GET", NODES, by_query("watch", never_opens, always(page(node("a")))))
-    found = await gather(open_to(timeouts=Timeouts(5.0, 5.0, 5.0)), count(Lost, 1))
+    found = await gather(open_to(timeouts=Timeouts(DEADLINE, read=2.0)), count(Lost, 1))
     lost = found[-1]
     assert isinstance(lost, Lost)
     assert "did not answer in time" in lost.why
@@ -291,7 +293,7 @@ async def test_namespaces_narrow_what_is_watched(open_to: Open, server: ApiServe
     assert {kind for source in sources for kind in source.kinds} == set(Kind) - {Kind.MEMBERS, Kind.CONFIG}
     asked: set[str] = set()
     for source in sources:
-        async with asyncio.timeout(5), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
+        async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
             batch = await anext(batches)
             assert isinstance(batch[0], Lost)  # a 404: the server has none of these
     asked = {request.path for request in server.seen if request.path != "/livez"}

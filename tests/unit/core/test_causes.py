@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.core.causes import cause_in
 
 # As ZooKeeper 3.9.4 logs them.
@@ -44,5 +45,5 @@ async def test_a_log_that_never_falls_quiet_is_not_followed_for_ever(monkeypatch
             await asyncio.sleep(0.001)
 
     monkeypatch.setattr(causes, "PATIENCE", 0.5)
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(DEADLINE):
         assert "busy" in await causes._last(SimpleNamespace(follow=follow), SimpleNamespace(key=None), "")

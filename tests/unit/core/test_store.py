@@ -6,6 +6,7 @@ import asyncio
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.unit.core.facts import FakeClock, budget, config, pod, report, statefulset
 from zktui.core.deltas import Alive, Configured, Kind, Lost, Polled, Remove, Reset, Upsert
 from zktui.core.discovery import discover
@@ -142,7 +143,7 @@ def test_only_the_wanted_ensembles_are_shown() -> None:
 
 async def test_until_returns_the_first_view_that_holds() -> None:
     store = filled(FakeClock())
-    waiting = asyncio.create_task(store.until(lambda view: len(view.nodes) == 4, timeout=5))
+    waiting = asyncio.create_task(store.until(lambda view: len(view.nodes) == 4, timeout=DEADLINE))
     await asyncio.sleep(0)
     assert not waiting.done()
     store.apply((Upsert(Kind.NODES, Node("node-3", "n3"), 2.0),))

@@ -11,6 +11,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.claims import ClaimController
 from zktui.demo.controllers.nodes import NodeController, create_node
@@ -167,7 +168,7 @@ async def test_a_controller_goes_on_after_a_defect(
     running = asyncio.create_task(controller.run())
     await asyncio.sleep(0)
     assert controller.again is not None
-    await asyncio.wait_for(controller.again.wait(), 10)
+    await asyncio.wait_for(controller.again.wait(), DEADLINE)
     running.cancel()
     assert "Stumbling" in caplog.text
 

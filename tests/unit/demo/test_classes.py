@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.node import classes, zookeeper
 
 
@@ -21,7 +22,7 @@ def found() -> zookeeper.Distribution:
 def loaded(found: zookeeper.Distribution, classpath: str) -> str:
     """What a JVM says of each class that it loads, until it finds that it was given no configuration."""
     command = [found.java, *found.sharing, "-Xlog:class+load", "-cp", classpath, classes.MAIN]
-    return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False).stdout
+    return subprocess.run(command, capture_output=True, text=True, timeout=2 * DEADLINE, check=False).stdout
 
 
 def test_zookeeper_s_classes_come_from_the_archive(found: zookeeper.Distribution):

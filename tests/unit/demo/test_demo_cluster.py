@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.deadline import DEADLINE
 from zktui import cli, flags, streams, wiring
 from zktui.demo import __main__ as program
 from zktui.demo.apiserver.eviction import evict
@@ -26,7 +27,6 @@ from zktui.demo.objects.resources import BY_KIND
 from zktui.demo.state_folder import NotWritable
 from zktui.demo_process import running_demo
 
-DEADLINE = 20.0
 CONTAINER = {"containers": [{"name": "c", "image": "busybox:1", "command": ["sleep", "600"]}]}
 
 

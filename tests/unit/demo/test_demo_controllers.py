@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.claims import ClaimController
 from zktui.demo.controllers.disruption import DisruptionController, scaled
@@ -339,7 +340,7 @@ async def test_a_controller_looks_again_after_a_change_and_survives_a_refusal(st
             return None
 
     task = asyncio.ensure_future(Watcher(store, events).run())
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(DEADLINE):
         await looked.wait()
         looked.clear()
         store.create("configmaps", {"metadata": {"name": "c"}})

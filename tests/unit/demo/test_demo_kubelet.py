@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.cluster import manifest
 from zktui.demo.controllers.nodes import create_node
 from zktui.demo.node import probes
@@ -31,7 +32,6 @@ from zktui.demo.objects.events import EventRecorder
 from zktui.demo.objects.reading import Object, condition, is_ready
 from zktui.demo.objects.store import Store
 
-DEADLINE = 10.0
 SERVING = "Zookeeper version: 3.9.4\nMode: follower\n"
 IDLE = "This ZooKeeper instance is not currently serving requests\n"
 

@@ -14,13 +14,12 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.node import process
 from zktui.demo.node.container_log import ContainerLog, rfc3339_nano
 from zktui.demo.node.process import GUARD, ProcessGuard
 from zktui.demo.node.runtime import LogOptions
 from zktui.demo.state_folder import FolderInUse, StateFolder
-
-DEADLINE = 10.0
 
 
 def alive(pid: int) -> bool:

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.cluster import manifest, with_members
 from zktui.demo.node.server_config import (
     BadCommand,
@@ -75,7 +76,7 @@ def test_the_manifests_script_writes_what_the_rehearsal_writes(tmp_path: Path):
     folders = {"data_dir": tmp_path / "data", "data_log_dir": tmp_path / "data/log", "conf_dir": tmp_path / "conf"}
     flags = [word for word in words if word.split("=")[0].removeprefix("--") not in folders]
     flags += [f"--{name}={place}" for name, place in folders.items()]
-    subprocess.run(["bash", str(script), *flags], check=True, env={"PATH": f"{tools}:/usr/bin:/bin"}, timeout=20)
+    subprocess.run(["bash", str(script), *flags], check=True, env={"PATH": f"{tools}:/usr/bin:/bin"}, timeout=DEADLINE)
     written = (tmp_path / "conf/zoo.cfg").read_text()
     assert written.replace(str(tmp_path / "data"), "/var/lib/zookeeper/data") == TUTORIAL
     assert (tmp_path / "data/myid").read_text() == "2\n"
@@ -86,7 +87,9 @@ def test_the_manifests_script_writes_what_the_rehearsal_writes(tmp_path: Path):
 def test_the_script_refuses_an_unknown_flag_as_the_rehearsal_does(tmp_path: Path):
     script = tmp_path / "start-zookeeper"
     script.write_text(objects("ConfigMap")["data"]["start-zookeeper"])
-    ran = subprocess.run(["bash", str(script), "--nonsense=1"], capture_output=True, text=True, timeout=20, check=False)
+    ran = subprocess.run(
+        ["bash", str(script), "--nonsense=1"], capture_output=True, text=True, timeout=DEADLINE, check=False
+    )
     assert ran.returncode == 2
     with pytest.raises(BadCommand) as refused:
         parse(pod(), ["start-zookeeper", "--nonsense=1"])

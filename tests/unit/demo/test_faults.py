@@ -16,6 +16,7 @@ import aiohttp
 import pytest
 import yaml
 
+from tests.deadline import DEADLINE
 from zktui.demo import __main__ as program
 from zktui.demo import control
 from zktui.demo.apiserver.server import CONTROL, ApiServer
@@ -60,7 +61,7 @@ async def test_a_cut_process_loses_its_connections_to_others_and_keeps_those_to_
         assert await anext(aiter(peer.lines())) == b"connected"
         mine, _ = ours.accept()
         assert partition.cut(peer.pid) == 1
-        assert await asyncio.wait_for(anext(said), 10) == b"cut"
+        assert await asyncio.wait_for(anext(said), DEADLINE) == b"cut"
         mine.setblocking(False)
         with pytest.raises(BlockingIOError):
             mine.recv(1)
@@ -200,7 +201,7 @@ async def test_an_api_server_that_restarts(faults: Faults, call: Callable[..., A
     with pytest.raises(aiohttp.ClientError):
         while True:
             await call("GET", "/api/v1/nodes")
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(DEADLINE):
         while True:
             try:
                 code, _ = await call("GET", "/api/v1/nodes")

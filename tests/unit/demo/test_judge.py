@@ -13,6 +13,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.embedded.audit import EVICTIONS, LEASE, Audit, Servers
 from tests.embedded.place import until
 from tests.embedded.weather import Weather
@@ -79,7 +80,7 @@ async def test_one_that_comes_late_is_carried_out_and_granted_to_nobody(court: C
         await court.evict("zk-0")
     for _ in range(50):  # what the server is asked next may be kept where the lost request was
         await court.read()
-    await until("the eviction", lambda: court.leaves("zk-0"), 10.0)
+    await until("the eviction", lambda: court.leaves("zk-0"), DEADLINE)
     await court.weather.landed()
     assert (court.audit.evicted, court.audit.granted, court.audit.broken) == (["zk-0"], set(), [])
 
@@ -103,7 +104,7 @@ async def test_whoever_does_not_know_reads_before_the_next_try(court: Court, fat
 async def test_two_changes_at_once_are_told_unless_the_first_asker_has_gone(court: Court, gone: bool) -> None:
     court.weather.script[EVICTIONS] = ["slow", "500"]
     first = asyncio.create_task(court.evict("zk-0"))
-    await until("the first", lambda: len(court.weather.script[EVICTIONS]) < 2, 10.0)
+    await until("the first", lambda: len(court.weather.script[EVICTIONS]) < 2, DEADLINE)
     if gone:
         first.cancel()
     await court.evict("zk-1")

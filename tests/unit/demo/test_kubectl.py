@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.scenarios.stage import kubectl_program
 from zktui.demo.cluster import CLIENT_SIDE, applied, manifest
 from zktui.demo.objects.fieldmanager import Manager
@@ -50,7 +51,7 @@ def kubectl(kubeconfig: Path, tmp_path: Path) -> Kubectl:
             stderr=asyncio.subprocess.STDOUT,
         )
         try:
-            output, _ = await asyncio.wait_for(process.communicate(stdin.encode()), 30)
+            output, _ = await asyncio.wait_for(process.communicate(stdin.encode()), DEADLINE)
         finally:
             if process.returncode is None:
                 process.kill()
@@ -84,7 +85,7 @@ async def test_get_what_is_not_there(kubectl: Kubectl) -> None:
 
 async def test_watching(kubectl: Kubectl, store: Store) -> None:
     watching = asyncio.create_task(kubectl("get", "pods", "-w", "-o", "name", "--request-timeout=3s"))
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(DEADLINE):
         # The watch is there once a change made now and then has been printed: the output is read at the end.
         number = 0
         while not watching.done():
@@ -268,7 +269,7 @@ async def test_port_forward(kubeconfig: Path, tmp_path: Path, ways: dict[str, st
     assert process.stdout is not None
     assert process.stderr is not None
     try:
-        async with asyncio.timeout(30):
+        async with asyncio.timeout(DEADLINE):
             lines = [(await process.stdout.readline()).decode() for _ in range(2)]
             local, dead = [int(line.split(" -> ")[0].rpartition(":")[2]) for line in lines]
             said = b"hello " * 50_000

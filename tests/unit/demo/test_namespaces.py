@@ -15,6 +15,7 @@ from typing import Any, cast
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.cluster import DemoCluster, NotContained
 from zktui.demo.node import namespaces, zookeeper
 from zktui.demo.node.container import Container
@@ -23,7 +24,6 @@ from zktui.demo.node.process import Child, ProcessGuard, children_of
 from zktui.demo.node.runtime import CannotStart
 from zktui.demo.node.zookeeper import Distribution
 
-DEADLINE = 20.0
 HEARS = """
 import signal, sys, time
 def end(*_):

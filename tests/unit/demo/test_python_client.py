@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.objects.store import Store
 
 # The client has no types: what comes from it is Any.
@@ -57,7 +58,7 @@ async def test_a_watch(core: Any, store: Store) -> None:
     reading = asyncio.create_task(asyncio.to_thread(read))
     assert await asyncio.to_thread(listed.wait, 10)
     store.delete("pods", "default", "zk-2", grace_seconds=0)
-    await asyncio.wait_for(reading, 10)
+    await asyncio.wait_for(reading, DEADLINE)
     assert seen[:3] == [("ADDED", "zk-0"), ("ADDED", "zk-1"), ("ADDED", "zk-2")]
     assert seen[3:] == [("MODIFIED", "zk-2"), ("DELETED", "zk-2")]
 
@@ -75,7 +76,7 @@ async def test_exec(core: Any) -> None:
         )
         # The library forgets its socket without closing it.
         with said.sock.sock:
-            said.run_forever(timeout=10)
+            said.run_forever(timeout=DEADLINE)
             code: int = said.returncode
         return code, said.read_all()
 
@@ -99,13 +100,13 @@ async def test_port_forward(core: Any) -> None:
         forward = stream.portforward(core.connect_get_namespaced_pod_portforward, "zk-0", "default", ports=str(port))
         raw, pump = forward.websocket.sock, _thread("Kubernetes port forward proxy")
         socket = forward.socket(port)
-        socket.settimeout(10)
+        socket.settimeout(DEADLINE)
         socket.sendall(b"srvr")
         size = 0
         while chunk := socket.recv(65536):
             size += len(chunk)
         socket.close()
-        pump.join(10)
+        pump.join(DEADLINE)
         raw.close()
         return size
 

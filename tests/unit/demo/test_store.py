@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.objects.errors import ApiError
 from zktui.demo.objects.history import Change
 from zktui.demo.objects.store import Store, thaw
@@ -234,7 +235,7 @@ async def test_subscription_sees_every_change_in_order(store: Store) -> None:
     store.change("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
     store.change("pods", "default", "zk-0", lambda pod: pod["metadata"]["labels"].update(a="2"))
     store.delete("pods", "default", "zk-0", grace_seconds=0)
-    await asyncio.wait_for(task, 5)
+    await asyncio.wait_for(task, DEADLINE)
     assert [change.type for change in seen] == ["MODIFIED", "MODIFIED", "MODIFIED", "DELETED"]
     assert [change.version for change in seen] == sorted(change.version for change in seen)
     assert seen[2].obj["metadata"]["deletionGracePeriodSeconds"] == 0

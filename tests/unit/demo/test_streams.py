@@ -10,6 +10,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.apiserver import portforward
 from zktui.demo.objects.store import Store
 
@@ -54,11 +55,11 @@ async def test_logs_of_a_pod_without_a_node(http: aiohttp.ClientSession, store: 
 
 async def test_following_a_log_until_the_reader_leaves(http: aiohttp.ClientSession, runtime: Any) -> None:
     async with http.get(f"{POD}/log?follow=true&tailLines=1") as reply:
-        assert await asyncio.wait_for(reply.content.readline(), 5) == b"line 99\n"
+        assert await asyncio.wait_for(reply.content.readline(), DEADLINE) == b"line 99\n"
         runtime.more.put_nowait(b"more\n")
-        assert await asyncio.wait_for(reply.content.readline(), 5) == b"more\n"
+        assert await asyncio.wait_for(reply.content.readline(), DEADLINE) == b"more\n"
         assert not runtime.closed.is_set()
-    await asyncio.wait_for(runtime.closed.wait(), 5)
+    await asyncio.wait_for(runtime.closed.wait(), DEADLINE)
 
 
 async def run(
@@ -122,11 +123,11 @@ async def echo() -> AsyncIterator[int]:
     server = await asyncio.start_server(serve, "127.0.0.1", 0)
     yield server.sockets[0].getsockname()[1]
     server.close()
-    await asyncio.wait_for(asyncio.gather(*filter(None, done)), 5)
+    await asyncio.wait_for(asyncio.gather(*filter(None, done)), DEADLINE)
 
 
 async def receive(socket: aiohttp.ClientWebSocketResponse) -> bytes:
-    message = await asyncio.wait_for(socket.receive(), 5)
+    message = await asyncio.wait_for(socket.receive(), DEADLINE)
     assert message.type == aiohttp.WSMsgType.BINARY, message
     return message.data
 
@@ -139,22 +140,31 @@ async def test_port_forward(http: aiohttp.ClientSession, echo: int) -> None:
         await socket.send_bytes(b"\x00srvr\n")
         assert await receive(socket) == b"\x00SRVR\n"
         await socket.send_bytes(b"\x00bye\n")
-        assert (await asyncio.wait_for(socket.receive(), 5)).type == aiohttp.WSMsgType.CLOSE
+        assert (await asyncio.wait_for(socket.receive(), DEADLINE)).type == aiohttp.WSMsgType.CLOSE
 
 
 async def test_the_pods_end_is_heard_when_the_clients_side_had_its_time(
     http: aiohttp.ClientSession, echo: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As through a kubelet, where what is still said in that second is still sent on."""
-    monkeypatch.setattr(portforward, "OTHER_DIRECTION_SECONDS", 1.5)
+    monkeypatch.setattr(portforward, "OTHER_DIRECTION_SECONDS", 0.3)
     async with http.ws_connect(f"{POD}/portforward?ports={echo}", protocols=("v4.channel.k8s.io",)) as socket:
         assert [(await receive(socket))[0] for _ in range(2)] == [0, 1]
         asked = asyncio.get_running_loop().time()
         await socket.send_bytes(b"\x00last\nbye\n")
         assert await receive(socket) == b"\x00LAST\n"
-        assert asyncio.get_running_loop().time() - asked < 1.5
-        assert (await asyncio.wait_for(socket.receive(), 5)).type == aiohttp.WSMsgType.CLOSE
-        assert asyncio.get_running_loop().time() - asked >= 1.5
+        assert (await asyncio.wait_for(socket.receive(), DEADLINE)).type == aiohttp.WSMsgType.CLOSE
+        assert asyncio.get_running_loop().time() - asked >= 0.3
+
+
+async def test_the_pods_last_bytes_are_forwarded_without_waiting_for_the_close(
+    http: aiohttp.ClientSession, echo: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(portforward, "OTHER_DIRECTION_SECONDS", 10 * DEADLINE)
+    async with http.ws_connect(f"{POD}/portforward?ports={echo}", protocols=("v4.channel.k8s.io",)) as socket:
+        assert [(await receive(socket))[0] for _ in range(2)] == [0, 1]
+        await socket.send_bytes(b"\x00last\nbye\n")
+        assert await receive(socket) == b"\x00LAST\n"
 
 
 async def test_a_client_that_leaves_ends_the_pods_connection_at_once(
@@ -172,7 +182,7 @@ async def test_a_client_that_leaves_ends_the_pods_connection_at_once(
     port = server.sockets[0].getsockname()[1]
     async with http.ws_connect(f"{POD}/portforward?ports={port}", protocols=("v4.channel.k8s.io",)) as socket:
         assert [(await receive(socket))[0] for _ in range(2)] == [0, 1]
-    await asyncio.wait_for(ended.wait(), 5)
+    await asyncio.wait_for(ended.wait(), DEADLINE)
     server.close()
 
 
@@ -190,7 +200,7 @@ async def test_a_closed_port_is_told_on_the_error_channel(http: aiohttp.ClientSe
         assert [(await receive(socket))[0] for _ in range(2)] == [0, 1]
         error = await receive(socket)
         assert error.startswith(b"\x01error forwarding port " + str(unused_port).encode())
-        assert (await asyncio.wait_for(socket.receive(), 5)).type == aiohttp.WSMsgType.CLOSE
+        assert (await asyncio.wait_for(socket.receive(), DEADLINE)).type == aiohttp.WSMsgType.CLOSE
 
 
 @pytest.fixture

@@ -12,6 +12,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.unit.demo.vector_differences import ALLOWED, left, used
 from tests.vectors import catalogue
 from tests.vectors.compare import differences
@@ -119,7 +120,7 @@ def test_the_comparison_sees_what_differs() -> None:
 
 
 async def same(server: EmbeddedServer, case: str) -> None:
-    async with asyncio.timeout(60):
+    async with asyncio.timeout(2 * DEADLINE):
         exchanges = await play(server, case, catalogue.CASES[case])
     found = differences(catalogue.load(case), exchanges, case)
     assert not left(found), "\n".join(map(str, left(found)))

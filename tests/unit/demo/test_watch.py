@@ -12,6 +12,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.objects.store import Store
 
 Object = dict[str, Any]
@@ -27,7 +28,7 @@ def events(http: aiohttp.ClientSession) -> Open:
     async def events(path: str, query: str = "", accept: str = "application/json") -> Events:
         async with http.get(f"{path}?watch=true{query}", headers={"Accept": accept}) as reply:
             assert reply.status == 200
-            while line := await asyncio.wait_for(reply.content.readline(), 5):
+            while line := await asyncio.wait_for(reply.content.readline(), DEADLINE):
                 yield json.loads(line)
 
     return events
@@ -126,7 +127,7 @@ async def test_timeout_ends_the_stream(events: Open, store: Store) -> None:
     async def drain() -> int:
         return len([event async for event in events(PODS, "&timeoutSeconds=1")])
 
-    assert await asyncio.wait_for(drain(), 5) == 3
+    assert await asyncio.wait_for(drain(), DEADLINE) == 3
 
 
 async def test_a_client_that_leaves_is_no_error(

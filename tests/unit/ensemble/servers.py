@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from tests.deadline import DEADLINE
 from zktui.core.kube import Owner, Pod, PodKey, StatefulSet
 from zktui.core.listening import ADMIN_PORT
 from zktui.core.ports import DialError
@@ -91,7 +92,7 @@ class Scripted:
         with contextlib.suppress(OSError):
             self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
-        self._thread.join(2)
+        self._thread.join(DEADLINE)
 
 
 class ZooKeepers:
@@ -156,7 +157,7 @@ class ZooKeepers:
         """Returns once every thread has stopped: on a busy machine one of them may answer a moment longer."""
         self.processes[name].send_signal(signal.SIGSTOP)
         tasks = Path(f"/proc/{self.processes[name].pid}/task")
-        deadline = time.monotonic() + 10
+        deadline = time.monotonic() + DEADLINE
         while any(_state(task) != "T" for task in tasks.iterdir()):
             assert time.monotonic() < deadline, f"{name} does not stop"
             time.sleep(0.01)
@@ -194,8 +195,8 @@ def make_ensemble() -> Ensemble:
 
 
 def left_behind(before: set[threading.Thread]) -> list[str]:
-    """Names of threads that were not there before and still run after three seconds."""
-    deadline = time.monotonic() + 3
+    """Names of threads that were not there before and still run at the deadline."""
+    deadline = time.monotonic() + DEADLINE
     while True:
         left = [thread for thread in threading.enumerate() if thread not in before]
         if not left or time.monotonic() > deadline:

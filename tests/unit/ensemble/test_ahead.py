@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.unit.ensemble.servers import left_behind
 from zktui.core.kube import PodKey
 from zktui.core.ports import DialError
@@ -49,7 +50,7 @@ class Far:
         self.refuse: DialError | None = None
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        assert self.open.wait(10)
+        assert self.open.wait(DEADLINE)
         if self.refuse is not None:
             raise self.refuse
         self.clock.at += self.takes if len(self.servers) < self.last else 0.0
@@ -59,7 +60,7 @@ class Far:
 
 
 def until(true: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + DEADLINE
     while not true():
         assert time.monotonic() < deadline
         time.sleep(0.002)
@@ -91,7 +92,7 @@ def pool(far: Far, clock: Hands) -> Iterator[Ahead]:
 
 def ended(server: socket.socket) -> bool:
     """The client has closed."""
-    server.settimeout(10)
+    server.settimeout(DEADLINE)
     return server.recv(1) == b""
 
 

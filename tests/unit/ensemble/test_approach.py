@@ -12,6 +12,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.unit.ensemble.adminservers import NOT_SERVING, VOTERS, Make, Ports, admin, stats
 from tests.unit.ensemble.servers import RealClock, Scripted, make_ensemble, make_pod
 from tests.unit.ensemble.test_polling import closed, recorded, saying
@@ -178,7 +179,7 @@ class Tls:
         with contextlib.suppress(OSError):
             self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
-        self._thread.join(2)
+        self._thread.join(DEADLINE)
 
 
 @pytest.mark.parametrize("certificates", [False, True])

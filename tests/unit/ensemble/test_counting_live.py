@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
 from zktui.core.listening import ADMIN_PORT
 from zktui.core.ports import Answer
@@ -16,7 +17,7 @@ from zktui.core.zookeeper import EnsembleConfig, Member, MemberReport, Mode
 from zktui.demo.node import zookeeper
 from zktui.ensemble.polling import PodMembers
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.cluster
 
 ENSEMBLE = make_ensemble()
 
@@ -58,7 +59,7 @@ async def _led_by_one_that_never_followed(servers: ZooKeepers) -> Reading:
 async def _serving(servers: ZooKeepers) -> dict[str, MemberReport]:
     """Once one leads and two follow, by answers that are evidence at one and the same moment."""
     members = PodMembers(LoopbackDialer(servers.addresses), RealClock())
-    deadline = time.monotonic() + 120
+    deadline = time.monotonic() + CLUSTER_DEADLINE
     try:
         while True:
             polls = (members.poll(ENSEMBLE, make_pod(name), 4.0) for name in servers.hosts)
@@ -81,7 +82,7 @@ async def _read(servers: ZooKeepers, *, admin: bool) -> Reading:
     members = PodMembers(dialer, RealClock())
     # Kubernetes tells it in whole seconds.
     pods = [make_pod(name, started=float(int(servers.started[name]))) for name in servers.hosts]
-    deadline = time.monotonic() + 120
+    deadline = time.monotonic() + CLUSTER_DEADLINE
     try:
         while not (isinstance(reply := await members.config(ENSEMBLE, pods), Answer) and _told(reply.value, admin)):
             assert time.monotonic() < deadline, reply

@@ -11,6 +11,7 @@ from contextlib import suppress
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, Scripted, ZooKeepers, make_ensemble, make_pod
 from zktui.core.ports import DialError
 from zktui.core.ports.znodes import (
@@ -38,7 +39,7 @@ from zktui.znodes.acls import OPEN
 def place(zookeepers: ZooKeepers) -> str:
     """Once they serve."""
     text = ",".join(f"{host}:{port}" for host, port in zookeepers.addresses.values())
-    deadline = time.monotonic() + 60
+    deadline = time.monotonic() + CLUSTER_DEADLINE
     while True:
         try:
             link = connect(text, Access())
@@ -58,6 +59,7 @@ def link(place: str) -> Iterator[Link]:
     link.close()
 
 
+@pytest.mark.smoke
 def test_many_znodes_are_read_in_one_request(link: Link) -> None:
     link.commit([Create("/a", None, OPEN), *(Create(f"/a/{n}", bytes([n]), OPEN) for n in range(50))])
     values, lists = link.read(["/a", *(f"/a/{n}" for n in range(50)), "/b"], ["/a", "/b"])
@@ -74,6 +76,7 @@ def test_many_znodes_are_read_in_one_request(link: Link) -> None:
     assert isinstance(acls[1], ZnodeError)
 
 
+@pytest.mark.smoke
 def test_changes_are_made_all_or_none(link: Link) -> None:
     link.commit([Create("/t", b"1", OPEN)])
     with pytest.raises(ZnodeError, match="/t: it was changed in the meantime") as refused:
@@ -90,6 +93,7 @@ def test_changes_are_made_all_or_none(link: Link) -> None:
     assert own.stat is not None and own.stat.ephemeral_owner == link.session
 
 
+@pytest.mark.smoke
 def test_acls_are_those_of_who_is_logged_in(place: str, link: Link) -> None:
     link.commit([Create("/mine", b"secret", OPEN)])
     assert link.set_acl("/mine", [Acl(31, "auth", "")], 0).aversion == 1
@@ -103,6 +107,7 @@ def test_acls_are_those_of_who_is_logged_in(place: str, link: Link) -> None:
     assert isinstance(value, Value)
 
 
+@pytest.mark.smoke
 def test_a_watch_tells_of_everything_below_and_of_the_end(place: str, link: Link) -> None:
     link.commit([Create("/w", b"", OPEN)])
     told: list[tuple[Happening, str]] = []
@@ -196,7 +201,7 @@ def test_what_is_no_zookeeper_is_said_to_take_no_sessions() -> None:
 
 
 def _until(true: object, shown: object) -> None:
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + DEADLINE
     while not true():  # type: ignore[operator]
         assert time.monotonic() < deadline, shown
         time.sleep(0.01)

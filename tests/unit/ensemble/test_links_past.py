@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.unit.ensemble.servers import ZooKeepers
 from zktui.core.ports.znodes import Access, Create, LinkLost, Why, ZnodeError
 from zktui.demo.node import zookeeper
@@ -32,7 +33,7 @@ def test_it_is_read_and_not_changed(
     monkeypatch.setenv("JAVA_TOOL_OPTIONS", "-Dreadonlymode.enabled=true")
     servers = Lone(distribution, tmp_path, 3, SETTINGS)
     hosts = ",".join(f"{host}:{port}" for host, port in servers.addresses.values())
-    deadline, link = time.monotonic() + 60, None
+    deadline, link = time.monotonic() + CLUSTER_DEADLINE, None
     try:
         while link is None:
             try:

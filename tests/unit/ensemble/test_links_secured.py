@@ -86,6 +86,7 @@ def mine(tmp_path: Path, authority: Authority) -> Tls:
     return Tls(*(str(tmp_path / f"{name}.pem") for name in ("ca", "ann", "key")))
 
 
+@pytest.mark.sample
 def test_a_client_with_a_certificate_reads_many_znodes(front: Front, mine: Tls) -> None:
     link = connect(f"127.0.0.1:{front.port}/links", Access(tls=mine))
     link.commit([Create("/tls", None, OPEN), *(Create(f"/tls/{n}", b"x" * 600, OPEN) for n in range(200))])

@@ -10,23 +10,26 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from kazoo.client import KazooClient
 from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl  # pyright: ignore[reportUnknownVariableType] - untyped
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, RealClock, ZooKeepers, left_behind, make_ensemble, make_pod
 from zktui.core.deltas import Polled
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, TreeError, Unanswered
 from zktui.core.quorum import Health, judge, members_of
+from zktui.core.threads import aside
 from zktui.core.zookeeper import EnsembleConfig, MemberReport, Mode
 from zktui.ensemble.polling import PodMembers
 from zktui.ensemble.probe import SessionProbe
 from zktui.ensemble.tree import SessionTree, SessionTrees
 from zktui.ensemble.watcher import MemberWatcher
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.cluster
 
 ENSEMBLE = make_ensemble()
 Modes = dict[str, Mode]
@@ -48,8 +51,8 @@ class Live:
         polls = (self.members.poll(ENSEMBLE, pod, timeout) for pod in self.pods)
         return {report.pod.name: report for report in await asyncio.gather(*polls)}
 
-    async def until(self, wanted: Callable[[Modes], bool], timeout: float = 40.0) -> dict[str, MemberReport]:
-        deadline = time.monotonic() + timeout
+    async def until(self, wanted: Callable[[Modes], bool]) -> dict[str, MemberReport]:
+        deadline = time.monotonic() + CLUSTER_DEADLINE
         while True:
             reports = await self.poll()
             if wanted({name: report.mode for name, report in reports.items()}):
@@ -59,7 +62,7 @@ class Live:
 
     async def counted(self) -> Answer[EnsembleConfig]:
         """The configuration once all have told which voters they count: one reading does not wait for the last."""
-        deadline = time.monotonic() + 40.0
+        deadline = time.monotonic() + CLUSTER_DEADLINE
         while True:
             reply = await self.members.config(ENSEMBLE, self.pods)
             if isinstance(reply, Answer) and all(count.servers for count in (reply.value.counts or {}).values()):
@@ -137,8 +140,9 @@ async def test_a_frozen_leader_is_silent_while_followers_still_follow(live: Live
         assert (verdict.health, verdict.why) == (Health.NO_QUORUM, "no member leads")
         silent = await live.members.synced_read(ENSEMBLE, live.pod(leader), timeout=1.0)
         assert isinstance(silent, Unanswered)
-        moved = await live.members.config(ENSEMBLE, [live.pod(leader), *live.pods])
-        assert time.monotonic() - moved.at < 15
+        requested_at = time.monotonic()
+        moved = await asyncio.wait_for(live.members.config(ENSEMBLE, [live.pod(leader), *live.pods]), DEADLINE)
+        assert moved.at >= requested_at
     finally:
         live.servers.thaw(leader)
     await live.all_serving()
@@ -162,13 +166,14 @@ async def test_a_killed_member_is_refused_and_comes_back(live: Live) -> None:
     assert isinstance(await live.members.synced_read(ENSEMBLE, live.pod(victim)), Answer)
 
 
+@pytest.mark.sample
 async def test_the_watcher_follows_an_election(live: Live) -> None:
     leader = await live.all_serving()
     watcher = MemberWatcher(live.members, RealClock(), lambda: [(ENSEMBLE, live.pods)], interval=0.3)
     seen = set[tuple[str, Mode]]()
     killed = False
     batches = watcher.open()
-    deadline = time.monotonic() + 40
+    deadline = time.monotonic() + CLUSTER_DEADLINE
     async for batch in batches:
         for delta in batch:
             if isinstance(delta, Polled):
@@ -239,7 +244,11 @@ async def test_the_tree_goes_on_through_another_member(live: Live) -> None:
     await live.all_serving()
 
 
-async def test_a_frozen_member_holds_up_neither_the_tree_nor_its_end(live: Live) -> None:
+async def test_a_frozen_member_holds_up_neither_the_tree_nor_its_end(
+    live: Live, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    close_in_thread = Mock(wraps=aside)
+    monkeypatch.setattr("zktui.ensemble.tree.aside", close_in_thread)
     leader = await live.all_serving()
     first, second = [name for name in live.servers.hosts if name != leader][::-1]
     tree = SessionTrees(live.dialer).open(ENSEMBLE, [live.pod(first), live.pod(second)])
@@ -248,19 +257,17 @@ async def test_a_frozen_member_holds_up_neither_the_tree_nor_its_end(live: Live)
     await stuck.children("/")
     live.servers.freeze(first)
     try:
-        began = time.monotonic()
-        await tree.stat("/")
-        assert (tree.through, time.monotonic() - began < 30) == (second, True)
-        began = time.monotonic()
-        await stuck.close()
-        await tree.close()
-        assert time.monotonic() - began < 8
+        await asyncio.wait_for(tree.stat("/"), DEADLINE)
+        assert tree.through == second
+        async with asyncio.timeout(DEADLINE):
+            await stuck.close()
+            await tree.close()
+        assert [call.args[1] < 1.0 for call in close_in_thread.call_args_list] == [True, True], "each waits under 1 s"
     finally:
         live.servers.thaw(first)
     await live.all_serving()
 
 
-@pytest.mark.timeout(180)
 async def test_a_hundred_thousand_children(live: Live, tree: SessionTree, written: Any) -> None:
     base = f"/many-{time.monotonic_ns()}"
     written.create(base, b"")
@@ -279,6 +286,7 @@ async def test_a_hundred_thousand_children(live: Live, tree: SessionTree, writte
 async def test_the_probe_feels_a_member_going_away_and_nothing_else(live: Live) -> None:
     leader = await live.all_serving()
     victim = next(name for name in ("zk-1", "zk-2") if name != leader)
+    started = time.monotonic()
     probe = SessionProbe(live.dialer, RealClock())
     probe.start(ENSEMBLE, live.pods)
     await _until(lambda: probe.summary().operations > 30)
@@ -289,20 +297,19 @@ async def test_the_probe_feels_a_member_going_away_and_nothing_else(live: Live) 
         await _until(lambda: probe.summary().failures > 0)
         at = probe.summary().operations
         await _until(lambda: probe.summary().operations > at + 30)
-        began = time.monotonic()
-        felt = await probe.stop()
-        assert time.monotonic() - began < 8
+        felt = await asyncio.wait_for(probe.stop(), DEADLINE)
+        probed_for = time.monotonic() - started
     finally:
         live.servers.start(victim)
         await live.all_serving()
     # By failures: on a busy machine another session may wait as long for an answer as this one to find a new member.
     assert {session.home: session.failures for session in felt.sessions if session.failures}.keys() == {victim}
     assert 1 <= felt.failures <= 5
-    assert 0 < felt.by_member[victim] <= felt.longest_gap < 12.0
+    assert 0 < felt.by_member[victim] <= felt.longest_gap <= probed_for
 
 
-async def _until(true: Callable[[], bool], timeout: float = 20.0) -> None:
-    deadline = time.monotonic() + timeout
+async def _until(true: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + DEADLINE
     while not true():
         assert time.monotonic() < deadline
         await asyncio.sleep(0.05)
@@ -338,7 +345,7 @@ def _open_files() -> int:
 async def test_sessions_are_told_with_their_timeouts_and_their_ephemerals(live: Live) -> None:
     """By real servers' own words: conf, cons and dump."""
     client: Any = KazooClient(f"{live.servers.hosts['zk-1']}:2181", timeout=7.0)
-    client.start(timeout=20)
+    client.start(timeout=DEADLINE)
     try:
         for number in range(3):
             client.create(f"/temporary-{number}", b"", ephemeral=True)

@@ -12,10 +12,12 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, RealClock, Scripted, left_behind, make_ensemble, make_pod
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, DialError, Unanswered
 from zktui.core.zookeeper import Mode
+from zktui.ensemble.ahead import DIALLING
 from zktui.ensemble.polling import PodMembers
 
 REPLIES = Path(__file__).parent / "replies"
@@ -118,7 +120,9 @@ def _hold(word: bytes, sock: socket.socket) -> bytes | None:
     return None
 
 
-async def test_silence_is_a_report_with_its_reason(members: PodMembers, dialer: LoopbackDialer, scripted: Make) -> None:
+async def test_silence_is_a_report_with_its_reason(
+    members: PodMembers, dialer: LoopbackDialer, scripted: Make, socket_timeouts: list[float]
+) -> None:
     gone = scripted(_hold)
     gone.close()
     dialer.addresses |= {"zk-0": scripted(_hold).address, "zk-1": gone.address}
@@ -130,7 +134,8 @@ async def test_silence_is_a_report_with_its_reason(members: PodMembers, dialer: 
         "connection refused",
         "the connection was closed without an answer",
     ]
-    assert 0.29 < reports[0].took < 10
+    assert reports[0].took > 0.29
+    assert max(seconds for seconds in socket_timeouts if seconds != DIALLING) <= 0.3
 
 
 async def test_what_is_not_the_members_fault_does_not_make_it_silent(
@@ -172,16 +177,21 @@ async def test_a_pod_without_a_server_is_not_dialled(
     assert dialer.dialled == []
 
 
-async def test_many_silent_members_are_asked_side_by_side(
+async def test_many_slow_members_are_polled_concurrently(
     members: PodMembers, dialer: LoopbackDialer, scripted: Make
 ) -> None:
-    hold = scripted(_hold)
-    dialer.addresses |= {f"zk-{n}": hold.address for n in range(12)}
-    began = time.monotonic()
-    polls = (members.poll(make_ensemble(), make_pod(f"zk-{n}"), timeout=0.5) for n in range(12))
-    reports = await asyncio.gather(*polls)
-    assert {report.mode for report in reports} == {Mode.SILENT}
-    assert time.monotonic() - began < 5.5, "one after another they would take 6 s"
+    all_connected = threading.Barrier(12, timeout=DEADLINE)
+
+    def reply_once_all_are_connected(word: bytes, _: socket.socket) -> bytes | None:
+        if word != b"srvr":
+            return None
+        all_connected.wait()
+        return recorded("srvr-3.9.4-leader").encode()
+
+    server = scripted(reply_once_all_are_connected)
+    dialer.addresses |= {f"zk-{n}": server.address for n in range(12)}
+    polls = (members.poll(make_ensemble(), make_pod(f"zk-{n}"), timeout=DEADLINE, detail=False) for n in range(12))
+    assert {report.mode for report in await asyncio.gather(*polls)} == {Mode.LEADER}
 
 
 async def test_configuration_from_conf_where_no_session_can_be_had(

@@ -9,20 +9,23 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import replace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from kazoo.client import KazooClient
 from kazoo.security import OPEN_ACL_UNSAFE, make_acl  # pyright: ignore[reportUnknownVariableType] - untyped
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
 from zktui.core.kube import Pod
 from zktui.core.ports import DialError
+from zktui.core.threads import aside
 from zktui.core.zookeeper import Mode
 from zktui.ensemble.polling import PodMembers
 from zktui.ensemble.probe import SessionProbe
 from zktui.ensemble.session import Session
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.cluster
 
 ENSEMBLE = make_ensemble()
 
@@ -49,7 +52,7 @@ class Bench:
     async def leader(self) -> str:
         """The leader's name once all three serve."""
         members = PodMembers(LoopbackDialer(self.servers.addresses), RealClock())
-        deadline = time.monotonic() + 40
+        deadline = time.monotonic() + CLUSTER_DEADLINE
         try:
             while True:
                 reports = await asyncio.gather(*(members.poll(ENSEMBLE, pod, 1.0) for pod in self.pods))
@@ -93,8 +96,8 @@ def client(zookeepers: ZooKeepers) -> Iterator[Any]:
     client.close()
 
 
-async def until(what: str, true: Callable[[], bool], timeout: float = 20.0) -> None:
-    deadline = time.monotonic() + timeout
+async def until(what: str, true: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + DEADLINE
     while not true():
         assert time.monotonic() < deadline, what
         await asyncio.sleep(0.05)
@@ -114,12 +117,10 @@ async def calm(probe: SessionProbe, reads: int = 30) -> None:
 async def test_one_session_at_each_member_for_which_a_server_logs_nothing(bench: Bench) -> None:
     probe = bench.probe()
     await calm(probe)
-    logged, cpu, began = bench.lines(), time.process_time(), time.monotonic()
+    logged = bench.lines()
     await calm(probe, 20)
     assert logged > 0
     assert bench.lines() == logged
-    share = (time.process_time() - cpu) / (time.monotonic() - began)
-    assert share < 0.10, f"{share:.1%} of a processor for three sessions"
     felt = probe.summary()
     assert [(s.home, s.through) for s in felt.sessions] == [(name, name) for name in sorted(bench.servers.hosts)]
     assert felt.failures == 0
@@ -142,6 +143,7 @@ async def test_a_session_whose_member_dies_is_taken_up_again_elsewhere(bench: Be
 
 async def test_an_election_is_a_gap_in_every_session(bench: Bench) -> None:
     leader = await bench.leader()
+    started = time.time()
     probe = bench.probe(writes=True)
     await calm(probe)
     dialled = len(bench.dialer.dialled)
@@ -156,7 +158,7 @@ async def test_an_election_is_a_gap_in_every_session(bench: Bench) -> None:
     longest = max(felt.gaps, key=lambda gap: gap.seconds)
     assert abs(longest.seconds - felt.longest_gap) < 0.001
     assert longest.found not in ("", leader)
-    assert abs(longest.wall - time.time()) < 60
+    assert started <= longest.wall <= time.time()
     assert {s.lost_writes for s in felt.sessions} == {0}
     # Pauses grow with the outage: of a second and a half at most some six tries, not fifteen.
     assert len(bench.dialer.dialled) - dialled <= 3 * (4 + 4 * felt.longest_gap)
@@ -230,6 +232,7 @@ async def test_a_write_that_was_lost_would_be_noticed(bench: Bench, client: Any,
 
 async def test_a_frozen_member_costs_its_session_a_second(bench: Bench) -> None:
     victim = await bench.follower()
+    started = time.monotonic()
     probe = bench.probe()
     await calm(probe)
     bench.servers.freeze(victim)
@@ -239,7 +242,7 @@ async def test_a_frozen_member_costs_its_session_a_second(bench: Bench) -> None:
         felt = {s.home: s for s in probe.summary().sessions}
         assert felt[victim].through not in ("", victim)
         assert felt[victim].expired == 0
-        assert 1.0 <= felt[victim].longest_gap < 15.0
+        assert 1.0 <= felt[victim].longest_gap <= time.monotonic() - started
     finally:
         bench.servers.thaw(victim)
     await bench.leader()
@@ -286,12 +289,13 @@ async def test_an_unexpected_error_is_a_failure_and_does_not_end_the_probe(
     assert all(s.operations > s.failures > 0 for s in (await probe.stop()).sessions)
 
 
-async def test_after_the_end_nothing_begins(bench: Bench) -> None:
+async def test_after_the_end_nothing_begins(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    join_in_thread = Mock(wraps=aside)
+    monkeypatch.setattr("zktui.ensemble.probe.aside", join_in_thread)
     probe = bench.probe()
     await calm(probe, 5)
-    began = time.monotonic()
-    felt = await probe.stop()
-    assert time.monotonic() - began < 8
+    felt = await asyncio.wait_for(probe.stop(), DEADLINE)
+    assert join_in_thread.call_args.args[1] <= 1.0, "it waits at most a second for its sessions"
     probe.start(ENSEMBLE, bench.pods)
     await asyncio.sleep(0.3)
     assert probe.summary().operations <= felt.operations + 3

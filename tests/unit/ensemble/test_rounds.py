@@ -19,7 +19,7 @@ from zktui.core.rounds import Trouble
 from zktui.ensemble import rounds
 from zktui.ensemble.rounds import MemberRounds
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(120), pytest.mark.usefixtures("no_threads_left")]
+pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("no_threads_left")]
 
 ENSEMBLE = make_ensemble()
 

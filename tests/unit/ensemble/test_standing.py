@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, Scripted, ZooKeepers, left_behind, make_ensemble, make_pod
 from zktui.core.listening import ADMIN_PORT
 from zktui.core.zookeeper import EVIDENCE_MAX_AGE, MemberReport, Mode
@@ -96,7 +97,7 @@ class Member:
 
     async def settled(self) -> None:
         """Look until it is asked over the connection that stays."""
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(DEADLINE):
             while not self.admin.asked:
                 assert (await self.look()).mode is Mode.LEADER
                 await asyncio.sleep(0.01)
@@ -166,7 +167,7 @@ async def test_whatever_else_it_says_it_is_asked_by_srvr_at_once(
 async def test_another_leader_of_the_same_follower_is_a_doubt(member: Member) -> None:
     member.srvr = member.srvr.replace("Mode: leader", "Mode: follower")
     member.admin.says = {"is_leader": False, "leader_id": 2, "error": None}
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(DEADLINE):
         while member.admin.asked < 2:
             assert (await member.look()).mode is Mode.FOLLOWER
             await asyncio.sleep(0.01)
@@ -227,13 +228,12 @@ def servers(distribution: zookeeper.Distribution, tmp_path_factory: pytest.TempP
 
 
 @pytest.mark.cluster
-@pytest.mark.timeout(120)
 async def test_real_servers_say_whom_they_follow_over_one_connection(servers: ZooKeepers) -> None:
     members = PodMembers(LoopbackDialer(servers.addresses), Clock())
     pods = [make_pod(name) for name in servers.hosts]
     modes: list[Mode] = []
     try:
-        async with asyncio.timeout(90):
+        async with asyncio.timeout(CLUSTER_DEADLINE):
             while sorted(modes) != [Mode.FOLLOWER, Mode.FOLLOWER, Mode.LEADER]:
                 await asyncio.sleep(0.1)
                 modes = [report.mode for report in await asyncio.gather(*(members.poll(ENSEMBLE, p) for p in pods))]

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
 from zktui.core.ports import DialError
 from zktui.core.quorum import Health, judge, members_of
@@ -18,7 +19,7 @@ from zktui.ensemble.session import SessionLost
 from zktui.ensemble.vouching import Vouching
 from zktui.ensemble.words import parse_srvr
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.cluster
 
 ENSEMBLE = make_ensemble()
 
@@ -34,7 +35,7 @@ def vouching(zookeepers: ZooKeepers) -> Iterator[Vouching]:
 def roles(servers: ZooKeepers) -> dict[Mode, str]:
     """Once one leads and all others follow."""
     dialer = LoopbackDialer(servers.addresses)
-    deadline = time.monotonic() + 60
+    deadline = time.monotonic() + CLUSTER_DEADLINE
     while True:
         found: dict[Mode, str] = {}
         for name in servers.hosts:
@@ -77,7 +78,7 @@ async def test_a_leader_behind_a_slow_way_is_no_lost_quorum(zookeepers: ZooKeepe
 
     try:
         dialer.refuse[found[Mode.LEADER]] = DialError("no connection to it in 1.5 s")
-        deadline = time.monotonic() + 10
+        deadline = time.monotonic() + DEADLINE
         while await health() is not Health.QUORUM:
             assert time.monotonic() < deadline
             await asyncio.sleep(0.1)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, Scripted, make_pod
 from zktui.core.kube import PodKey
 from zktui.core.ports import DialError
@@ -230,7 +231,9 @@ def test_a_whole_reply_is_not_waited_upon(scripted: Make, reply: str) -> None:
 
 
 @pytest.mark.parametrize(("word", "recorded"), [("mntr", "mntr-3.9.4-leader.txt"), ("conf", "conf-3.9.4.txt")])
-def test_a_reply_without_a_known_end_ends_when_it_falls_silent(scripted: Make, word: str, recorded: str) -> None:
+def test_a_reply_without_a_known_end_ends_when_it_falls_silent(
+    scripted: Make, socket_timeouts: list[float], word: str, recorded: str
+) -> None:
     # A version may go on.
     text = (REPLIES / recorded).read_text().replace("version=0", "version=100000000")
 
@@ -238,10 +241,9 @@ def test_a_reply_without_a_known_end_ends_when_it_falls_silent(scripted: Make, w
         sock.sendall(text.encode())
         return _hold(word, sock)
 
-    began = time.monotonic()
     dialer = LoopbackDialer({"zk-0": scripted(say_and_hold).address})
-    assert ask(dialer, make_pod("zk-0").key, 2181, word, 20) == text
-    assert time.monotonic() - began < 10
+    assert ask(dialer, make_pod("zk-0").key, 2181, word, 3600) == text
+    assert socket_timeouts[-1] < 10, "the last read waits for a short silence, not for the whole timeout"
 
 
 def test_conf_ends_with_the_version_of_a_membership_that_never_changed(
@@ -297,7 +299,7 @@ def test_a_server_can_say_all_of_a_reply_that_nobody_waits_for(
 
     dialer = LoopbackDialer({"zk-0": scripted(say_more).address})
     assert parse_mntr(ask(dialer, make_pod("zk-0").key, 2181, "mntr", 20, enough)) == parse_mntr(text)
-    assert sent.get(timeout=10) is None
+    assert sent.get(timeout=DEADLINE) is None
 
 
 def test_all_is_told_only_with_what_a_leader_alone_tells() -> None:
@@ -320,26 +322,27 @@ def _begin(word: bytes, sock: socket.socket) -> bytes | None:
 
 @pytest.mark.parametrize(("behave", "why"), [(_hold, "no answer in 0.2 s"), (_begin, "only 22 bytes of an answer in")])
 def test_silence_ends_at_the_deadline(
-    scripted: Make, behave: Callable[[bytes, socket.socket], bytes | None], why: str
+    scripted: Make, behave: Callable[[bytes, socket.socket], bytes | None], why: str, socket_timeouts: list[float]
 ) -> None:
     dialer = LoopbackDialer({"zk-0": scripted(behave).address})
     began = time.monotonic()
     with pytest.raises(NoAnswer, match=why):
         ask(dialer, make_pod("zk-0").key, 2181, "srvr", 0.2)
-    assert 0.19 < time.monotonic() - began < 10
+    assert time.monotonic() - began > 0.19
+    assert max(socket_timeouts) <= 0.2
 
 
-def test_a_trickle_does_not_extend_the_deadline(scripted: Make) -> None:
+def test_a_trickle_does_not_extend_the_deadline(scripted: Make, socket_timeouts: list[float]) -> None:
     def trickle(word: bytes, sock: socket.socket) -> bytes | None:
         while True:
             sock.sendall(b".")  # ends with the connection
             time.sleep(0.01)
 
     dialer = LoopbackDialer({"zk-0": scripted(trickle).address})
-    began = time.monotonic()
     with pytest.raises(NoAnswer, match=r"in 0\.3 s"):
         ask(dialer, make_pod("zk-0").key, 2181, "srvr", 0.3)
-    assert time.monotonic() - began < 10
+    assert max(socket_timeouts) <= 0.3
+    assert socket_timeouts[-1] < socket_timeouts[0], "each read gets only the time that remains"
 
 
 def test_an_endless_reply_and_an_empty_one(scripted: Make) -> None:

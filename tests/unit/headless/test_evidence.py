@@ -105,7 +105,10 @@ async def test_its_document_only_adds_to_that_of_status(tmp_path: Path, capsys: 
     assert workloads["zk"]["pods"][0]["myidKnownBy"] in ("server", "line")
 
 
-async def test_where_nothing_is_found_it_says_why(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_where_nothing_is_found_it_says_why(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("zktui.headless.status.SETTLE", 0.05)
     world = World()
     for kind in (Kind.NODES, Kind.PODS, Kind.STATEFULSETS, Kind.BUDGETS):
         world.store.apply((Reset(kind, (), world.clock.now()),))

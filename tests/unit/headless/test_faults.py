@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.cli import main
 from zktui.commands import status
 from zktui.core.tasks import begin
@@ -94,7 +95,7 @@ async def test_a_task_that_nobody_awaits_is_heard_at_once_even_while_it_is_held(
     faults, ended = Faults(tmp_path), asyncio.Event()
     faults.listen(ended.set)
     held = begin(fail(), "a stream")
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(DEADLINE):
         await ended.wait()
     assert held.done()
     assert faults.any

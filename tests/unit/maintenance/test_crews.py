@@ -23,6 +23,7 @@ def beside(seed: int) -> Schedule:
     return Schedule(seed, mix, nodes=1 + seed % 3, horizon=90, varied=True, crews=1.0)
 
 
+@pytest.mark.slow
 def test_never_without_their_word_and_never_two_at_once() -> None:
     kinds: set[tuple[str, bool]] = set()
     refused = 0
@@ -56,6 +57,7 @@ BROKEN: dict[str, tuple[Any, str, Any, str]] = {
 
 
 @pytest.mark.parametrize("rule", BROKEN)
+@pytest.mark.slow
 def test_a_broken_rule_is_found(rule: str, monkeypatch: pytest.MonkeyPatch) -> None:
     module, name, wrong, words = BROKEN[rule]
     monkeypatch.setattr(module, name, wrong)

@@ -23,6 +23,7 @@ def grown(seeds: range) -> Iterator[Schedule]:
     return (each for each in made if any(pod.counts for world in each.worlds for pod in world.members()))
 
 
+@pytest.mark.slow
 def test_nobody_is_left_without_a_quorum_by_its_own_count() -> None:
     played = list(grown(range(600)))
     for each in played:
@@ -31,6 +32,7 @@ def test_nobody_is_left_without_a_quorum_by_its_own_count() -> None:
     assert len(played) > 20 and members
 
 
+@pytest.mark.slow
 def test_nobody_is_left_without_a_quorum_by_weight() -> None:
     made = (schedule(MIXES[seed % len(MIXES)], seed) for seed in range(300))
     played = [each for each in made if any(world.weights for world in each.worlds)]
@@ -86,6 +88,7 @@ def test_a_leader_that_keeps_the_others_from_going_goes_first(mute: bool) -> Non
     assert [node.name for node in made.state.run.nodes].index("node-2") == (0 if mute else 2)
 
 
+@pytest.mark.slow
 def test_taking_every_member_for_one_that_counts_all_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     def smallest(_: Member, config: EnsembleConfig) -> Count:
         counts = [count for count in (config.counts or {}).values() if count.servers]

@@ -50,6 +50,7 @@ def test_the_runs_that_are_killed_pass_through_every_state() -> None:
 
 
 @pytest.mark.parametrize("share", range(10))
+@pytest.mark.slow
 def test_killed_after_any_input_it_is_resumed_here_and_nobody_goes_twice(share: int) -> None:
     """What it had sent last arrives, and with the journal that is known."""
     for kill_at in every_input()[share::10]:
@@ -57,6 +58,7 @@ def test_killed_after_any_input_it_is_resumed_here_and_nobody_goes_twice(share: 
 
 
 @pytest.mark.parametrize("here", [True, False], ids=["here", "elsewhere"])
+@pytest.mark.slow
 def test_killed_while_a_member_waits_and_comes_back(here: bool) -> None:
     steps = [at for at, step, _ in cramped().steps if step in (NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN)]
     assert len(steps) > 8
@@ -73,6 +75,7 @@ def test_killed_after_any_input_it_is_resumed_elsewhere_and_nobody_goes_twice(sh
 
 @pytest.mark.parametrize("here", [True, False], ids=["here", "elsewhere"])
 @pytest.mark.parametrize("wire", ["lost", "late"])
+@pytest.mark.slow
 def test_killed_while_it_sends_any_change(wire: str, here: bool) -> None:
     """The lease says what it was about to send; whether it was, and whether it will arrive yet, nobody knows."""
     for kill_at in changes():
@@ -116,6 +119,7 @@ def test_killed_in_hold_the_node_is_still_held(here: bool) -> None:
     assert 118 <= uncordoned - held <= 125, "the hold goes on from when it began"
 
 
+@pytest.mark.slow
 def test_killed_twice_and_a_third_time() -> None:
     """Each heir writes its own record, so that the next one can go on from there."""
     most = 0
@@ -126,6 +130,7 @@ def test_killed_twice_and_a_third_time() -> None:
     assert most == 3, "no run was killed three times"
 
 
+@pytest.mark.slow
 def test_with_two_ensembles_in_two_namespaces_there_are_two_leases() -> None:
     whole = played(relay(0, company=True))
     whole.all_is_well()
@@ -136,6 +141,7 @@ def test_with_two_ensembles_in_two_namespaces_there_are_two_leases() -> None:
 
 
 @pytest.mark.parametrize("share", range(4))
+@pytest.mark.slow
 def test_killed_in_bad_weather(share: int) -> None:
     """Answers that are lost or refused before and after a death, on the lease as well: every promise holds."""
     weather, ends = Faults(lose=0.12, refuse=0.08, unread=0.05, slow=0.05), set[str]()
@@ -146,6 +152,7 @@ def test_killed_in_bad_weather(share: int) -> None:
     assert RunStatus.DONE in ends
 
 
+@pytest.mark.slow
 def test_two_operators_take_it_up_at_once_and_one_goes_on() -> None:
     for kill_at in every_input()[6::6]:
         made = played(relay(kill_at, here=False, takers=2))

@@ -1,18 +1,20 @@
-"""Random schedules, hundreds in their time; a failure prints its seed and the command that replays it.
+"""Random schedules of faults. A failure prints its seed and the command that replays it.
 
-`SCHEDULES=10 pytest …` plays ten times as long; `SEED=stormy:17 pytest … -s` plays that one and prints its log.
+`make test` runs the same seeds on every machine, and `make test-all` also explores new ones. `SCHEDULES=10 pytest …`
+explores ten times as many; `SEED=stormy:17 pytest … -s` replays one and prints its log.
 """
 
 from __future__ import annotations
 
 import os
+import random
 import sys
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
 
+from tests.deadline import CLUSTER_DEADLINE
 from tests.unit.maintenance.directed import WAYS, DiskFull, FullInHold, NoRoom, TakenAway
 from tests.unit.maintenance.schedules import Faults, Schedule
 from tests.unit.maintenance.tally import Reached, Tally
@@ -25,8 +27,7 @@ from zktui.maintenance.run import claim, commands, cordoning, ending, machine, n
 
 SEED = os.environ.get("SEED", "")
 FACTOR = float(os.environ.get("SCHEDULES", "1"))
-LEAST = 20
-"""Schedules of each mix, however slow the machine."""
+FIXED_SEEDS = range(20)
 MOST = 2000
 """Schedules in which something must be found where the seeds known for it no longer do."""
 DIRECTED = "directed"
@@ -37,8 +38,8 @@ MIXES = {
     "stormy": Faults(refuse=0.05, lose=0.05, slow=0.05, unread=0.02, events=3, aims=2, rival=0.2),
     "worst": Faults(refuse=0.15, lose=0.15, slow=0.15, unread=0.05, journal=0.003, events=6, aims=2, rival=0.4),
 }
-SECONDS = {"calm": 2, "aimed": 6, "lossy": 8, "stormy": 12, "worst": 12, DIRECTED: 3}
-"""Processor time for the schedules of each mix."""
+EXPLORED = {"calm": 5, "aimed": 10, "lossy": 15, "stormy": 20, "worst": 20, DIRECTED: 10}
+"""Number of new seeds that are explored for each mix."""
 
 
 def schedule(mix: str, seed: int) -> Schedule:
@@ -61,18 +62,28 @@ def play(mix: str, seed: int, tally: Tally) -> Schedule:
 
 
 @pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
-@pytest.mark.timeout(120 * max(1, FACTOR))
-@pytest.mark.parametrize("mix", SECONDS)
-def test_promises_hold_whatever_happens(mix: str, record_property: Callable[[str, object], None]) -> None:
-    tally, seed, began = Tally(), 0, time.process_time()
-    while seed < LEAST or time.process_time() - began < SECONDS[mix] * FACTOR:
+@pytest.mark.parametrize("mix", EXPLORED)
+def test_promises_hold_whatever_happens(mix: str) -> None:
+    tally = Tally()
+    for seed in FIXED_SEEDS:
         play(mix, seed, tally)
-        seed += 1
-    record_property("told", f"random schedules: {mix}, seeds 0 to {seed - 1}")
-    assert tally.ends[RunStatus.DONE] >= seed // 20, f"hardly any run came to its end: {tally.ends}"
+    assert tally.ends[RunStatus.DONE] >= len(FIXED_SEEDS) // 20, f"hardly any run came to its end: {tally.ends}"
     if mix == DIRECTED:
         for reached, way in LAID_OUT.items():
-            assert tally.seen[reached] >= seed // 10, f"{way} leads to {reached} only {tally.seen[reached]} times"
+            count = tally.seen[reached]
+            assert count >= len(FIXED_SEEDS) // 10, f"{way} leads to {reached} only {count} times"
+
+
+@pytest.mark.explore
+@pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
+@pytest.mark.timeout(CLUSTER_DEADLINE * max(1, FACTOR))
+@pytest.mark.parametrize("mix", EXPLORED)
+def test_promises_hold_for_new_seeds(mix: str, record_property: Callable[[str, object], None]) -> None:
+    first = random.SystemRandom().randrange(MOST, 10**9)
+    seeds = range(first, first + round(EXPLORED[mix] * FACTOR))
+    record_property("told", f"random schedules: {mix}, seeds {seeds.start} to {seeds.stop - 1}")
+    for seed in seeds:
+        play(mix, seed, Tally())
 
 
 if SEED:  # without it there is nothing to play, and on a machine that judges nothing is skipped
@@ -103,11 +114,11 @@ REACHING = {
 
 
 def _others() -> Iterator[tuple[str, int]]:
-    return ((mix, seed) for seed in range(MOST) for mix in SECONDS)
+    return ((mix, seed) for seed in range(MOST) for mix in EXPLORED)
 
 
 @pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
-@pytest.mark.timeout(900)
+@pytest.mark.slow
 def test_every_step_is_met_by_every_input_and_every_gate_and_reply_is_seen(
     record_property: Callable[[str, object], None],
 ) -> None:
@@ -190,11 +201,10 @@ TO_FIND_IT = {
 def _to_find(rule: str, seed: int) -> Schedule:
     if rule in TO_FIND_IT:
         return Schedule(seed, TO_FIND_IT[rule], nodes=1 + seed % 3, horizon=90, varied=True)
-    return schedule(tuple(SECONDS)[seed % len(SECONDS)], seed)
+    return schedule(tuple(EXPLORED)[seed % len(EXPLORED)], seed)
 
 
 @pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
-@pytest.mark.timeout(900)
 @pytest.mark.parametrize("rule", _broken_rules())
 def test_a_broken_rule_is_found(
     rule: str, monkeypatch: pytest.MonkeyPatch, record_property: Callable[[str, object], None]

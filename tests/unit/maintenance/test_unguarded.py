@@ -81,6 +81,7 @@ async def test_one_at_a_time_over_all_nodes(tmp_path: Path, make: object, askabl
     assert ("can't be asked" in notes(table)) is not askable, "the operator is told when Ready is all there is to see"
 
 
+@pytest.mark.slow
 async def test_a_silent_successor_of_one_that_answered_is_not_taken_as_back(tmp_path: Path) -> None:
     """Without a readiness probe a pod is Ready long before its server listens."""
     table, fleet = beside(tmp_path)
@@ -128,6 +129,7 @@ async def test_one_whose_owner_wants_fewer_is_not_awaited_for_ever(tmp_path: Pat
     assert run.status is RunStatus.DONE and len(fleet.evicted) == 2
 
 
+@pytest.mark.slow
 async def test_a_successor_that_fell_silent_again_keeps_the_next_one(tmp_path: Path) -> None:
     """Three Deployments of one server each: only the run knows that it has moved the other one."""
     table, fleet = beside(tmp_path)

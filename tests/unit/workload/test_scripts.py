@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.node.server_config import LOGBACK, ServerConfig, parse
 from zktui.workload.manifest import Wanted, manifest
 
@@ -36,7 +37,7 @@ def scripts(tmp_path: Path) -> Path:
 def run(scripts: Path, *words: str) -> subprocess.CompletedProcess[str]:
     path = f"{scripts / 'bin'}:{os.environ['PATH']}"
     return subprocess.run(
-        words, env={**os.environ, "PATH": path}, capture_output=True, text=True, timeout=30, check=False
+        words, env={**os.environ, "PATH": path}, capture_output=True, text=True, timeout=DEADLINE, check=False
     )
 
 
@@ -95,5 +96,5 @@ def test_readiness_asks_for_serving_and_liveness_does_not(scripts: Path, answer:
         ready = str(scripts / "zookeeper-ready")
         assert run(scripts, ready, port).returncode == alive
         assert run(scripts, ready, port, "serving").returncode == serving
-        server.join(10)
+        server.join(DEADLINE)
     assert run(scripts, ready, port).returncode == 1, "nobody listens"

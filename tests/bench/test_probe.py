@@ -1,0 +1,26 @@
+"""The CPU time that `zktui probe` uses while it holds a session with each of three members."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from tests.bench import costs
+from tests.scenarios.stage import Stage
+from tests.scenarios.test_proof import probing
+
+WARM_UP, WINDOW = 1.0, 5.0
+MAX_CPU_SHARE = 0.10
+
+
+@pytest.mark.sample
+def test_probe(small: Stage) -> None:
+    with probing(small, "--output", "text") as process:
+        assert process.stdout is not None
+        assert "3 sessions" in process.stdout.readline()
+        time.sleep(WARM_UP)
+        cpu_before, started = costs.processor(process.pid), time.monotonic()
+        time.sleep(WINDOW)
+        share = (costs.processor(process.pid) - cpu_before) / (time.monotonic() - started)
+    assert share < MAX_CPU_SHARE, f"{share:.1%} of a core"

@@ -1,0 +1,43 @@
+"""Markers that a test gets from its directory or its fixtures, and the timeout that follows from them.
+
+The Makefile selects each tier by a marker expression. pyproject.toml describes the markers.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+
+TESTS = Path(__file__).parent
+DIRECTORY_MARKERS = {
+    "scenarios": ("cluster", "scenario"),
+    "embedded": ("cluster",),
+    "chaos": ("cluster",),
+    "e2e": ("cluster", "e2e"),
+    "tour": ("cluster", "tour"),
+    "bench": ("cluster", "bench"),
+    **{f"unit/{package}": ("portable",) for package in ("core", "cluster", "checks", "headless", "workload")},
+}
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    for directory, markers in DIRECTORY_MARKERS.items():
+        if item.path.is_relative_to(TESTS / directory):
+            for marker in markers:
+                item.add_marker(marker)
+    if "distribution" in getattr(item, "fixturenames", ()):  # the fixture that finds ZooKeeper
+        item.add_marker("cluster")
+    if item.get_closest_marker("timeout") is None:
+        item.add_marker(pytest.mark.timeout(_timeout(item)))
+
+
+def _timeout(item: pytest.Item) -> float:
+    """Return the limit for the whole test. It exceeds any single wait, whose own failure says more."""
+    if item.get_closest_marker("bench"):
+        return 8 * CLUSTER_DEADLINE
+    if item.get_closest_marker("cluster") or item.get_closest_marker("slow"):
+        return 4 * CLUSTER_DEADLINE
+    return 4 * DEADLINE
