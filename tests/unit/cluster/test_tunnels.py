@@ -201,7 +201,7 @@ def test_a_silent_proxy_is_given_up_in_time(scheme: str, socket_timeouts: list[f
         proxy = proxy_for("", f"{scheme}://127.0.0.1:{listener.getsockname()[1]}")
         with pytest.raises(ProxyFailed, match="did not answer in time"):
             tunnels.connect("api.test", 443, proxy, None, "", time.monotonic() + 0.2)
-        assert max(socket_timeouts, default=0) <= 0.2
+        assert max(socket_timeouts) <= 0.2
 
 
 def test_an_https_proxy_must_be_vouched_for(tmp_path: Path, certificate: Certificate) -> None:
