@@ -12,7 +12,7 @@ from typing import cast
 from zktui import commands, streams
 from zktui.errors import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_USAGE, UsageError, ZktuiError
 from zktui.flags import as_kubectl, meant, parser
-from zktui.settings import Settings, config_file, is_served, state_folder
+from zktui.settings import READ_ONLY_REASON_VARIABLE, Settings, config_file, is_absent, is_served, state_folder
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -96,7 +96,7 @@ def _harmless(text: str) -> str:
 
 
 def _run(arguments: argparse.Namespace) -> int:
-    settings = _settings(arguments)
+    settings = _apply_config_errors(_settings(arguments))
     if settings.plain:
         streams.be_plain()
     if arguments.command is not None:
@@ -106,6 +106,18 @@ def _run(arguments: argparse.Namespace) -> int:
     from zktui import wiring
 
     return wiring.run_interactive(settings)
+
+
+def _apply_config_errors(settings: Settings) -> Settings:
+    """Disable changes if config.toml has an error that covers every context, even for a command that uses none.
+
+    Restrictions on particular contexts are applied by `wiring.open_session`, once the context is known.
+    """
+    if settings.config is None or is_absent(settings.config):
+        return settings
+    from zktui.config import read_config
+
+    return settings.restrict(read_config(settings.config).global_error_reason())
 
 
 def _settings(arguments: argparse.Namespace) -> Settings:
@@ -119,6 +131,7 @@ def _settings(arguments: argparse.Namespace) -> Settings:
         all_namespaces=bool(given.get("all_namespaces")),
         ensemble=given.get("ensemble"),
         read_only=bool(given.get("read_only")),
+        read_only_reason=os.environ.get(READ_ONLY_REASON_VARIABLE, ""),
         theme=given.get("theme"),
         lessons=bool(given.get("lessons")),
         plain=bool(given.get("plain")),

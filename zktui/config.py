@@ -1,7 +1,9 @@
 """The user's own configuration file: `$XDG_CONFIG_HOME/zktui/config.toml`, else `~/.config/zktui/config.toml`.
 
 It consists of sections that know nothing of each other. Whatever can't be followed is named with its line, and all else
-holds. A new section is one more case in `_Reader.read`, and a field of `Config` for what it says.
+holds. An error that may hide a guard also makes the contexts that it may cover read-only.
+
+A new section is one more case in `_Reader.read`, and a field of `Config` for what it says.
 """
 
 from __future__ import annotations
@@ -15,11 +17,12 @@ from difflib import get_close_matches
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
+from zktui.config_guards import find_guard_key, infer_scope, infer_scope_from_text, resembles_context
 from zktui.core.frozen import frozen
 from zktui.core.overrides import WORDS, Rule, override
 from zktui.core.text import homely, printable
 from zktui.secrecy import without_secrets
-from zktui.settings import Care, Config, Looks
+from zktui.settings import EVERY_CONTEXT, Care, Config, Looks, Restriction, is_absent
 
 LARGEST = 1 << 16
 """Bytes; nobody writes more by hand."""
@@ -64,27 +67,52 @@ _SCREEN = {
     "reduced_motion": _SWITCH,
 }
 _CONTEXT = {
-    "name": _Expected('a name in quotes, such as "prod-*"', lambda value: isinstance(value, str)),
+    "name": _Expected(
+        'a name in quotes, such as "prod-*"', lambda value: isinstance(value, str) and bool(value.strip())
+    ),
     "banner": _Expected(f"one of {', '.join(_COLOURS)}", _COLOURS.__contains__),
     **dict.fromkeys(_GUARDS, _SWITCH),
 }
 
 
 def read_config(path: Path) -> Config:
-    """Never raises: a file that can't be read is told about, and says nothing."""
+    """Read the configuration file without raising. A file that cannot be read makes every context read-only."""
+    name = homely(path)
     try:
         with path.open("rb") as file:
             data = file.read(LARGEST + 1)
-        if len(data) <= LARGEST:
-            return _Reader(homely(path)).read(data.decode("utf-8-sig"))
-        why = "it is larger than 64 KiB"
-    except FileNotFoundError:
-        return Config()
     except OSError as error:
-        why = error.strerror
-    except UnicodeDecodeError:
-        why = "it is not UTF-8 text"
-    return Config(warnings=(printable(f"{homely(path)} is not used: {why}"),))
+        if is_absent(path):
+            return Config()
+        if isinstance(error, FileNotFoundError):
+            return _reject_file(name, "a symbolic link in its path is broken", "repair or remove the link")
+        remedy = "make it a readable file, or set XDG_CONFIG_HOME to another directory,"
+        return _reject_file(name, error.strerror or str(error), remedy)
+    if len(data) > LARGEST:
+        return _reject_file(name, "it is larger than 64 KiB", "shorten the file")
+    try:
+        text = data.decode().removeprefix("\ufeff")
+    except UnicodeDecodeError as error:
+        offset = error.start
+    else:
+        offset = data.find(b"\0")  # UTF-16 without a byte-order mark is valid UTF-8 that is full of NULs.
+        if offset < 0:
+            return _Reader(name).read(text)
+    line = data.count(b"\n", 0, offset) + 1
+    return _reject_file(name, f"line {line} is not UTF-8 text", "save the file as UTF-8")
+
+
+def _reject_file(name: str, problem: str, remedy: str) -> Config:
+    reason = f"zktui is read-only because {name} cannot be read: {problem}; {remedy} to make changes."
+    return Config(
+        warnings=(printable(f"{name} is not used: {problem}. {_describe_effect(EVERY_CONTEXT)}"),),
+        guard_errors=(Restriction(EVERY_CONTEXT, printable(reason)),),
+    )
+
+
+def _describe_effect(pattern: str) -> str:
+    contexts = "Every context is" if pattern == EVERY_CONTEXT else f"Contexts that match {_shown(pattern)} are"
+    return f"{contexts} read-only until this is fixed"
 
 
 class _Table(NamedTuple):
@@ -94,6 +122,8 @@ class _Table(NamedTuple):
     value: object
     line: int
     text: Sequence[str]
+    is_array: bool
+    """Whether the header has double brackets."""
 
     def line_of(self, key: str) -> int:
         begins = re.compile(rf"""\s*["']?{re.escape(key)}["']?\s*=""")
@@ -104,10 +134,13 @@ class _Reader:
     def __init__(self, file: str) -> None:
         self._file = file
         self._warnings: list[str] = []
+        self._guard_errors: list[Restriction] = []
+        self._read_only_sections: list[Restriction] = []
 
     def read(self, text: str) -> Config:
         rules, contexts, screen, keys = list[Rule](), list[Care](), Looks(), dict[str, str]()
         for table in self._tables(text):
+            is_rejected = table.name != "context" and self._reject_misplaced_guard(table)
             match table.name:
                 case "workload":
                     rules += self._rules(table)
@@ -117,9 +150,19 @@ class _Reader:
                     keys |= self._keys(table)
                 case "context":
                     contexts += self._care(table)
+                case _ if is_rejected:
+                    pass
                 case name:
                     self._warn(table.line_of(name), f"there is no section or key {name}{_near(name, _SECTIONS)}")
-        return Config(tuple(rules), tuple(self._warnings), screen, tuple(keys.items()), tuple(contexts))
+        return Config(
+            rules=tuple(rules),
+            warnings=tuple(self._warnings),
+            screen=screen,
+            keys=tuple(keys.items()),
+            contexts=tuple(contexts),
+            guard_errors=tuple(self._guard_errors),
+            read_only_sections=tuple(self._read_only_sections),
+        )
 
     def _values(self, table: _Table, known: Mapping[str, _Expected]) -> dict[str, Any]:
         """Those of a section's lines that are as expected."""
@@ -141,20 +184,40 @@ class _Reader:
                 self._warn(table.line_of(key), '[keys] takes a key for a key, such as "ctrl+d" = "pagedown"')
 
     def _care(self, table: _Table) -> Iterator[Care]:
-        """A guard whose value is not understood is on: it was written down to guard something."""
-        entry = dict(_mapping(table.value))
-        for guard in _GUARDS:
-            if not isinstance(entry.get(guard, False), bool):
-                entry[guard] = True
-                self._warnings.append(self._at(table.line_of(guard), f"{guard} takes true or false. It counts as true"))
-        found = self._values(table._replace(value=entry), _CONTEXT)
-        if "name" in found:
-            yield Care(**found)
-        elif "name" not in entry:
-            self._warn(table.line, f"[[context]] needs {_CONTEXT['name'].words}")
+        """Yield the valid part of a context section, and record each of its errors as a guard error."""
+        entry = _mapping(table.value)
+        for line, problem in _find_context_errors(table):
+            self._reject(line, problem, infer_scope(entry))
+        valid: dict[str, Any] = {key: entry[key] for key in _CONTEXT if key in entry and _CONTEXT[key].fits(entry[key])}
+        if "name" not in valid:
+            return
+        care = Care(**valid)
+        if care.read_only:
+            reason = (
+                f"zktui is read-only because {self._file} line {table.line_of('read_only')} sets read_only for the "
+                f"contexts that match {_shown(care.name)}; edit that [[context]] section to make changes."
+            )
+            self._read_only_sections.append(Restriction(care.name, _sanitize(reason)))
+        yield care
+
+    def _reject_misplaced_guard(self, table: _Table) -> bool:
+        """Reject another table that looks like a context section or holds a guard. Return whether it was rejected."""
+        if resembles_context(table.name):
+            problem = f"{table.name} must be written as a [[context]] section"
+            self._reject(table.line_of(table.name), problem, infer_scope(_mapping(table.value)))
+            return True
+        if key := find_guard_key(table.name, table.value):
+            self._reject(table.line_of(key), f"{key} is outside a [[context]] section", EVERY_CONTEXT)
+        return bool(key)
+
+    def _reject(self, line: int, problem: str, pattern: str) -> None:
+        """Warn about an error, and make the contexts that match `pattern` read-only."""
+        self._warnings.append(self._at(line, f"{problem}. {_describe_effect(pattern)}"))
+        reason = f"zktui is read-only because of an error in {self._at(line, problem)}; fix that line to make changes."
+        self._guard_errors.append(Restriction(pattern, reason))
 
     def _at(self, line: int, words: str) -> str:
-        return printable(without_secrets(f"{self._file} line {line}: {words}"))
+        return _sanitize(f"{self._file} line {line}: {words}")
 
     def _warn(self, line: int, words: str) -> None:
         self._warnings.append(self._at(line, f"{words}. This entry is not used"))
@@ -204,7 +267,9 @@ class _Reader:
             else:
                 for name, value in found.items():
                     for each in _several(value):
-                        yield _Table(name, each, edges[at] + 1, lines[edges[at] : edges[after]])
+                        yield _Table(
+                            name, each, edges[at] + 1, lines[edges[at] : edges[after]], isinstance(value, list)
+                        )
             at = after
 
     def _mistake(self, text: list[str], begin: int, end: int, why: str) -> bool:
@@ -217,15 +282,34 @@ class _Reader:
         else:  # something is not closed: the last value that begins in a text which is whole so far
             starts = [at for at, line in enumerate(lines) if "=" in line] or [0]
             at = starts[bisect_left(starts, True, key=lambda upto: isinstance(_parsed(lines[:upto]), str)) - 1]
-        if 0 < at < len(lines) and lines[at].strip() and _LINEWISE.match(lines[0]) and len(self._warnings) < _MOST:
-            on = f"{lines[at].partition('=')[0].strip()} = true"
-            guards = on.split(maxsplit=1)[0] in _GUARDS and lines[at] != on
-            text[begin + at] = on if guards else ""
-            outcome = "It counts as true" if guards else "This line is not used"
+        is_skippable = 0 < at < len(lines) and bool(lines[at].strip() and _LINEWISE.match(lines[0]))
+        is_skippable = is_skippable and len(self._warnings) < _MOST
+        if (pattern := infer_scope_from_text(lines)) is not None:
+            self._reject(begin + at + 1, words, pattern)
+        else:
+            outcome = "This line is not used" if is_skippable else f"The section in line {begin + 1} is not used"
             self._warnings.append(self._at(begin + at + 1, f"{words}. {outcome}"))
-            return True
-        self._warnings.append(self._at(begin + at + 1, f"{words}. The section in line {begin + 1} is not used"))
-        return False
+        if is_skippable:
+            text[begin + at] = ""
+        return is_skippable
+
+
+def _find_context_errors(table: _Table) -> Iterator[tuple[int, str]]:
+    """Yield the line and a description of each error in a context section."""
+    entry = _mapping(table.value)
+    if not table.is_array:
+        yield table.line_of(table.name), "a context section must start with [[context]], in double brackets"
+    for key, value in entry.items():
+        if key not in _CONTEXT:
+            yield table.line_of(key), f"[[context]] has no key {key}{_near(key, tuple(_CONTEXT))}"
+        elif not _CONTEXT[key].fits(value):
+            yield table.line_of(key), f"{key} takes {_CONTEXT[key].words}"
+    if "name" not in entry:
+        yield table.line_of(table.name), f"[[context]] needs {_CONTEXT['name'].words}"
+
+
+def _sanitize(text: str) -> str:
+    return printable(without_secrets(text))
 
 
 _EXAMPLES = {"name": '"statefulset/zk" or "zk-*"', "namespace": '"default"', "context": '"production"'}
@@ -243,7 +327,7 @@ def _parsed(lines: Sequence[str]) -> Mapping[str, object] | str:
     """Or why not."""
     try:
         return tomllib.loads("\n".join((*lines, "")))
-    except (tomllib.TOMLDecodeError, RecursionError) as error:
+    except (ValueError, RecursionError) as error:  # An overlong integer raises a plain ValueError.
         return str(error)
 
 

@@ -73,7 +73,7 @@ class Session:
         if self.objects is None:
             return None
         ports = Ports(self.cluster, self.members, self.objects, self.clock, self.desk.holder)
-        return Workloads(ports, read_only=self.settings.read_only)
+        return Workloads(ports, read_only=self.settings.read_only, read_only_reason=self.settings.read_only_reason)
 
     @cached_property
     def links(self) -> Links | None:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -14,6 +14,10 @@ if TYPE_CHECKING:
     from zktui.core.ports import Place
 
 APP = "zktui"
+EVERY_CONTEXT = "*"
+READ_ONLY_FLAG_REASON = "zktui is read-only because of --read-only; run it without that flag to make changes."
+READ_ONLY_REASON_VARIABLE = "ZKTUI_READ_ONLY_REASON"
+"""The environment variable through which zktui explains to a child zktui why it passes --read-only."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +32,8 @@ class Settings:
     ensemble: str | None = None
     """Name of the one ensemble to show, or `namespace/name`; None shows all that are found."""
     read_only: bool = False
+    read_only_reason: str = ""
+    """A sentence that says what makes zktui read-only and how to lift that. It is empty exactly if not `read_only`."""
     theme: str | None = None
     lessons: bool = False
     plain: bool = False
@@ -38,6 +44,14 @@ class Settings:
     """Folder for journals and the program's own log."""
     config: Path | None = None
     """The user's configuration file, whether it exists or not; None where there is no home for one."""
+
+    def __post_init__(self) -> None:
+        reason = (self.read_only_reason or READ_ONLY_FLAG_REASON) if self.read_only else ""
+        object.__setattr__(self, "read_only_reason", reason)
+
+    def restrict(self, reason: str) -> Settings:
+        """Return settings that are read-only for `reason`. An empty reason changes nothing, and an earlier one wins."""
+        return replace(self, read_only=True, read_only_reason=reason) if reason and not self.read_only else self
 
     def flags(self, place: Place) -> list[str]:
         """For another zktui that is to look at the same place, whichever context is current by then."""
@@ -79,6 +93,13 @@ class Care(NamedTuple):
     banner: str = ""
 
 
+class Restriction(NamedTuple):
+    """A part of the configuration file that makes the contexts matching `pattern` read-only."""
+
+    pattern: str
+    reason: str
+
+
 @dataclass(frozen=True, slots=True)
 class Config:
     """What the user's configuration file says. Without one, nothing."""
@@ -91,12 +112,32 @@ class Config:
     keys: tuple[tuple[str, str], ...] = ()
     """A key of the user's own, and the one of zktui's that it stands for."""
     contexts: tuple[Care, ...] = ()
+    guard_errors: tuple[Restriction, ...] = ()
+    """Errors that may hide a guard. They disable changes, so that a typo cannot turn a guard off."""
+    read_only_sections: tuple[Restriction, ...] = ()
 
     def care(self, context: str) -> Care:
-        """All sections that name it, together: none takes back a guard of another."""
-        found = [each for each in self.contexts if fnmatchcase(context, each.name)]
-        banner = next((each.banner for each in found if each.banner), "")
-        return Care(context, any(each.read_only for each in found), any(each.confirm for each in found), banner)
+        """Merge the sections that match a context. No section turns off another's guard, and an error turns on all."""
+        sections = [section for section in self.contexts if fnmatchcase(context, section.name)]
+        banner = next((section.banner for section in sections if section.banner), "")
+        confirm = any(section.confirm for section in sections) or bool(self.guard_error_reason(context))
+        return Care(context, bool(self.read_only_reason(context)), confirm, banner)
+
+    def read_only_reason(self, context: str) -> str:
+        """Return why the file makes a context read-only, or "" if it does not."""
+        return self.guard_error_reason(context) or _first_reason(self.read_only_sections, context)
+
+    def guard_error_reason(self, context: str) -> str:
+        """Return the reason of the first error that may cover a context, or "" if there is none."""
+        return _first_reason(self.guard_errors, context)
+
+    def global_error_reason(self) -> str:
+        """Return the reason of the first error that covers every context, or "" if there is none."""
+        return next((error.reason for error in self.guard_errors if error.pattern == EVERY_CONTEXT), "")
+
+
+def _first_reason(restrictions: Iterable[Restriction], context: str) -> str:
+    return next((reason for pattern, reason in restrictions if fnmatchcase(context, pattern)), "")
 
 
 UNCONFIGURED = Config()
@@ -114,6 +155,19 @@ def config_file(environ: Mapping[str, str] | None = None) -> Path | None:
         return (Path(base) if base.startswith("/") else Path.home() / ".config") / APP / "config.toml"
     except RuntimeError:
         return None
+
+
+def is_absent(path: Path) -> bool:
+    """Return whether a file certainly does not exist. A dangling link or an unreadable directory may hide one."""
+    try:
+        path.stat()
+    except NotADirectoryError:
+        return not path.is_symlink()
+    except FileNotFoundError:
+        return not any(part.is_symlink() and not part.exists() for part in (path, *path.parents))
+    except OSError:
+        return False
+    return False
 
 
 def state_folder(environ: Mapping[str, str] | None = None) -> Path:

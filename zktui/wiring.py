@@ -27,7 +27,7 @@ from zktui.errors import EXIT_FAILED, EXIT_INTERRUPTED, UsageError, ZktuiError
 from zktui.faults import Faults
 from zktui.secrecy import without_secrets
 from zktui.session import Session
-from zktui.settings import UNCONFIGURED, Config, Settings
+from zktui.settings import UNCONFIGURED, Config, Settings, is_absent
 
 if TYPE_CHECKING:
     from zktui.checks.inspector import Inspector
@@ -105,7 +105,7 @@ def run_interactive(settings: Settings, breaker: Breaker | None = None) -> int:
             return code
         # Between two screens a login plugin has the terminal, as at the start.
         streams.put("Connecting ...\n")
-        wanted = replace(wanted, read_only=settings.read_only)
+        wanted = replace(wanted, read_only=settings.read_only, read_only_reason=settings.read_only_reason)
         try:
             connection, settings, shown = _connected(wanted, config), wanted, replace(config, warnings=())
         except ZktuiError as error:
@@ -192,7 +192,7 @@ async def _see_out(session: Session, *, unattended: bool) -> int:
 
 def _configured(settings: Settings) -> Config:
     """What the user's configuration file says. What can't be followed is told in the terminal."""
-    if settings.config is None or not os.path.lexists(settings.config):
+    if settings.config is None or is_absent(settings.config):
         return UNCONFIGURED
     from zktui.config import read_config
 
@@ -240,8 +240,7 @@ async def open_session(
     from zktui.ensemble.tree import SessionTrees
     from zktui.ensemble.watcher import MemberWatcher
 
-    if config.care(connection.place.context).read_only:
-        settings = replace(settings, read_only=True)
+    settings = settings.restrict(config.read_only_reason(connection.place.context))
     clock = SystemClock()
     store = Store(clock, only=lambda e: any(settings.wants(e.namespace, name) for name in e.names))
     asked = PodMembers(connection.dialer, clock, executor=connection.executor, logs=connection.logs)
@@ -266,6 +265,7 @@ async def open_session(
             state_folder=settings.state,
             holder=holder(),
             read_only=settings.read_only,
+            read_only_reason=settings.read_only_reason,
             witness=probe,
             announcer=connection.announcer,
             store_changes=store.changes,
@@ -301,6 +301,7 @@ async def open_session(
             holder=holder(),
             place=connection.place,
             read_only=settings.read_only,
+            read_only_reason=settings.read_only_reason,
         )
 
     def links() -> PodLinks:

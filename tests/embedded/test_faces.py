@@ -78,6 +78,17 @@ def test_plain_is_sentences_and_typed_commands(stage, tmp_path):
 
 
 @in_tmux
+def test_a_command_typed_in_plain_mode_names_the_read_only_section(stage, contexts, tmp_path):
+    command = ["env", "TERM=dumb", *ZKTUI, "--plain", "--context", "a-prod"]
+    with closing(Terminal(command, stage.environment() | contexts, tmp_path, rows=100)) as terminal:
+        terminal.wait("Cordoned nodes: none.")
+        terminal.press("rollout pause", "Enter")
+        assert "line3setsread_only" in "".join(terminal.wait("exit code 3").split())
+        terminal.press("quit", "Enter")
+        assert terminal.exit_code() == 0
+
+
+@in_tmux
 def test_a_login_on_screen_opens_what_an_acl_closes(stage, tmp_path):
     digest = base64.b64encode(hashlib.sha1(b"ann:s3cret").digest()).decode()
     assert stage.zktui("znode", "create", "/shut", "for-ann", "--acl", f"digest:ann:{digest}:cdrwa").code == 0

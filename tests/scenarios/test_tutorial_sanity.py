@@ -50,7 +50,7 @@ def test_nothing_is_written_unless_it_is_asked_for(stage: Stage, znodes: Znodes)
     assert znodes.children(member, "/") == before
     refused = stage.zktui("check", "--writes", "--read-only")
     assert refused.code == 2
-    assert "contradict" in refused.err
+    assert "because of --read-only" in refused.err
     checks, skipped = played(stage, "identity", "--writes")
     assert skipped == []
     assert {*SANITY, "identity.myid"} <= checks.keys()

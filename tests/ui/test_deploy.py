@@ -92,7 +92,7 @@ async def test_another_size_and_read_only(session: Session, tmp_path: Path) -> N
     assert "has 3 members, not 5" in prepared.obstacles[0]
     closed = World().session(tmp_path / "closed", read_only=True)
     prepared = await work(over(closed, Api())).prepare()
-    assert (prepared.may_begin, prepared.obstacles) == (False, ("zktui is read-only here",))
+    assert (prepared.may_begin, prepared.obstacles) == (False, (closed.settings.read_only_reason.removesuffix("."),))
 
 
 @pytest.mark.parametrize(

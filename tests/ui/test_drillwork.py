@@ -37,6 +37,7 @@ OUTCOME = ProcessOutcome("zk-0", True, Path("/state/drills/p.jsonl"))
 
 class FakeDrills:
     read_only = False
+    read_only_reason = "zktui is read-only here."
 
     def __init__(self) -> None:
         self.left: tuple[Undo, ...] = ()

@@ -101,6 +101,14 @@ async def test_a_wrong_line_is_named_and_never_takes_a_guard_away(configured):
     assert (config.screen, config.keys) == (Looks(theme="nord"), (("f2", "m"),))
 
 
+async def test_the_screen_explains_an_error_that_disables_changes(configured):
+    session = configured('[screen]\nthem = 1\n[[context]]\nname = "prod-*"\nread-only = true\n')
+    app = ZktuiApp(session)
+    async with app.run_test(size=WIDE, notifications=True) as pilot:
+        await until(pilot, lambda: "zktui is read-only because of an error" in screen_text(pilot))
+        assert any("config.toml line 5" in notification.message for notification in app._notifications)
+
+
 @pytest.mark.parametrize("served", [False, True])
 async def test_a_browser_reaches_no_file_program_or_other_context(world, tmp_path, served):
     session = session_over(world, Shared(), tmp_path)

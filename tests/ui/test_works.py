@@ -281,7 +281,7 @@ async def test_resources_that_no_container_can_have(session: Session) -> None:
 async def test_read_only_tells_and_does_nothing(world: World, tmp_path: Path) -> None:
     closed = world.session(tmp_path, read_only=True)
     prepared = await rollout(closed, workload.World(), Verb.RESTART).prepare()
-    assert (prepared.may_begin, prepared.obstacles) == (False, ("zktui is read-only here",))
+    assert (prepared.may_begin, prepared.obstacles) == (False, (closed.settings.read_only_reason.removesuffix("."),))
 
 
 async def test_the_palette_opens_them_and_asks_for_amounts(session: Session) -> None:

@@ -10,6 +10,7 @@ import pytest
 from zktui.config import LARGEST, read_config
 from zktui.settings import Config, config_file
 
+READ_ONLY = "Every context is read-only until this is fixed"
 GOOD = """
 # Ours.
 [[workload]]
@@ -94,14 +95,14 @@ def test_no_secret_and_no_escape_sequence_is_repeated(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("data", "why"),
-    [(b"\xff\xfe", "it is not UTF-8 text"), (b"#" * (LARGEST + 1), "it is larger than 64 KiB")],
+    [(b"\xff\xfe", "line 1 is not UTF-8 text"), (b"#" * (LARGEST + 1), "it is larger than 64 KiB")],
 )
 def test_a_file_that_is_none(tmp_path: Path, data: bytes, why: str) -> None:
-    assert read(tmp_path, data).warnings == (f"{tmp_path}/config.toml is not used: {why}",)
+    assert read(tmp_path, data).warnings == (f"{tmp_path}/config.toml is not used: {why}. {READ_ONLY}",)
 
 
 def test_a_folder_in_its_place_and_no_file_at_all(tmp_path: Path) -> None:
-    assert read_config(tmp_path).warnings == (f"{tmp_path} is not used: Is a directory",)
+    assert read_config(tmp_path).warnings == (f"{tmp_path} is not used: Is a directory. {READ_ONLY}",)
     assert read_config(tmp_path / "none") == Config()
 
 

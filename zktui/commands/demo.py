@@ -53,8 +53,10 @@ def add_flags(target: Parser) -> None:
 def run(given: argparse.Namespace, settings: Settings) -> int:
     from zktui import wiring
 
-    if given.lessons and (given.serve or settings.plain or settings.read_only or not 3 <= given.members < given.nodes):
-        why = "The lessons need the screen, changes, three members and a spare node."
+    if given.lessons and settings.read_only:
+        raise UsageError(settings.read_only_reason, "The lessons make changes, so they were not started.")
+    if given.lessons and (given.serve or settings.plain or not 3 <= given.members < given.nodes):
+        why = "The lessons need the screen, three members and a spare node."
         raise UsageError(why, "Run zktui demo --lessons without other flags.")
     options = ["--nodes", str(given.nodes), "--members", str(given.members)]
     options += ["--sleeping", str(given.sleeping)]

@@ -34,7 +34,7 @@ def run(given: argparse.Namespace, settings: Settings) -> int:
     if find_spec("textual_serve") is None:
         raise UsageError("zktui serve needs the extra `web`.", 'In a checkout: pip install ".[web]"')
     if given.allow_changes and settings.read_only:
-        raise UsageError("--allow-changes and --read-only contradict each other.", "Give one of them.")
+        raise UsageError(settings.read_only_reason, "The server was not started. Omit --allow-changes to only read.")
     from zktui import web, wiring
 
     tls = web.secured(given.tls_cert, given.tls_key)

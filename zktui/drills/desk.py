@@ -11,7 +11,7 @@ from zktui.drills.model import DrillPorts, ProcessOutcome, ProcessReview, Storag
 from zktui.drills.process import ProcessDrill
 from zktui.drills.swapping import StorageDrill
 from zktui.drills.undo import Undo, unfinished
-from zktui.maintenance.model.refusals import CannotBegin, ReadOnlyError, WordMissing
+from zktui.maintenance.model.refusals import READ_ONLY_REASON, CannotBegin, ReadOnlyError, WordMissing
 
 
 class Drills:
@@ -24,6 +24,7 @@ class Drills:
         state_folder: Path,
         holder: str,
         read_only: bool,
+        read_only_reason: str = READ_ONLY_REASON,
         place: Place,
     ) -> None:
         """`holder` is who the lease will name; what is kept of drills goes to `state_folder`/drills. `place` makes the
@@ -33,6 +34,7 @@ class Drills:
         self._holder = holder
         self._place = place
         self.read_only = read_only
+        self.read_only_reason = read_only_reason
 
     async def review_process(self, ensemble: Ensemble, member: str) -> ProcessReview:
         """Whether this member's server could be ended now. Changes and raises nothing."""
@@ -88,6 +90,6 @@ class Drills:
 
     def _may(self, typed: str, word: str) -> None:
         if self.read_only:
-            raise ReadOnlyError("zktui is read-only here: nothing was changed.", "Start it without --read-only.")
+            raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
         if typed != word:
             raise WordMissing(f"Not done: type {word}.", "Nothing was changed.")

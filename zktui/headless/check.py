@@ -27,7 +27,7 @@ async def check(session: Session, chapters: Sequence[str], output: str = "text",
     """
     wanted = chapters_of(chapters)
     if writes and session.settings.read_only:
-        raise UsageError("--writes and --read-only contradict each other.", "Give one of them.")
+        raise UsageError(session.settings.read_only_reason, "Nothing was changed. Omit --writes to only read.")
     if writes:
         wanted = (*wanted, Chapter.SANITY) if wanted else tuple(Chapter)
     await settle(session, "what is missing is shown as unknown")

@@ -57,7 +57,7 @@ def drills_of(session: Session) -> Drills:
     if session.drills is None:
         raise ZktuiError("There is no way to drill here.")
     if session.settings.read_only:
-        raise UsageError("A drill breaks something on purpose, and --read-only forbids that.", "Give one of them.")
+        raise UsageError(session.settings.read_only_reason, "The drill was not started.")
     return session.drills
 
 

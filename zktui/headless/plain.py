@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import shlex
 import signal
 import sys
@@ -17,6 +18,7 @@ from zktui.headless.console import interrupts, read_line
 from zktui.headless.output import say
 from zktui.headless.status import current, settle
 from zktui.session import Session
+from zktui.settings import READ_ONLY_REASON_VARIABLE
 
 EVERY = 1.0
 """Seconds between two looks."""
@@ -106,8 +108,9 @@ class Dialogue:
         words = words[1:] if words[0] == "zktui" else words
         words = [*words[1:], "--help"] if words[:1] in ([], ["help"]) else words
         flags = self._session.settings.flags(self._session.place)
+        environment = {**os.environ, READ_ONLY_REASON_VARIABLE: self._session.settings.read_only_reason}
         self._child = await asyncio.create_subprocess_exec(
-            sys.executable, "-P", "-m", "zktui", "--plain", *flags, *words
+            sys.executable, "-P", "-m", "zktui", "--plain", *flags, *words, env=environment
         )
         code, self._child = await self._child.wait(), None
         say(f"The command ended with exit code {code}.")

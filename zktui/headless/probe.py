@@ -38,7 +38,7 @@ class ProbeRequest:
 async def probe(session: Session, request: ProbeRequest) -> int:
     """Look until the time is over or Ctrl-C. 0 when no operation failed, else 3. Raises ZktuiError for no ensemble."""
     if request.writes and session.settings.read_only:
-        raise UsageError("--writes and --read-only contradict each other.", "Give one of them.")
+        raise UsageError(session.settings.read_only_reason, "Nothing was changed. Omit --writes to only read.")
     if session.probe is None:
         raise ZktuiError("There is no way to probe here.")
     await settle(session, "what is there is probed", lambda view: view.loaded)

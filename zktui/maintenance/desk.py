@@ -16,7 +16,14 @@ from zktui.core.zookeeper import Ensemble, EnsembleKey, Mode
 from zktui.maintenance.facts.finding import find_ensembles
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.facts.survey import Scope, survey
-from zktui.maintenance.model.refusals import CannotBegin, PlanStopped, ReadOnlyError, RunUnderWay, Unacknowledged
+from zktui.maintenance.model.refusals import (
+    READ_ONLY_REASON,
+    CannotBegin,
+    PlanStopped,
+    ReadOnlyError,
+    RunUnderWay,
+    Unacknowledged,
+)
 from zktui.maintenance.model.run import Action, Finding, Hold, Level, Options, Plan, Run, Unfinished
 from zktui.maintenance.model.unread import Unread
 from zktui.maintenance.planning.choosing import choose_nodes
@@ -49,6 +56,7 @@ class Desk:
         state_folder: Path,
         holder: str,
         read_only: bool,
+        read_only_reason: str = READ_ONLY_REASON,
         witness: Callable[[bool], Probe] | None = None,
         announcer: Announcer | None = None,
         store_changes: Callable[[], AbstractAsyncContextManager[asyncio.Event]] | None = None,
@@ -71,6 +79,7 @@ class Desk:
         self._lookout = Lookout(cluster, clock, state_folder, holder)
         self._take_up = TakeUp(cluster, members, clock, state_folder, holder)
         self.read_only = read_only
+        self.read_only_reason = read_only_reason
         self.engine: Engine | None = None
         """The run under way, or the last one."""
         self.task: asyncio.Task[Run] | None = None
@@ -230,7 +239,7 @@ class Desk:
 
     def _may_change(self) -> None:
         if self.read_only:
-            raise ReadOnlyError("zktui is read-only here: nothing was changed.", "Start it without --read-only.")
+            raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
         if self.engine is not None and self._under_way(self.engine.run.id):
             raise RunUnderWay("A run is under way: one at a time.", "Abort it, or wait for its end.")
 

@@ -10,7 +10,7 @@ from zktui.core import shell
 from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Reply, why_not
 from zktui.core.zookeeper import Ensemble
-from zktui.maintenance.model.refusals import CannotBegin, ReadOnlyError, WordMissing
+from zktui.maintenance.model.refusals import READ_ONLY_REASON, CannotBegin, ReadOnlyError, WordMissing
 from zktui.workload import deploying
 from zktui.workload.applying import Outcome
 from zktui.workload.deploying import Deployed, Deployment
@@ -21,8 +21,6 @@ from zktui.workload.reading import Ports, Snapshot, read_steady
 from zktui.workload.revisions import Revision, history
 from zktui.workload.rolling import MEMBER_TIMEOUT, STATEFULSETS, End, Rolling, Status, Told
 from zktui.workload.updating import Review, Update, Verb, is_open, would
-
-READ_ONLY = Obstacle(Code.READ_ONLY, "zktui is read-only here", "Start it without --read-only.")
 
 
 @frozen
@@ -40,9 +38,11 @@ def _never() -> bool:
 class Workloads:
     """Reviews changes of a workload, and carries them out. What is reviewed here changes nothing and raises nothing."""
 
-    def __init__(self, ports: Ports, *, read_only: bool) -> None:
+    def __init__(self, ports: Ports, *, read_only: bool, read_only_reason: str = READ_ONLY_REASON) -> None:
         self.ports = ports
         self.read_only = read_only
+        self.read_only_reason = read_only_reason
+        self._read_only_obstacle = Obstacle(Code.READ_ONLY, read_only_reason.removesuffix("."))
 
     async def look(self, ensemble: Ensemble) -> Look:
         reading, past = await asyncio.gather(
@@ -73,7 +73,7 @@ class Workloads:
         if planned.final is not None:
             return planned
         if self.read_only:
-            return replace(planned, obstacles=(READ_ONLY,))
+            return replace(planned, obstacles=(self._read_only_obstacle,))
         if reading is None or verb is Verb.PAUSE:
             return planned  # it only keeps members from being stopped
         ends_update = verb in (Verb.UNDO, Verb.RESUME)
@@ -127,7 +127,7 @@ class Workloads:
         """What applying the manifest would do, by dry runs. `only_look`: nothing will follow, so no gate is asked."""
         planned = await deploying.review(self.ports, wanted, tell, force=force, only_look=only_look or self.read_only)
         if self.read_only and not only_look and planned.final is None:
-            return replace(planned, obstacles=(READ_ONLY,))
+            return replace(planned, obstacles=(self._read_only_obstacle,))
         return planned
 
     async def deploy(
@@ -150,7 +150,7 @@ class Workloads:
 
     def _may(self, final: Obstacle | None, typed: str, word: str) -> None:
         if self.read_only:
-            raise ReadOnlyError(f"{READ_ONLY.text}: nothing was changed.", READ_ONLY.hint)
+            raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
         if final is not None:
             raise CannotBegin(f"{final.text}. Nothing was changed.", final.hint)
         if typed != word:

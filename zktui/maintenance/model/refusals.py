@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+READ_ONLY_REASON = "zktui is read-only here."
+"""The reason that a read-only service gives if its creator supplied none."""
+
 
 class CannotBegin(Exception):
     """The run was not begun. `hint` is what to do next."""
@@ -13,7 +16,7 @@ class CannotBegin(Exception):
 
 
 class ReadOnlyError(CannotBegin):
-    """The program was started with --read-only, or the plan's review says stop."""
+    """Changes are disabled by --read-only or by the configuration file, or the plan's review says stop."""
 
 
 class PlanStopped(ReadOnlyError):

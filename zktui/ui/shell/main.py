@@ -172,6 +172,8 @@ class MainScreen(Fed, Screen[None]):
         if warnings := self._session.config.warnings:
             more = f"\n{len(warnings) - 1} more: zktui status names them." if warnings[1:] else ""
             self.notify(f"{warnings[0]}{more}", severity="warning", timeout=20, markup=False)
+        if reason := self._session.config.guard_error_reason(self._session.place.context):
+            self.notify(reason, severity="error", timeout=20, markup=False)
         self.call_after_refresh(self.guarded(self._fill))
 
     def _fill(self) -> None:

@@ -37,6 +37,9 @@ class _Drill:
     def stop(self) -> None:
         pass
 
+    def _list_read_only_obstacles(self) -> tuple[str, ...]:
+        return (self._drills.read_only_reason.removesuffix("."),) if self._drills.read_only else ()
+
 
 class ProcessWork(_Drill):
     """Ends the server of one member, and follows it."""
@@ -56,7 +59,7 @@ class ProcessWork(_Drill):
         rows.append(_line("Restart, election and return are followed to the end and timed."))
         rows += [row(), _title("Gates"), *map(_gate, found.gates)]
         against = (*found.refusals, *(f"{gate.name.value}: {gate.evidence}" for gate in found.blocked))
-        against += ("zktui is read-only here",) if self._drills.read_only else ()
+        against += self._list_read_only_obstacles()
         return Prepared(tuple(rows), against, found.word, found.go and not self._drills.read_only)
 
     async def carry_out(self, typed: str, tell: Tell) -> Ending:
@@ -90,7 +93,7 @@ class StorageWork(_Drill):
             _line("All members stop at once: clients have no ZooKeeper until they are back.", Tone.WAITING)
         ] * outage
         rows += [_line(remark) for remark in found.remarks]
-        against = (*found.refusals, *(("zktui is read-only here",) if self._drills.read_only else ()))
+        against = (*found.refusals, *self._list_read_only_obstacles())
         return Prepared(tuple(rows), against, found.word, found.go and not self._drills.read_only)
 
     async def carry_out(self, typed: str, tell: Tell) -> Ending:
@@ -120,7 +123,7 @@ class FinishWork(_Drill):
             *(row([Piece("   $ ", Tone.DIM)], [Piece(line, Tone.DIM)]) for line in which.lines()),
         ]
         against = ("it is under way on this machine: wait for its end",) if which.under_way else ()
-        against += ("zktui is read-only here",) if self._drills.read_only else ()
+        against += self._list_read_only_obstacles()
         return Prepared(tuple(rows), against, may_begin=not against)
 
     async def carry_out(self, typed: str, tell: Tell) -> Ending:
