@@ -10,8 +10,8 @@ from typing import cast
 from zktui.core.text import count
 
 _NUMBERED = re.compile(r"((?<=[-_])-(?:\d{9}|[12]\d{9})|\d{10})$", re.ASCII)
-_HOST = re.compile(r"[A-Za-z0-9][\w.-]*\.[\w.-]*[A-Za-z0-9]|[A-Za-z0-9][\w-]{2,}")
-"""A host's name among the bytes of a message that was not unpacked."""
+_HOST = re.compile(r"[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?")
+"""Matches a word that may be a host name. The caller checks for a dot, which would be quadratic in the pattern."""
 
 
 def number_of(name: str) -> int | None:
@@ -136,7 +136,8 @@ _SHAPES: tuple[tuple[re.Pattern[str], _Teller], ...] = tuple(
         (r"/collections/([^/]+)/state\.json$", _collection),
         (r"/replicas/([^/]+)/is_active$", _plain(r"ClickHouse replica \1 is active")),
         (r"/replicas/([^/]+)/queue/(queue-\d+)$", _plain(r"ClickHouse: what replica \1 has still to do")),
-        (r"/tables/(.+)/replicas/([^/]+)$", _plain(r"ClickHouse replica \2 of \1")),
+        # The atomic group tries only the first /tables/. Trying all of them would be quadratic.
+        (r"^(?>.*?/tables/)(.+)/replicas/([^/]+)$", _plain(r"ClickHouse replica \2 of \1")),
         (r"/task_queue/ddl/(query-\d+)$", _plain(r"ClickHouse: a statement ON CLUSTER")),
         (r"^/zookeeper/config$", _plain("The ensemble's own membership")),
     )

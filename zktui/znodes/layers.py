@@ -19,7 +19,8 @@ MOST = 16 << 20
 DEEPEST = 6
 """Layers taken off."""
 _CONTROLS = bytes(range(9)) + bytes(range(14, 32)) + b"\x7f"
-_BASE64 = re.compile(rb"[A-Za-z0-9+/\r\n]{16,}={0,2}\s*|[A-Za-z0-9_\-\r\n]{16,}={0,2}\s*")
+_BASE64 = re.compile(rb"[A-Za-z0-9+/\r\n]{16,}+={0,2}\s*|[A-Za-z0-9_\-\r\n]{16,}+={0,2}\s*")
+"""The repeats are possessive because a line break also matches the trailing whitespace, which would be quadratic."""
 _MARKS = (
     (b"\x28\xb5\x2f\xfd", "zstd, not unpacked"),
     (b"\x04\x22\x4d\x18", "lz4, not unpacked"),
@@ -182,7 +183,8 @@ def _hbase(data: bytes) -> tuple[str, bytes]:
 # -- kinds of text
 
 _XML = re.compile(r"\s*(<\?xml\b|<!--|<([A-Za-z_][\w.:-]*)(\s[^<>]*)?>)")
-_YAML = re.compile(r"""\s*(#.*|---.*|\.\.\.|- .*|-|[\w."'/ -]+:(\s.*)?|\|?>?)?""")
+_YAML = re.compile(r"""\s*+(#.*|---.*|\.\.\.|- .*|-|([\w."'/ -]+|(?<= )):(\s.*)?|\|?>?)?""")
+"""The indentation is possessive because a key may hold blanks too. The lookbehind accepts a key that is all blanks."""
 _PROPERTY = re.compile(r"\s*([#!].*|[\w.\-/\[\]]+\s*[=:].*)?")
 
 

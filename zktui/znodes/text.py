@@ -130,7 +130,7 @@ def pretty(text: str) -> list[str] | None:
         if part == "," or opens != closing:
             rows += _folded(line)
             line = "  " * (depth - closing)
-            length += len(rows[-1])
+            length += max(len(rows[-1]), len(line))  # A deep indent is folded, so the last row alone may be short.
             if length > PRETTY:
                 return None
     return [*rows, *_folded(line)]
@@ -143,20 +143,22 @@ def indented(text: str) -> list[str] | None:
     """XML that was written in one line, a row for each element; None for any other, which stays as it is."""
     if "\n" in text.strip() or "<![CDATA[" in text or "<!--" in text:
         return None
-    rows: list[str] = []
+    if not text.rstrip().endswith(">"):  # Every unclosed "<" would scan the rest of the text.
+        return None
+    rows: list[list[str]] = []
     depth, leaf = 0, False
     for found in _TAG.finditer(text.strip()):
         part = found[0]
         closes = part.startswith("</")
         depth -= closes
         if rows and (not part.startswith("<") or (closes and leaf)):
-            rows[-1] += part
+            rows[-1].append(part)
         else:
-            rows.append("  " * min(max(0, depth), 40) + part)
+            rows.append(["  " * min(max(0, depth), 40), part])
         opens = part.startswith("<") and not closes and not part.endswith("/>") and part[1] not in "?!"
         depth += opens
         leaf = opens or (leaf and not part.startswith("<"))
-    return [piece for row in rows for piece in _folded(row)]
+    return [piece for row in rows for piece in _folded("".join(row))]
 
 
 def stat_rows(znode: Znode, now: float) -> list[tuple[str, str]]:
