@@ -16,6 +16,7 @@ import pytest
 
 from zktui.core.text import printable
 from zktui.znodes import layers
+from zktui.znodes.known import known
 from zktui.znodes.layers import peel
 from zktui.znodes.text import Form, document
 
@@ -126,3 +127,7 @@ def test_bytes_that_begin_like_a_known_format_are_shown_whatever_follows(seed: i
         data = start[: chance.randrange(1, len(start) + 1)] + chance.randbytes(chance.randrange(40))
         for row in document(data).rows:
             assert not {unicodedata.category(char) for char in printable(row, 8)} & {"Cc", "Cf", "Cs"}, (seed, data)
+
+
+def test_a_topic_whose_partitions_are_not_lists_is_not_described() -> None:
+    assert known("/brokers/topics/orders", '{"partitions": {"0": 1}}') == ""

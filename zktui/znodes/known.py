@@ -73,7 +73,10 @@ def _topic(found: re.Match[str], fields: Fields, _: str) -> str:
     parts = fields.get("partitions")
     if not isinstance(parts, dict):
         return ""
-    replicas = {len(cast("Sequence[object]", one)) for one in cast("dict[str, object]", parts).values()}
+    assignments = cast("dict[str, object]", parts).values()
+    if not all(isinstance(brokers, list) for brokers in assignments):
+        return ""
+    replicas = {len(cast("Sequence[object]", brokers)) for brokers in assignments}
     copies = " or ".join(str(number) for number in sorted(replicas))
     many = count(len(cast("dict[str, object]", parts)), "partition")
     return f"Kafka topic {found[1]}: {many}, {copies} replicas each"
