@@ -1,0 +1,129 @@
+"""A demo cluster in this process, with two witnesses that do not rely on zktui: its API server's hooks, and kazoo."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Generator, Sequence
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any
+
+from aiohttp import web
+from kazoo.client import KazooClient
+
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+from tests.scenarios import nursery
+from tests.scenarios.api import Api
+from tests.scenarios.play import PODS, container
+from tests.scenarios.stage import Ended, eventually
+from zktui.demo.apiserver.requests import RequestInfo
+from zktui.demo.cluster import DemoCluster
+from zktui.demo.objects.errors import ApiError
+
+REVIEWS = ("selfsubjectaccessreviews", "selfsubjectrulesreviews", "selfsubjectreviews")
+
+
+def is_write(info: RequestInfo, request: web.Request) -> bool:
+    """Return whether a request changes the cluster. Dry runs, access reviews and port-forwards do not."""
+    if info.subresource == "exec":
+        return any("kill" in argument.split() for argument in request.query.getall("command", ()))
+    if info.verb in ("get", "list", "watch") or info.subresource == "portforward":
+        return False
+    return not info.dry_run and info.target not in REVIEWS
+
+
+class WitnessedCluster:
+    """Runs zktui commands, and records the writes that reach the API server."""
+
+    def __init__(self, cluster: DemoCluster, folder: Path, api: Api, zookeeper: KazooClient) -> None:
+        self.folder = folder
+        self.api = api
+        self.zookeeper = zookeeper
+        self.writes: list[str] = []
+        self._refuses: Callable[[str], bool] = lambda _: False
+        self._stalls_at = ""
+        self._environment = {
+            "PATH": os.environ.get("PATH", os.defpath),
+            "HOME": str(folder),
+            "KUBECONFIG": str(folder / "kubeconfig"),
+            "XDG_STATE_HOME": str(folder / "state"),
+        }
+        cluster.server.intercept.append(self._record)
+
+    async def _record(self, info: RequestInfo, request: web.Request) -> None:
+        if not is_write(info, request):
+            return
+        write = f"{info.verb} {info.target}"
+        self.writes.append(write)
+        if write == self._stalls_at:
+            await asyncio.Event().wait()  # The server cancels this when the client disconnects.
+        if self._refuses(write):
+            raise ApiError(403, "Forbidden", "this test refuses every write")
+
+    def run(self, argv: Sequence[str], **environment: str) -> Ended:
+        """Run a command. Its writes to the API server are recorded and refused, so that the cluster stays healthy."""
+        self.writes.clear()
+        self._refuses = lambda _: True
+        try:
+            return Ended(*nursery.command(argv, self._environment | environment, CLUSTER_DEADLINE))
+        finally:
+            self._refuses = lambda _: False
+
+    def kill_at(self, write: str, argv: Sequence[str]) -> None:
+        """Run a command, and kill it when it sends `write`, such as "patch nodes". That write is never applied."""
+        self.writes.clear()
+        self._stalls_at = write
+        command = [sys.executable, "-m", "zktui", *argv]
+        with subprocess.Popen(command, env=self._environment, stdin=subprocess.DEVNULL) as process:
+            try:
+                eventually(write, lambda: write in self.writes or process.poll() is not None)
+                assert process.poll() is None, f"{argv} exited before it sent {write}"
+            finally:
+                process.kill()
+                self._stalls_at = ""
+
+    def dump_znodes(self) -> dict[str, Any]:
+        """Return the data, ACL and stat of every znode. A parent's cversion reveals a child that came and went."""
+        self.zookeeper.sync("/")
+        dump, paths = {}, ["/"]
+        for path in paths:
+            data, stat = self.zookeeper.get(path)
+            dump[path] = (data, self.zookeeper.get_acls(path)[0], stat)
+            paths += [f"{path.rstrip('/')}/{name}" for name in self.zookeeper.get_children(path)]
+        return dump
+
+    def list_containers(self) -> dict[str, int]:
+        """Return the restart count of each pod by its UID."""
+        return {pod["metadata"]["uid"]: container(pod)["restartCount"] for pod in self.api.get(PODS)["items"]}
+
+
+@contextmanager
+def start_witnessed_cluster(folder: Path) -> Generator[WitnessedCluster]:
+    """Serve the cluster from a thread, so that tests can block on commands."""
+    loop = asyncio.new_event_loop()
+    thread = threading.Thread(target=loop.run_forever, daemon=True)
+    thread.start()
+
+    def call(coroutine: Any) -> Any:
+        return asyncio.run_coroutine_threadsafe(coroutine, loop).result(CLUSTER_DEADLINE)
+
+    with ExitStack() as stack:
+        stack.callback(loop.close)
+        stack.callback(thread.join, DEADLINE)
+        stack.callback(loop.call_soon_threadsafe, loop.stop)
+        cluster = DemoCluster()
+        stack.callback(lambda: call(cluster.stop()))
+        call(cluster.__aenter__())
+        call(cluster.wait_ready(CLUSTER_DEADLINE))
+        cluster.write_kubeconfig(folder / "kubeconfig")
+        api = Api(folder / "kubeconfig")
+        stack.callback(api.close)
+        zookeeper = KazooClient(f"{api.get(f'{PODS}/zk-0')['status']['podIP']}:2181", timeout=DEADLINE)
+        stack.callback(zookeeper.close)
+        stack.callback(zookeeper.stop)
+        zookeeper.start(DEADLINE)
+        yield WitnessedCluster(cluster, folder, api, zookeeper)
