@@ -9,7 +9,7 @@ PYTHON ?= $(shell for p in python3.11 python3.12 python3.13 python3 python; do \
 PIP := $(PY) -m pip --quiet --disable-pip-version-check
 PYTEST := $(PY) -m pytest -n auto --dist loadfile
 # Marker expressions; pyproject.toml describes the markers.
-FAST := not (cluster or slow or explore) or smoke
+FAST := (not (cluster or slow) or smoke) and not explore
 ALL := not (e2e or tour or bench)
 
 .PHONY: help demo test-tools test test-all test-sample coverage quick unit pythons chaos tour e2e e2e-smoke vectors drain-table lint format screenshots bench lock clean need-python need-java need-maven zookeeper

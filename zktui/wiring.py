@@ -60,7 +60,7 @@ def with_session(settings: Settings, command: Callable[[Session], Awaitable[int]
 
 
 def with_servers(
-    settings: Settings, address: str, access: Access, command: Callable[[Callable[[str], Link]], Awaitable[int]]
+    settings: Settings, address: str, command: Callable[[Callable[[str, Access], Link]], Awaitable[int]]
 ) -> int:
     """Carry out a command on the servers of a connect string, without a cluster. As `with_session` otherwise.
 
@@ -73,7 +73,7 @@ def with_servers(
     except NotAnAddress as error:
         raise UsageError(str(error), "--connect takes HOST:PORT,…/chroot.") from None
 
-    def way(member: str) -> Link:
+    def way(member: str, access: Access) -> Link:
         try:
             return connect(address, access, member)
         except NotAnAddress as error:
@@ -237,8 +237,8 @@ async def open_session(
     """
     from zktui.ensemble.crewed import CrewMembers
     from zktui.ensemble.polling import PodMembers
-    from zktui.ensemble.tree import SessionTrees
     from zktui.ensemble.watcher import MemberWatcher
+    from zktui.znodes.tree_client import LinkTrees
 
     settings = settings.restrict(config.read_only_reason(connection.place.context))
     clock = SystemClock()
@@ -317,7 +317,7 @@ async def open_session(
         cluster=connection.cluster,
         members=members,
         logs=connection.logs,
-        trees=SessionTrees(asked.for_sessions),
+        trees=LinkTrees(links),
         make_desk=desk,
         make_inspector=inspector,
         objects=connection.objects,

@@ -20,8 +20,7 @@ from zktui.core.ports.znodes import Access, Create, Link, LinkLost
 from zktui.demo.node import zookeeper
 from zktui.ensemble.links import connect
 from zktui.znodes.acls import OPEN
-from zktui.znodes.change import Editor
-from zktui.znodes.pace import Pace
+from zktui.znodes.fetch import batched
 
 MANY, ALL, EACH = 100_000, 1_000_000, 1_000
 ROUNDS = 3
@@ -48,11 +47,9 @@ def server(found: zookeeper.Distribution, tmp_path_factory: pytest.TempPathFacto
     try:
         address = "{}:{}".format(*servers.addresses["zk-0"])
         link = _connected(address)
-        editor = Editor(link, folder, "fill", Pace(1e9))
-        editor.apply(_filling())
-        editor.close()
+        for transaction in batched(_filling(), lambda _: 0):
+            link.commit(transaction)
         link.close()
-        assert editor.account.error is None
         yield address
     finally:
         servers.stop()
@@ -72,7 +69,7 @@ def _connected(address: str) -> Link:
     deadline = time.monotonic() + 60
     while True:
         try:
-            return connect(address, Access())
+            return connect(address, Access(writable=True))
         except LinkLost:
             assert time.monotonic() < deadline
             time.sleep(0.2)

@@ -187,9 +187,8 @@ def assert_refused(case: Case, result: Ended, cause: str) -> None:
         return
     refusal = result.err.strip().splitlines()[-1]
     assert result.code != 0 and "read-only" in refusal and "--help" not in refusal, result
-    if not case.command.startswith("znode"):  # These do not print Settings.read_only_reason.
-        assert cause in refusal, result
-        assert cause == "--read-only" or "--read-only" not in refusal, result
+    assert cause in refusal, result
+    assert cause == "--read-only" or "--read-only" not in refusal, result
 
 
 @pytest.mark.smoke

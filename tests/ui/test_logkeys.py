@@ -105,10 +105,10 @@ async def test_regular_expressions_and_what_is_none_yet(world: World, session: S
         at.pane.lines.app.query_one("Input").value = "~again|(zk-0"  # pyright: ignore[reportAttributeAccessIssue]
         await pilot.pause()
         assert len(at.texts) == 6
-        assert "is no regular expression" in at.title
+        assert "is not a valid regular expression" in at.title
         at.pane.lines.app.query_one("Input").value = "~again|(zk-0)"  # pyright: ignore[reportAttributeAccessIssue]
         await pilot.pause()
-        assert "is no regular expression" not in at.title
+        assert "is not a valid regular expression" not in at.title
         assert at.texts == ["from zk-0", "again zk-0", "again zk-1", "again zk-2"]
 
 

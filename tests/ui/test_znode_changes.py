@@ -228,3 +228,15 @@ async def test_a_value_is_saved_to_a_new_file_alone(world: World, session: Sessi
         await pilot.press("enter")
         await until(lambda: "File exists" in at.screen_text(), "the reason")
         assert (tmp_path / "kept").read_bytes() == b"\x00exact\r\n"
+
+
+async def test_go_to_passes_a_parent_whose_stat_is_denied(world: World, session: Session) -> None:
+    async with desk(world, session, "/secret/a/secret=yes", size=(200, 20)) as (at, pilot):
+        world.trees.errors["/secret"] = TreeError("/secret: not permitted by its ACL", denied=True)
+        await pilot.press("g")
+        await type_in(pilot, "secret/a/secret")
+        await at.press(pilot, "enter")
+        assert at.tree.cursor == "/secret/a/secret"
+        assert seen(at.pane.data_view)[0] == " yes"
+        await at.press(pilot, "up", "up")
+        assert "reports no changes to znodes that your login cannot read" in at.screen_text()

@@ -29,7 +29,7 @@ def server(distribution, tmp_path_factory):  # noqa: F811
     address = servers.addresses["zk-0"]
 
     def filled():
-        with suppress(LinkLost), closing(connect("{}:{}".format(*address), Access())) as link:
+        with suppress(LinkLost), closing(connect("{}:{}".format(*address), Access(writable=True))) as link:
             return link.commit([Create("/app", None, OPEN), Create("/app/hers", b"plum", (Acl(31, "sasl", "ann"),))])
 
     try:

@@ -12,10 +12,12 @@ from tests.ui.streams import until
 from tests.ui.test_znode_work import editing, shows
 from tests.ui.znode_desk import burst, desk
 from tests.ui.znode_memory import Shared, session_over
+from tests.unit.znodes.editing import apply
 from tests.unit.znodes.memory import Memory
-from zktui.core.ports.znodes import Acl, LinkLost, Login, Mode, Write
+from zktui.core.ports.znodes import Acl, Create, Delete, LinkLost, Login, Mode, Write
 from zktui.ui.znodes import piping
-from zktui.znodes import adopting
+from zktui.znodes.acls import OPEN, parse_acl
+from zktui.znodes.edit.apply_diff import apply_diff, gather_differences, selection_problem
 from zktui.znodes.records import export
 
 
@@ -68,9 +70,9 @@ async def test_an_ephemeral_znode_keeps_its_session(browse, memory):
     async with browse("/app") as do:
         await do("C", "Create a znode")
         await do("lock-\tme\tttl\n", "need a TTL in seconds")
-        await do("^uephemeral sequential\n", "Created /app/lock-0000000000")
+        await do("^uephemeral sequential\n", "Created /app/lock-0000000002")
         assert memory.commits[0][0].mode is Mode.EPHEMERAL_SEQUENTIAL
-        assert memory.nodes["/app/lock-0000000000"].data == b"me"
+        assert memory.nodes["/app/lock-0000000002"].data == b"me"
         assert memory.alive
     assert not memory.alive
 
@@ -79,7 +81,7 @@ async def test_an_acl_for_a_subtree_and_its_undo(browse, memory):
     before = memory.tree()
     async with browse("/app/two") as do:
         await do("A", "ACL of /app/two", "world:anyone:cdrwa")
-        await do("^uworld:anyone:ra\tyes\n", "2 znodes will have world:anyone:ra")
+        await do("^uworld:anyone:ra\tyes\n", "Change the ACL of 2 znodes", "world:anyone:ra")
         await do("/app/two\n", "Changed the ACL of 2 znodes")
         assert memory.nodes["/app/two/deep"].acl == (Acl(17, "world", "anyone"),)
         await do("U", "Undo the last change?")
@@ -92,7 +94,7 @@ async def test_copy_and_move_never_go_over_what_exists(browse, memory):
         await do("c2\n", "Copy /app?", "4 znodes")
         await do("y", "Copied 4 znodes to /app2", "Znodes  /app2")
         await do("M")
-        await do("^u/app\n", "/app exists already")
+        await do("^u/app\n", "/app already exists")
         await do("M3\n", "Move /app2?")
         await do("/app2\n", "Moved 4 znodes")
     assert memory.below["/"] == {"app", "app23"}
@@ -102,7 +104,7 @@ async def test_copy_and_move_never_go_over_what_exists(browse, memory):
 async def test_a_protected_znode_is_not_moved_with_its_parent(browse, memory):
     memory.put("/app/brokers/ids", b"")
     async with browse("/app") as do:
-        await do("M2\n", "Nothing was changed: /app/brokers/ids")
+        await do("M2\n", "/app/brokers/ids is protected")
     assert not memory.commits
 
 
@@ -113,7 +115,7 @@ async def test_of_an_export_only_the_chosen_lines_come_back(browse, memory, tmp_
         await do(f"^u{file}\n", "Exported 4 znodes")
         memory.by_another(Write("/app/one", b"green", 0), Write("/app/two", b"black", 0))
         await do(f"I{file}\n", "2 differ, 2 same", "conflict: data", "-green", "+red")
-        await do(" \n", "overwrites 1 znode")
+        await do(" \n", "Overwrite 1 znode")
         await do("/app\n", "Made 1 change")
         assert [memory.nodes[path].data for path in ("/app/one", "/app/two")] == [b"red", b"black"]
         file.write_bytes(gzip.compress(gzip.decompress(file.read_bytes()))[:-30])
@@ -124,7 +126,7 @@ async def test_what_changed_since_the_comparison_is_not_overwritten(browse, memo
     async with browse("/app") as do:
         await do("=zk-2:/app\n", "3 differ", "only here")
         memory.by_another(Write("/app/one", b"newer", 0))
-        assert "deletes 2" not in await do("a\n", "overwrites 1 znode")
+        assert "Delete 2" not in await do("a\n", "Overwrite 1 znode")
         await do("/app\n", "changed in the meantime")
     assert memory.nodes["/app/one"].data == b"newer"
 
@@ -181,25 +183,53 @@ async def test_a_command_that_never_stops_printing_is_ended():
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_all_differences_applied_make_both_the_same(seed):
+def test_all_differences_applied_make_both_the_same(seed, tmp_path):
     dice = random.Random(seed)
     here, there = Memory(), Memory()
     for tree in (here, there):
         for path in sorted({"/" + "/".join(dice.choices("abc", k=dice.randint(1, 3))) for _ in range(12)}):
             tree.put(path, dice.choice([None, b"", b"\xff"]), acl=(Acl(dice.choice([1, 31]), "world", "anyone"),))
-    found = adopting.gather("/", export(here), export(there))
-    assert not adopting.unmet(found, {each.path for each in found.differences})
-    changes, acls = adopting.changes("/", found.differences)
-    here.commit(changes)
-    for acl in acls:
-        here.set_acl(*acl)
+    found = gather_differences("/", "", export(here), export(there))
+    assert not selection_problem(found, {each.path for each in found.differences})
+    assert apply(here, tmp_path, apply_diff("/", found.differences)).error is None
     assert here.tree() == there.tree()
 
 
 def test_lines_that_can_not_be_applied_alone():
     here, there = Memory().make(gone__child=b"", shut__child=b""), Memory().make(new__child=b"")
     there.put("/shut", None, acl=(Acl(0, "world", "anyone"),))
-    found = adopting.gather("/", export(here), export(there))
-    assert "needs its parent" in adopting.unmet(found, {"/new/child"})
-    assert "without /gone/child" in adopting.unmet(found, {"/gone"})
-    assert "unread" in adopting.unmet(found, {"/shut/child"})
+    found = gather_differences("/", "", export(here), export(there))
+    assert "needs its parent" in selection_problem(found, {"/new/child"})
+    assert "without /gone/child" in selection_problem(found, {"/gone"})
+    assert "unread" in selection_problem(found, {"/shut/child"})
+
+
+async def test_a_znode_that_was_recreated_during_the_question_is_not_deleted(browse, memory):
+    async with browse("/app") as do:
+        await do("D", "Delete /app?")
+        assert not memory.alive, "no session waits for the answer"
+        memory.by_another(Delete("/app/one", 0), Create("/app/one", b"theirs", OPEN))
+        await do("/app\n", "changed in the meantime")
+    assert memory.nodes["/app/one"].data == b"theirs"
+
+
+async def test_editing_a_protected_znode_needs_its_path(browse, memory, monkeypatch):
+    memory.put("/cluster/id", b"old")
+    editing(monkeypatch, lambda _: "new")
+    async with browse("/cluster/id") as do:
+        await do("E", "+new")
+        await do("y", "/cluster/id is protected")
+        assert not memory.commits
+        await do("/cluster/id\n", "Wrote /cluster/id")
+    assert memory.nodes["/cluster/id"].data == b"new"
+
+
+async def test_a_masked_acl_is_neither_copied_nor_written_back(browse, memory):
+    memory.nodes["/app/one"].acl = parse_acl(["digest:ann:x:cdrwa", "world:anyone:r"])
+    before = memory.tree()
+    async with browse("/app/one") as do:
+        await do("c2\n", "The ACL for /app/one2 is masked")
+        await do("A", "ACL of /app/one")
+        await do("w\n", "The ACL for /app/one is masked")
+        await do("D", "Undo cannot restore /app/one")
+    assert memory.tree() == before

@@ -138,7 +138,7 @@ async def test_what_would_cost_somebody_a_cluster_is_not_deleted_unseen(
         await type_in(pilot, "kafka")
         await at.press(pilot, "enter")
         await pilot.press("D")
-        await shows(at, "Nothing was deleted:")
+        await shows(at, "/kafka/brokers/ids is protected")
         assert "/kafka/brokers/ids/1" in memory.nodes
 
 

@@ -96,7 +96,7 @@ class Exists:
 
     @staticmethod
     def deserialize(raw: bytes, at: int) -> Stat:
-        return Stat(*_STAT.unpack_from(raw, at))
+        return make_tuple(Stat, _STAT.unpack_from(raw, at))
 
 
 class List:
@@ -244,15 +244,29 @@ class Reads:
             found.append(one)
 
 
+class SingleChange:
+    """A create or a write outside a transaction, whose framing would not leave room for the largest values."""
+
+    def __init__(self, change: Create | Write, path: str, *, plain: bool = False) -> None:
+        self.type, self._body = _change(change, path, plain)
+
+    def serialize(self) -> bytes:
+        return self._body
+
+    def deserialize(self, raw: bytes, at: int) -> tuple[str, Stat | None]:
+        path, at = ("", at) if self.type == _SET else _read_text(raw, at)
+        return path, Stat(*_STAT.unpack_from(raw, at)) if len(raw) - at >= _STAT.size else None
+
+
 class Changes:
     """A transaction: all or none. `plain` sends what ZooKeeper 3.4 knows, which tells no stat of what it created."""
 
     type = 14
 
-    def __init__(self, changes: Sequence[Change], path_of: Callable[[str], str], *, plain: bool = False) -> None:
+    def __init__(self, changes: Sequence[Change], path_of: Callable[[Change], str], *, plain: bool = False) -> None:
         parts: list[bytes] = []
         for change in changes:
-            kind, body = _change(change, path_of(change.path), plain)
+            kind, body = _change(change, path_of(change), plain)
             parts += (_HEAD.pack(kind, 0, -1), body)
         parts.append(_OVER)
         self._body = b"".join(parts)
@@ -290,7 +304,7 @@ def culprit(found: Sequence[object]) -> tuple[int, int] | None:
 def _change(change: Change, path: str, plain: bool) -> tuple[int, bytes]:
     if isinstance(change, Create):
         body = text(path) + _bytes(change.data) + _acl(change.acl) + _INT.pack(change.mode)
-        if change.mode in (Mode.TTL, Mode.TTL_SEQUENTIAL):
+        if change.mode.has_ttl:
             return _CREATE_TTL, body + _LONG.pack(change.ttl)
         if change.mode is Mode.CONTAINER:
             return _CREATE_CONTAINER, body
@@ -300,11 +314,3 @@ def _change(change: Change, path: str, plain: bool) -> tuple[int, bytes]:
     kind = _DELETE if isinstance(change, Delete) else _CHECK
     assert isinstance(change, Delete | Check)
     return kind, text(path) + _INT.pack(change.version)
-
-
-def size_of(change: Change) -> int:
-    """Bytes that it takes of a request, or a little less than that times two."""
-    size = 64 + 3 * len(change.path)
-    if isinstance(change, Create):
-        return size + len(change.data or b"") + sum(16 + 3 * len(entry.id) for entry in change.acl)
-    return size + len(change.data or b"") if isinstance(change, Write) else size

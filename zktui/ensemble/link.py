@@ -1,11 +1,15 @@
-"""Fulfils core.ports.Link: many reads in one request, and changes as transactions, over one kazoo session."""
+"""Implements `Link` and `WritableLink` over one kazoo session, with batched reads and transactions."""
 
 from __future__ import annotations
 
+import base64
+import hashlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, TypeVar, cast
+from contextlib import suppress
+from typing import Any, NamedTuple, TypeVar, cast
 
 from zktui.core.ports.znodes import (
+    Access,
     Acl,
     Acls,
     Change,
@@ -16,18 +20,21 @@ from zktui.core.ports.znodes import (
     Listener,
     Value,
     Why,
+    Write,
     ZnodeError,
 )
 from zktui.core.zookeeper import Stat
 from zktui.ensemble import bulk
 from zktui.ensemble.frames import MOST, Many, Record, Refused
+from zktui.ensemble.sasl import Impostor
 from zktui.ensemble.session import Refusal, Session, SessionLost
 
-PATIENCE = 120.0
-"""Seconds for one answer. A connection that is dead is noticed long before, by its heartbeat."""
-PACKET = 500_000
-"""Bytes of one request. By default a server takes 1,048,575."""
-_WHYS = {
+DEFAULT_TIMEOUT = 120.0
+"""Seconds to wait for one reply. The heartbeat detects a dead connection much sooner."""
+MAX_READ_REQUEST = 500_000
+"""Bytes in one multiRead request. By default a server accepts 1,048,575."""
+_CLOSE_TIMEOUT = 0.8
+_REASONS = {
     -6: Why.UNKNOWN,
     -8: Why.ARGUMENTS,
     -101: Why.GONE,
@@ -43,28 +50,23 @@ _WHYS = {
 T = TypeVar("T")
 
 
-def refused(path: str, code: int) -> ZnodeError:
-    why = _WHYS.get(code, Why.OTHER)
-    return ZnodeError(path, why, f"code {code}" if why is Why.OTHER else "")
+class LinkSetup(NamedTuple):
+    """What a link needs to reach one member."""
+
+    open_session: Callable[[], Session]
+    access: Access
+    place: str
+    chroot: str
+    list_clients: Callable[[], Mapping[str, str]]
 
 
 class SessionLink:
-    """`together`: the server knows multiRead (ZooKeeper 3.6 and later)."""
+    """A link that can only read. The constructor opens the session, and raises what `open_session` raises."""
 
-    def __init__(
-        self,
-        session: Session,
-        place: str,
-        chroot: str = "",
-        *,
-        together: bool = True,
-        clients: Callable[[], Mapping[str, str]] = dict,
-    ) -> None:
-        self._session = session
-        self._place = place
-        self._root = chroot.rstrip("/")
-        self._together = together
-        self._clients = clients
+    def __init__(self, setup: LinkSetup) -> None:
+        self._setup = setup
+        self._session = setup.open_session()
+        self._multi_read: bool | None = None
 
     @property
     def through(self) -> str:
@@ -72,7 +74,11 @@ class SessionLink:
 
     @property
     def place(self) -> str:
-        return self._place
+        return self._setup.place
+
+    @property
+    def chroot(self) -> str:
+        return self._setup.chroot
 
     @property
     def read_only(self) -> bool:
@@ -87,81 +93,94 @@ class SessionLink:
         return self._session.alive
 
     def who(self) -> list[tuple[str, str]]:
-        return self._ask(bulk.WhoAmI(), "/")
+        return self._request(bulk.WhoAmI())
+
+    def acl_ids(self) -> list[tuple[str, str]]:
+        login, tls = self._setup.access.login, self._setup.access.tls
+        ids: list[tuple[str, str]] | None = self._try_request(bulk.WhoAmI())
+        if ids is None:
+            ids = [("ip", ""), *([("x509", "")] if tls is not None and tls.cert else [])]
+        ids = [(scheme, name) for scheme, name in ids if scheme != "digest"]  # whoAmI leaves out the password hash
+        if login is not None and login.scheme == "digest":
+            digest = hashlib.sha1(f"{login.user}:{login.password}".encode()).digest()  # noqa: S324  # ZooKeeper's format
+            ids.append(("digest", f"{login.user}:{base64.b64encode(digest).decode()}"))
+        elif login is not None:
+            ids.append((login.scheme, login.user))
+        return ids
 
     def clients(self) -> Mapping[str, str]:
-        return self._clients()
+        return self._setup.list_clients()
 
     def close(self) -> None:
-        self._session.close(0.8)
+        self._session.close(_CLOSE_TIMEOUT)
 
     def read(
-        self, values: Sequence[str], lists: Sequence[str] = ()
+        self, values: Sequence[str], lists: Sequence[str] = (), *, timeout: float | None = None
     ) -> tuple[list[Value | ZnodeError], list[list[str] | ZnodeError]]:
         paths = (*values, *lists)
-        found: list[Any] = []
-        if not self._together:
-            records = [
-                *(bulk.Get(self._full(each)) for each in values),
-                *(bulk.List(self._full(each)) for each in lists),
-            ]
-            found = self._each(records, paths)
+        value_paths, list_paths = [*map(self._server_path, values)], [*map(self._server_path, lists)]
+        if len(paths) > 1 and self._has_multi_read():
+            replies: list[Any] = []
+            for request in _split_reads(value_paths, list_paths):
+                replies += self._request(request, timeout=timeout)
+            replies = _with_errors(replies, paths)
         else:
-            for some, others in _requests(values, lists):
-                found += self._ask(bulk.Reads([*map(self._full, some)], [*map(self._full, others)]), "/")
-            found = [refused(paths[at], one) if isinstance(one, Refused) else one for at, one in enumerate(found)]
-        return found[: len(values)], found[len(values) :]
+            replies = self._pipeline([*map(bulk.Get, value_paths), *map(bulk.List, list_paths)], paths, timeout)
+        return replies[: len(values)], replies[len(values) :]
 
-    def stats(self, paths: Sequence[str]) -> list[Stat | ZnodeError]:
-        return self._each([bulk.Exists(self._full(path)) for path in paths], paths)
+    def stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
+        return self._pipeline([bulk.Exists(self._server_path(path)) for path in paths], paths, timeout)
 
-    def acls(self, paths: Sequence[str]) -> list[Acls | ZnodeError]:
-        return self._each([bulk.GetAcl(self._full(path)) for path in paths], paths)
+    def acls(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Acls | ZnodeError]:
+        return self._pipeline([bulk.GetAcl(self._server_path(path)) for path in paths], paths, timeout)
 
     def sync(self, path: str = "/") -> None:
-        self._sure(self._answer(self._send(lambda client: client.sync_async(self._full(path))), path))
-
-    def commit(self, changes: Sequence[Change]) -> list[Done]:
-        request = bulk.Changes(changes, self._full, plain=not self._together)
-        found = cast("list[tuple[str, Stat | None] | Refused]", self._change(request, changes[0].path))
-        if (wrong := bulk.culprit(found)) is not None:
-            raise refused(changes[wrong[0]].path, wrong[1])
-        pairs = zip(changes, cast("list[tuple[str, Stat | None]]", found), strict=True)
-        done = [Done(self._below(path) if path else change.path, stat) for change, (path, stat) in pairs]
-        return done if self._together else self._looked_at(changes, done)
-
-    def _looked_at(self, changes: Sequence[Change], done: list[Done]) -> list[Done]:
-        """Old servers tell no stat of what they created."""
-        created = [one.path for change, one in zip(changes, done, strict=True) if isinstance(change, Create)]
-        stats = dict(zip(created, self.stats(created), strict=True))
-        found = [stats.get(one.path) for one in done]
-        return [Done(one.path, stat) if isinstance(stat, Stat) else one for one, stat in zip(done, found, strict=True)]
-
-    def set_acl(self, path: str, acl: Sequence[Acl], version: int) -> Stat:
-        return self._change(bulk.SetAcl(self._full(path), acl, version), path)
+        self._wait(self._send(lambda client: client.sync_async(self._server_path(path))), path)
 
     def watch(self, path: str, listener: Listener) -> None:
-        def tell(what: Happening, where: str) -> None:
-            listener(what, self._below(where) if where else path)
+        def forward(event: Happening, server_path: str) -> None:
+            listener(event, self._client_path(server_path) if server_path else path)
 
-        self._session.listen(tell)
-        self._ask(bulk.AddWatch(self._full(path)), path)
+        self._session.listen(forward)
+        self._request(bulk.AddWatch(self._server_path(path)), path)
 
-    def _full(self, path: str) -> str:
-        return path if not self._root else self._root if path == "/" else self._root + path
+    def _server_path(self, path: str) -> str:
+        chroot = self._setup.chroot
+        return chroot if chroot and path == "/" else chroot + path
 
-    def _below(self, full: str) -> str:
-        return full[len(self._root) :] or "/"
+    def _client_path(self, server_path: str) -> str:
+        return server_path[len(self.chroot) :] or "/"
 
-    def _each(self, records: Sequence[Record], paths: Sequence[str]) -> list[Any]:
-        """One request for each, all of them under way before the first answer is awaited."""
-        found: list[Any] = []
+    def _has_multi_read(self) -> bool:
+        """Return whether the server is ZooKeeper 3.6 or later."""
+        if self._multi_read is None:
+            self._multi_read = self._try_request(bulk.Reads([self._server_path("/")], ())) is not None
+        return self._multi_read
+
+    def _try_request(self, request: object) -> Any:
+        """Return the reply, or None if the server does not know the request.
+
+        An older server closes the connection on an unknown request, so the session is replaced in that case.
+        """
+        pending = self._send(lambda client: client.request(request))
+        with suppress(LinkLost, ZnodeError):
+            return self._wait(pending, "/")
+        self._session.close()
+        try:
+            self._session = self._setup.open_session()
+        except (SessionLost, Refusal, Impostor) as error:
+            raise LinkLost(f"{self.through}: {error}") from None
+        return None
+
+    def _pipeline(self, records: Sequence[Record], paths: Sequence[str], timeout: float | None) -> list[Any]:
+        """Send one request for each record, up to MOST at a time, and return the replies."""
+        replies: list[Any] = []
         for start in range(0, len(records), MOST):
-            found += self._ask(Many(records[start : start + MOST]), "/")
-        return [refused(path, one) if isinstance(one, Refused) else one for one, path in zip(found, paths, strict=True)]
+            replies += self._request(Many(records[start : start + MOST]), timeout=timeout)
+        return _with_errors(replies, paths)
 
-    def _begin(self, request: object) -> Any:
-        return self._send(lambda client: client.request(request))
+    def _request(self, request: object, path: str = "/", timeout: float | None = None) -> Any:
+        return self._wait(self._send(lambda client: client.request(request)), path, timeout)
 
     def _send(self, request: Callable[[Any], Any]) -> Any:
         try:
@@ -169,41 +188,83 @@ class SessionLink:
         except SessionLost as lost:
             raise LinkLost(f"{self.through}: {lost}") from None
 
-    def _answer(self, pending: Any, path: str) -> Any:
-        """What the server said, its refusal too. Raises LinkLost."""
+    def _wait(self, pending: Any, path: str, timeout: float | None = None) -> Any:
+        """Return the reply. Raises ZnodeError if the server refused the request, and LinkLost."""
         try:
-            return self._session.answer(pending, PATIENCE)
+            return self._session.answer(pending, timeout or DEFAULT_TIMEOUT)
         except Refusal as refusal:
-            return refused(path, refusal.code)
+            raise _error(path, refusal.code) from None
         except SessionLost as lost:
             raise LinkLost(f"{self.through}: {lost}") from None
 
-    def _ask(self, request: object, path: str) -> Any:
-        return self._sure(self._answer(self._begin(request), path))
 
-    def _change(self, request: object, path: str) -> Any:
-        """As `_ask`; who loses the session now does not know whether it was done."""
-        pending = self._begin(request)
+class WritableSessionLink(SessionLink):
+    """A link that can also change data."""
+
+    def commit(self, changes: Sequence[Change]) -> list[Done]:
+        plain, first = not self._has_multi_read(), changes[0]
+        if len(changes) == 1 and isinstance(first, Create | Write):
+            request = Many([bulk.SingleChange(first, self._change_path(first), plain=plain)])
+        else:
+            request = bulk.Changes(changes, self._change_path, plain=plain)
+        replies = self._request_change(request, first.path)
+        if (refusal := bulk.culprit(replies)) is not None:
+            index, code = refusal
+            raise _change_error(changes[index], code)
+        pairs = zip(changes, cast("list[tuple[str, Stat | None]]", replies), strict=True)
+        results = [Done(self._client_path(path) if path else change.path, stat) for change, (path, stat) in pairs]
+        with suppress(LinkLost):  # the changes were made, with or without their stats
+            self._add_missing_stats(changes, results)
+        return results
+
+    def set_acl(self, path: str, acl: Sequence[Acl], version: int) -> Stat:
+        return self._request_change(bulk.SetAcl(self._server_path(path), acl, version), path)
+
+    def _change_path(self, change: Change) -> str:
+        """Return the server path. A sequential `/` keeps its slash, or the znode would land outside the chroot."""
+        if isinstance(change, Create) and change.mode.is_sequential:
+            return self.chroot + change.path
+        return self._server_path(change.path)
+
+    def _add_missing_stats(self, changes: Sequence[Change], results: list[Done]) -> None:
+        """Look up created znodes: before 3.7.2 and 3.8.2, a transaction returns no stat for them (ZOOKEEPER-4026)."""
+        missing = [i for i, change in enumerate(changes) if isinstance(change, Create) and results[i].stat is None]
+        for index, stat in zip(missing, self.stats([results[i].path for i in missing]), strict=True):
+            if isinstance(stat, Stat):
+                results[index] = Done(results[index].path, stat)
+
+    def _request_change(self, request: object, path: str) -> Any:
+        pending = self._send(lambda client: client.request(request))
         try:
-            return self._sure(self._answer(pending, path))
+            return self._wait(pending, path)
         except LinkLost as lost:
             raise LinkLost(lost.reason, sent=True) from None
 
-    @staticmethod
-    def _sure(found: T | ZnodeError) -> T:
-        if isinstance(found, ZnodeError):
-            raise found
-        return found
+
+def _error(path: str, code: int) -> ZnodeError:
+    reason = _REASONS.get(code, Why.OTHER)
+    return ZnodeError(path, reason, f"code {code}" if reason is Why.OTHER else "")
 
 
-def _requests(values: Sequence[str], lists: Sequence[str]) -> Iterator[tuple[Sequence[str], Sequence[str]]]:
-    """Split where one request would be more than a server takes."""
-    longest = 3 * max(map(len, (*values, *lists)), default=0) + 16
-    if longest * (len(values) + len(lists)) <= PACKET:
-        yield values, lists
+def _change_error(change: Change, code: int) -> ZnodeError:
+    if isinstance(change, Create) and change.mode.has_ttl and _REASONS.get(code) is Why.UNKNOWN:
+        return ZnodeError(change.path, Why.UNKNOWN, "a TTL needs zookeeper.extendedTypesEnabled=true on the servers")
+    return _error(change.path, code)
+
+
+def _with_errors(replies: Sequence[T | Refused], paths: Sequence[str]) -> list[T | ZnodeError]:
+    pairs = zip(replies, paths, strict=True)
+    return [_error(path, reply) if isinstance(reply, Refused) else reply for reply, path in pairs]
+
+
+def _split_reads(values: Sequence[str], lists: Sequence[str]) -> Iterator[bulk.Reads]:
+    """Yield as many requests as it takes to keep each below MAX_READ_REQUEST."""
+    longest = 3 * max(map(len, (*values, *lists))) + 16
+    if longest * (len(values) + len(lists)) <= MAX_READ_REQUEST:
+        yield bulk.Reads(values, lists)
         return
-    each = max(1, PACKET // longest)
-    for start in range(0, len(values), each):
-        yield values[start : start + each], ()
-    for start in range(0, len(lists), each):
-        yield (), lists[start : start + each]
+    per_request = max(1, MAX_READ_REQUEST // longest)
+    for start in range(0, len(values), per_request):
+        yield bulk.Reads(values[start : start + per_request], ())
+    for start in range(0, len(lists), per_request):
+        yield bulk.Reads((), lists[start : start + per_request])

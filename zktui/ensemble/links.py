@@ -5,17 +5,17 @@ from __future__ import annotations
 import re
 import socket
 import ssl
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Dialer, DialError
-from zktui.core.ports.znodes import Access, Link, LinkLost, Tls, ZnodeError
+from zktui.core.ports.znodes import Access, Link, LinkLost, Tls
 from zktui.core.zookeeper import DEFAULT_CLIENT_PORT, Ensemble
 from zktui.ensemble import bulk
 from zktui.ensemble.asking import NoAnswer, ask
 from zktui.ensemble.frames import Framed
-from zktui.ensemble.link import SessionLink
+from zktui.ensemble.link import LinkSetup, SessionLink, WritableSessionLink
 from zktui.ensemble.sasl import DigestMd5, Impostor
 from zktui.ensemble.session import Refusal, Session, SessionLost
 from zktui.ensemble.words import parse_clients
@@ -137,8 +137,9 @@ def _first(dialer: Dialer, members: Sequence[tuple[PodKey, int]], access: Access
     told: list[str] = []
     past: Link | None = None
     for pod, port in members:
+        open_session = partial(_session, dialer, pod, port, access)
         try:
-            link = _open(dialer, pod, port, access, (place, chroot, partial(_clients, dialer, members)))
+            link = _open(LinkSetup(open_session, access, place, chroot, partial(_clients, dialer, members)))
         except (SessionLost, Refusal, Impostor) as error:
             told.append(f"{pod.name}: {error}")
             continue
@@ -166,25 +167,14 @@ def _clients(dialer: Dialer, members: Sequence[tuple[PodKey, int]]) -> dict[str,
     return found
 
 
-_About = tuple[str, str, Callable[[], Mapping[str, str]]]
-
-
-def _open(dialer: Dialer, pod: PodKey, port: int, access: Access, about: _About) -> Link:
-    place, chroot, clients = about
-    session = _session(dialer, pod, port, access)
-    link = SessionLink(session, place, chroot, clients=clients)
+def _open(setup: LinkSetup) -> Link:
+    """Return a link that has answered one request: a server may accept a session and then refuse all of them."""
+    link = WritableSessionLink(setup) if setup.access.writable else SessionLink(setup)
     try:
-        link.read(("/",))
-    except (LinkLost, ZnodeError):
-        # A server before 3.6 ends the session of whoever asks for several things at once.
-        session.close()
-        session = _session(dialer, pod, port, access)
-        link = SessionLink(session, place, chroot, together=False, clients=clients)
-        try:
-            link.read(("/",))
-        except LinkLost as lost:
-            session.close()
-            raise SessionLost(lost.reason.removeprefix(f"{pod.name}: ")) from None
+        link.stats(("/",), timeout=CONNECT_TIMEOUT)
+    except LinkLost as lost:
+        link.close()
+        raise SessionLost(lost.reason.removeprefix(f"{link.through}: ")) from None
     return link
 
 

@@ -37,13 +37,11 @@ from zktui.headless.output import warn
 from zktui.headless.status import nothing_found, settle
 from zktui.headless.znode_print import Out
 from zktui.session import Session
-from zktui.znodes.change import NotAllowed
+from zktui.znodes.errors import ChangeRefused, InvalidExport, StorageError
 from zktui.znodes.pace import Pace, Stopped
 from zktui.znodes.reader import preferred
-from zktui.znodes.records import NotAnExport
-from zktui.znodes.saved import CanNotSave
 
-OpenLink = Callable[[str], Link]
+OpenLink = Callable[[str, Access], Link]
 """A new session through the member of that name; through any where it is empty. It blocks."""
 PATIENCE = 5.0
 """Seconds after Ctrl-C for the answer to what was sent last."""
@@ -59,16 +57,18 @@ class Request:
     json: bool = False
     rate: float | None = None
     """Znodes a second."""
-    read_only: bool = False
+    read_only_reason: str = ""
+    """Empty if changes are allowed."""
     way: tuple[str, ...] = ()
     """Flags that lead to the same ensemble as the same user."""
+    access: Access = Access()
 
 
 class Desk:
     """Where one command works, in a thread of its own."""
 
     def __init__(self, open_link: OpenLink, request: Request, loop: asyncio.AbstractEventLoop | None) -> None:
-        self.open = open_link
+        self._open = open_link
         self.request = request
         self.stop = threading.Event()
         self.out = Out(json=request.json)
@@ -84,10 +84,16 @@ class Desk:
 
     def link(self, member: str = "") -> Link:
         """A session, closed with the desk. Says so where it reads from the past."""
-        link = self.open(member or self.request.member)
+        link = self._open(member or self.request.member, self.request.access)
         self._links.append(link)
         if link.read_only:
             warn(f"{printable(link.through)} has no quorum: it answers reads alone, and what it tells may be old.")
+        return link
+
+    def writable_link(self) -> Link:
+        """Open a session that can change data, for `execute`. It is closed when the command ends."""
+        link = self._open(self.request.member, replace(self.request.access, writable=True))
+        self._links.append(link)
         return link
 
     def pace(self, rate: float, verb: str = "read") -> Pace:
@@ -102,7 +108,7 @@ class Desk:
         shown = sys.stderr.isatty() and not streams.is_plain() and (verb != "read" or not sys.stdout.isatty())
         if shown and now - max(self._shown, self._began + 1.0) >= _PROGRESS:
             self._shown = now
-            streams.put_error(f"\r\x1b[K{pace.read:,} znodes {verb}  {printable(pace.at)[:60]}")
+            streams.put_error(f"\r\x1b[K{pace.read:,} {verb}  {printable(pace.at)[:60]}")
 
     def ask(self, question: str, yes: bool, answer: str) -> bool:
         """Whether a person typed just that answer. `yes` skips the question."""
@@ -110,7 +116,9 @@ class Desk:
         if yes:
             return True
         if self._loop is None or not interactive():
-            raise UsageError("Nobody is there to confirm it; nothing was changed.", "Give --yes to go on without.")
+            raise UsageError(
+                "There is no terminal to confirm on. Nothing was changed.", "Use --yes to skip the question."
+            )
         self.out.flush()
         streams.put(f"{question} ")
         self.asking = True
@@ -170,7 +178,7 @@ def _carry_out(desk: Desk, work: Work) -> int:
         code = work(desk)
     except Stopped:
         return EXIT_FAILED if streams.is_lost() else EXIT_INTERRUPTED
-    except (TreeError, NotAllowed, NotAnExport, CanNotSave) as error:
+    except (TreeError, ChangeRefused, InvalidExport, StorageError) as error:
         raise failure(error) from error
     except OSError as error:
         raise ZktuiError(f"{error.filename or 'A file'}: {error.strerror or error}.") from error
@@ -191,7 +199,9 @@ def failure(error: Exception) -> ZktuiError:
         if error.sent:
             return Blocked(said, "What was sent last may have been done: look before you try again.")
         return ConnectionFailed(said)
-    return Blocked(said, "Nothing was changed.") if isinstance(error, NotAllowed | CanNotSave) else ZktuiError(said)
+    if isinstance(error, ChangeRefused):
+        return Blocked(said, f"Nothing was changed. {printable(error.hint)}")
+    return ZktuiError(said, "Nothing was changed." if isinstance(error, InvalidExport) else "")
 
 
 def code_of(error: Exception | None) -> int:
@@ -205,7 +215,7 @@ def code_of(error: Exception | None) -> int:
     return EXIT_BLOCKED
 
 
-async def through(session: Session, access: Access, request: Request, work: Work) -> int:
+async def through(session: Session, request: Request, work: Work) -> int:
     """Work on the one ensemble that is meant. Raises ZktuiError."""
     await settle(session, "what is there is used", lambda view: view.loaded)
     found = list(session.store.view().ensembles)
@@ -218,20 +228,20 @@ async def through(session: Session, access: Access, request: Request, work: Work
     if links is None:
         raise ZktuiError("There is no way to the servers here.")
 
-    def open_link(member: str) -> Link:
+    def open_link(member: str, access: Access) -> Link:
         """As the pods are by then."""
         now = session.store.view().ensembles
         view = next((each for each in now if each.key == found[0].key), found[0])
         return links.open(view.ensemble, _pods(view, member), access)
 
     # The context may be read-only by the configuration file.
-    return await attend(open_link, replace(request, read_only=request.read_only or session.settings.read_only), work)
+    return await attend(open_link, replace(request, read_only_reason=session.settings.read_only_reason), work)
 
 
 def offline(request: Request, work: Work) -> int:
     """What needs no ensemble."""
 
-    def nowhere(_: str) -> Link:
+    def nowhere(_member: str, _access: Access) -> Link:
         raise LinkLost("there is no ensemble here")
 
     return _carry_out(Desk(nowhere, request, None), work)

@@ -10,10 +10,10 @@ from zktui import streams
 from zktui.core.documents import as_json
 from zktui.core.text import printable
 from zktui.core.zookeeper import Stat
-from zktui.znodes.acls import told
+from zktui.znodes.acls import format_entry, is_masked
 from zktui.znodes.kinds import session_of
 from zktui.znodes.pace import Stopped
-from zktui.znodes.records import Record, fields
+from zktui.znodes.records import Record, encode_record
 
 _CHUNK = 1 << 16
 _OFTEN = 0.1
@@ -69,13 +69,15 @@ class Out:
 
 def document(record: Record, path: str, *, data: bool) -> dict[str, object]:
     """A znode; its keys are stable. With `data` also `text`, or `base64` where it is no UTF-8."""
-    known = fields(record)
+    known = encode_record(record)
     found: dict[str, object] = {"path": path, **(stat_document(record.stat) if record.stat is not None else {})}
     if data:
         found |= {key: known[key] for key in ("text", "base64") if key in known}
         found["null"] = record.data is None and not record.problem
     if record.acl is not None:
-        found["acl"] = [told(entry) for entry in record.acl]
+        found["acl"] = [format_entry(entry) for entry in record.acl]
+        if is_masked(record.acl):
+            found["aclMasked"] = True
     if record.problem:
         found["unread"] = record.problem
     return found

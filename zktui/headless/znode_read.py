@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import queue
-import re
 import time
 from datetime import UTC, datetime
 
@@ -18,15 +17,15 @@ from zktui.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN
 from zktui.headless.output import table, warn
 from zktui.headless.znode import Desk
 from zktui.headless.znode_print import document, moment, stat_document
-from zktui.znodes.acls import told
-from zktui.znodes.change import current
+from zktui.znodes.acls import format_entry
+from zktui.znodes.fetch import ZnodeState, fetch_znode, is_readable
 from zktui.znodes.kinds import session_of
 from zktui.znodes.pace import RATE, Pace
 from zktui.znodes.paths import name_of
-from zktui.znodes.records import record_of
-from zktui.znodes.search import Usage, Wanted, find, grep, usage
-from zktui.znodes.text import size, stat_rows
-from zktui.znodes.walk import Found, walk
+from zktui.znodes.records import to_record
+from zktui.znodes.search import SearchPattern, Usage, Wanted, find, grep, usage
+from zktui.znodes.text import UNREADABLE_NOT_WATCHED, size, stat_rows
+from zktui.znodes.walk import walk
 
 _TICK = 0.2
 
@@ -39,7 +38,7 @@ def ls(desk: Desk, path: str, *, long: bool = False) -> int:
         next(found)
         for each in found:
             if out.json:
-                out.document(document(record_of(each, None, each.path), each.path, data=False))
+                out.document(document(to_record(each), each.path, data=False))
             else:
                 out.line(f"{_row(each)}  {name_of(each.path)}")
         return _complete(pace)
@@ -51,7 +50,7 @@ def ls(desk: Desk, path: str, *, long: bool = False) -> int:
     return EXIT_DONE
 
 
-def _row(found: Found) -> str:
+def _row(found: ZnodeState) -> str:
     stat = found.stat
     if found.problem and not stat.czxid:
         return f"{'?':>10} {'?':>9} {'?':>6}  {found.problem:<20}"
@@ -65,7 +64,7 @@ def tree(desk: Desk, path: str, *, depth: int | None = None) -> int:
     pace = desk.pace(RATE)
     for found in walk(desk.link(), path, pace, depth=depth):
         if desk.out.json:
-            desk.out.document(document(record_of(found, None, found.path), found.path, data=False))
+            desk.out.document(document(to_record(found), found.path, data=False))
             continue
         level = 0 if found.path == "/" else found.path.count("/") - base
         name = found.path if level == 0 else name_of(found.path)
@@ -80,7 +79,7 @@ def get(desk: Desk, path: str) -> int:
     """Its data and nothing else."""
     link = desk.link()
     if desk.out.json:
-        desk.out.document(document(current(link, path), path, data=True))
+        desk.out.document(document(to_record(fetch_znode(link, path)), path, data=True))
         return EXIT_DONE
     (value,), _ = link.read((path,))
     if isinstance(value, ZnodeError):
@@ -93,17 +92,30 @@ def get(desk: Desk, path: str) -> int:
 
 
 def stat(desk: Desk, path: str) -> int:
-    record = current(desk.link(), path)
-    assert record.stat is not None, "it was just read"
+    link = desk.link()
+    znode = fetch_znode(link, path, value=False)
+    znode = znode._replace(data=b"") if znode.stat.data_length else fetch_znode(link, path)  # null, or only empty?
     if desk.out.json:
-        desk.out.document(document(record, path, data=False))
+        desk.out.document(document(to_record(znode), path, data=False))
         return EXIT_DONE
-    entries = tuple(told(entry) for entry in record.acl or ())
-    rows = stat_rows(Znode(path, record.data, record.stat, entries), time.time())
+    rows = stat_rows(Znode(path, znode.data, znode.stat, tuple(map(format_entry, znode.acl or ()))), time.time())
     desk.out.line(path)
     for name, value in rows:
         desk.out.line(f"  {name:<15} {value}")
     return EXIT_DONE
+
+
+def show_acl(desk: Desk, path: str, *, recursive: bool) -> int:
+    """Print one entry per line. With `recursive`, each line starts with the path."""
+    link, pace = desk.link(), desk.pace(RATE)
+    for znode in walk(link, path, pace, acls=True) if recursive else [fetch_znode(link, path, value=False)]:
+        entries = [format_entry(entry) for entry in znode.acl or ()]
+        if not desk.out.json:
+            for entry in entries:
+                desk.out.line(f"{znode.path}  {entry}" if recursive else entry)
+        elif znode.acl is not None:
+            desk.out.document({"path": znode.path, "acl": entries, "aclVersion": znode.stat.aversion})
+    return _complete(pace)
 
 
 def whoami(desk: Desk) -> int:
@@ -118,18 +130,18 @@ def whoami(desk: Desk) -> int:
 
 def search(desk: Desk, path: str, wanted: Wanted) -> int:
     pace = desk.pace(RATE)
-    for found in find(walk(desk.link(), path, pace), wanted):
+    for found in find(walk(desk.link(), path, pace, values=bool(wanted.value)), wanted):
         if desk.out.json:
-            desk.out.document(document(record_of(found, None, found.path), found.path, data=False))
+            desk.out.document(document(to_record(found), found.path, data=False))
         else:
             desk.out.line(found.path)
     return _complete(pace)
 
 
-def match(desk: Desk, path: str, pattern: re.Pattern[bytes], *, names: bool = False) -> int:
+def match(desk: Desk, path: str, pattern: SearchPattern[bytes], *, names: bool = False) -> int:
     """Lines of values; `names`: only which znodes have one. As grep(1): 1 where nothing matches."""
     pace, any_hit, last = desk.pace(RATE), False, ""
-    for hit in grep(walk(desk.link(), path, pace), pattern):
+    for hit in grep(walk(desk.link(), path, pace, values=True), pattern):
         any_hit = True
         if names and hit.path == last:
             continue
@@ -187,6 +199,9 @@ class _Event:
 def watch(desk: Desk, path: str) -> int:
     """Everything that happens at and below it, until Ctrl-C. A lost session is opened anew, and that is said."""
     link = desk.link()
+    warn(f"Note: {UNREADABLE_NOT_WATCHED}")
+    if not is_readable(link, path):
+        warn(f"The ACL of {printable(path)} forbids reading it, so expect no events for it. Log in with --auth.")
     while True:
         events: queue.SimpleQueue[_Event] = queue.SimpleQueue()
         link.watch(path, lambda what, where, to=events: to.put(_Event(what, where, time.time())))

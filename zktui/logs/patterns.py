@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import time
-from typing import Protocol, cast
 
 from zktui.errors import UsageError
+from zktui.timed_regex import compile_regex
 
 LONGEST = 1_000
 """Characters of an expression."""
@@ -16,14 +16,6 @@ ALLOWANCE = 25e-6
 DEBT = 0.25
 SAMPLED = 16
 """One of so many searches is timed."""
-
-
-class _Found(Protocol):
-    def span(self) -> tuple[int, int]: ...
-
-
-class _Compiled(Protocol):
-    def search(self, string: str, pos: int = 0, *, timeout: float) -> _Found | None: ...
 
 
 class Expression:
@@ -41,15 +33,8 @@ class Expression:
         self._calls = 0
         if len(text) > LONGEST:
             raise UsageError(f"A regular expression may have {LONGEST} characters.", "Use a shorter one.")
-        import regex  # noqa: PLC0415  # only who searches by one pays for it
-
-        flags = regex.MULTILINE | (regex.IGNORECASE if text == text.lower() else 0)
-        try:
-            self._compiled = cast(_Compiled, regex.compile(text, flags))
-        except (regex.error, RecursionError, OverflowError, MemoryError) as error:
-            raise UsageError(
-                f"{text!r} is no regular expression: {error}.", "Escape signs that are meant as such by \\."
-            ) from None
+        hint = "Escape signs that are meant as such by \\."
+        self._compiled = compile_regex(text, hint, ignore_case=text == text.lower())
 
     def find(self, text: str, start: int = 0) -> tuple[int, int] | None:
         """The first match from `start` on; None where there is none, and always once it was given up."""

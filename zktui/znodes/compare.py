@@ -6,7 +6,7 @@ import enum
 from collections.abc import Iterable, Iterator
 
 from zktui.core.frozen import frozen
-from zktui.znodes.acls import same
+from zktui.znodes.acls import is_known_to_differ
 from zktui.znodes.paths import steps
 from zktui.znodes.records import Record
 
@@ -32,7 +32,7 @@ class Difference:
 
 
 def compare(left: Iterable[Record], right: Iterable[Record]) -> Iterator[Difference]:
-    """Both in the order of `walk`, which every export has."""
+    """Yield the differences. Both sides must be in the order of `walk`, as `export` and `load_export` return them."""
     lefts, rights = iter(left), iter(right)
     one, other = next(lefts, None), next(rights, None)
     while one is not None or other is not None:
@@ -55,7 +55,7 @@ def differences(one: Record, other: Record) -> tuple[Differs, ...]:
     found: list[Differs] = []
     if one.data != other.data:
         found.append(Differs.DATA)
-    if one.acl is not None and other.acl is not None and not same(one.acl, other.acl):
+    if one.acl is not None and other.acl is not None and is_known_to_differ(one.acl, other.acl):
         found.append(Differs.ACL)
     if one.owner != other.owner:
         found.append(Differs.OWNER)

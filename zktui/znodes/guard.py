@@ -1,17 +1,15 @@
-"""Znodes by which their users would lose a cluster, wherever their chroot is.
+"""Recognises znodes that other systems cannot lose, and the subtree that ZooKeeper reserves for itself.
 
-They are known by how their paths end. Who deletes one, or what is above it, has to name it (`--unprotect PATH`); what
-ZooKeeper keeps for itself can't be deleted or changed at all.
+A protected znode is recognised by the end of its path on the server. The user has to name it (`--unprotect PATH`) to
+change or delete it. The reserved subtree cannot be changed at all.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from zktui.znodes.paths import inside, moved
 
-from zktui.znodes.paths import inside, steps
-
-OWN = "/zookeeper"
-_WHOSE: dict[tuple[str, ...], str] = {
+RESERVED = "/zookeeper"
+_PROTECTED: dict[tuple[str, ...], str] = {
     ("brokers", "ids"): "Kafka's brokers",
     ("brokers", "topics"): "Kafka's topics and where their partitions are",
     ("cluster", "id"): "the id of a Kafka cluster, without which no broker starts",
@@ -37,20 +35,23 @@ _WHOSE: dict[tuple[str, ...], str] = {
     ("nifi",): "the state of a NiFi cluster",
     ("mesos",): "a Mesos cluster",
 }
-_LONGEST = max(map(len, _WHOSE))
+_LONGEST_SUFFIX = max(map(len, _PROTECTED))
 
 
-def whose(path: str) -> str:
-    """What would be lost with this very znode, in words; empty for others."""
-    last = steps(path)
-    return next((_WHOSE[tail] for n in range(1, _LONGEST + 1) if (tail := tuple(last[-n:])) in _WHOSE), "")
+def server_path(chroot: str, path: str) -> str:
+    return moved(path, chroot or "/")
 
 
-def closed(path: str) -> bool:
-    """ZooKeeper keeps it for itself: membership, quotas."""
-    return inside(path, OWN)
+def protection_reason(chroot: str, path: str) -> str:
+    """Return what the znode holds if it is protected, or ""."""
+    names = tuple(server_path(chroot, path).rsplit("/", _LONGEST_SUFFIX)[1:])
+    return next((_PROTECTED[names[start:]] for start in range(len(names)) if names[start:] in _PROTECTED), "")
 
 
-def held(paths: Iterable[str], named: Collection[str] = ()) -> dict[str, str]:
-    """Those of the paths that are protected and were not named, with what would be lost."""
-    return {path: why for path in paths if path not in named and (why := whose(path))}
+def is_reserved(chroot: str, path: str) -> bool:
+    return inside(server_path(chroot, path), RESERVED)
+
+
+def reserved_roots(chroot: str) -> tuple[str, ...]:
+    """Return the path of the reserved subtree as seen under `chroot`, if it is visible there."""
+    return {"": (RESERVED,), RESERVED: ("/",)}.get(chroot, ())

@@ -12,8 +12,10 @@ __all__ = ["inside", "join", "moved", "name_of", "parent_of", "problem", "steps"
 _REFUSED = re.compile("[\0-\x1f\x7f-\x9f\ud800-\uf8ff\ufff0-\uffff\U00010000-\U0010ffff]")
 
 
-def problem(path: str) -> str:
-    """Why ZooKeeper takes no such path, in one phrase; empty when it does."""
+def problem(path: str, *, sequential: bool = False) -> str:
+    """Return why ZooKeeper would reject the path, or "". A `sequential` one is a prefix, and may end with a slash."""
+    if sequential:
+        path += "0"
     if not path.startswith("/"):
         return "a path begins with /"
     if path == "/":

@@ -1,108 +1,92 @@
-"""Znodes as lines of JSON: what an export is made of, and what is saved before a change.
+"""The export format: one JSON object per line.
 
-The first line tells what it is, the last one how many there are, so that a file that was cut off is noticed. Data is
-`text` where it is UTF-8 and else `base64`; a znode with neither has no data (null). An ACL that lets everybody do
-everything is left out.
+The first line names the format and the last holds the count, so that a truncated file is detected. Data is `text` if it
+is UTF-8 and `base64` otherwise; a znode with neither has null data. The open ACL is omitted.
 """
 
 from __future__ import annotations
 
 import base64
-import binascii
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from itertools import islice
-from typing import cast
+from typing import TypeVar, cast
 
 from zktui.core.frozen import frozen
-from zktui.core.ports.znodes import Acl, Acls, Link, Why, ZnodeError
+from zktui.core.ports.znodes import Acl, Link
 from zktui.core.zookeeper import Stat
-from zktui.znodes.acls import OPEN, NotAnAcl, parse_all, told
+from zktui.znodes.acls import OPEN, InvalidAcl, format_entry, is_masked, parse_acl
+from zktui.znodes.errors import InvalidExport
+from zktui.znodes.fetch import ZnodeState
+from zktui.znodes.guard import reserved_roots
 from zktui.znodes.kinds import session_of
 from zktui.znodes.pace import Pace
 from zktui.znodes.paths import problem, under
-from zktui.znodes.walk import Found, walk
+from zktui.znodes.walk import walk
 
 FORMAT = "zktui/znodes/v1"
-_TOGETHER = 1_000
-_SIZE = 4 << 20
+MAX_LINE = 64 << 20
+"""Bytes in one line."""
+_MAX_STRUCTURE = 200_000
+"""Bytes of a line outside its strings. Parsing takes dozens of times as much memory for these."""
+_EXPECTED = f"Only the output of `zktui znode export` can be read (format {FORMAT}, one JSON object per line)."
+_TYPE_NAMES: dict[type, str] = {str: "a string", list: "a list of strings", int: "a whole number"}
 
 Fields = Mapping[str, object]
-
-
-class NotAnExport(ValueError):
-    """The message is one sentence for people."""
+T = TypeVar("T")
 
 
 @frozen
 class Record:
-    """A znode apart from any server. `path` is as seen from the top of what was exported, which is / itself."""
+    """A znode apart from any server. Its path is relative to the top of the export, which is `/`."""
 
     path: str
     data: bytes | None
     acl: tuple[Acl, ...] | None = OPEN
-    """None: it was not asked for."""
+    """None if it was not requested or not readable."""
     owner: str = ""
     """The session of an ephemeral znode."""
     problem: str = ""
-    """Why it could not be read: it has neither data nor ACL then."""
+    """The reason why its data and its children could not be read."""
     stat: Stat | None = None
-    """Only where it was just read."""
+    """None if the record comes from a file."""
 
 
 def export(
     link: Link, top: str = "/", pace: Pace | None = None, *, acls: bool = True, without: Collection[str] = ()
 ) -> Iterator[Record]:
-    """A subtree, parents first. Raises as `walk`."""
-    pace = pace or Pace()
-    found = walk(link, top, pace, without=without)
-    while group := _group(found):
-        entries = link.acls([each.path for each in group]) if acls else [None] * len(group)
-        for each, entry in zip(group, entries, strict=True):
-            if isinstance(entry, ZnodeError) and entry.why is Why.GONE:
-                continue
-            yield record_of(each, entry, under(each.path, top))
+    """Yield a subtree, parents first, without ZooKeeper's reserved znodes. Raises what `walk` raises."""
+    excluded = (*reserved_roots(link.chroot), *without)
+    for znode in walk(link, top, pace, values=True, acls=acls, without=excluded):
+        yield to_record(znode, under(znode.path, top))
 
 
-def record_of(found: Found, entry: Acls | ZnodeError | None, path: str) -> Record:
-    acl = entry.entries if isinstance(entry, Acls) else None
-    why = found.problem or (entry.why.value if isinstance(entry, ZnodeError) else "")
-    return Record(path, found.data, acl, session_of(found.stat), why, found.stat)
+def to_record(znode: ZnodeState, path: str = "") -> Record:
+    return Record(path or znode.path, znode.data, znode.acl, session_of(znode.stat), znode.problem, znode.stat)
 
 
-def _group(found: Iterator[Found]) -> list[Found]:
-    """The next ones, whose data is not too much to be held at once."""
-    group: list[Found] = []
-    size = 0
-    for each in islice(found, _TOGETHER):
-        group.append(each)
-        size += len(each.data or b"")
-        if size >= _SIZE:
-            break
-    return group
-
-
-def lines(records: Iterable[Record], **about: str) -> Iterator[bytes]:
-    """A file's, with their line ends. `about` is kept in its first one."""
-    yield _line({"format": FORMAT, **about})
+def encode_export(records: Iterable[Record], **header: str) -> Iterator[bytes]:
+    """Yield the lines of an export, with their line ends."""
+    yield _encode_line({"format": FORMAT, **header})
     count = 0
     for record in records:
         count += 1
-        yield _line(fields(record))
-    yield _line({"end": count})
+        yield _encode_line(encode_record(record))
+    yield _encode_line({"end": count})
 
 
-def fields(record: Record) -> dict[str, object]:
+def encode_record(record: Record) -> dict[str, object]:
     document: dict[str, object] = {"path": record.path}
     if record.data is not None:
         try:
             document["text"] = record.data.decode()
         except UnicodeDecodeError:
             document["base64"] = base64.b64encode(record.data).decode()
-    if record.acl is not None and record.acl != OPEN:
-        document["acl"] = [told(entry) for entry in record.acl]
     if record.acl is None:
         document["acl"] = None
+    elif record.acl != OPEN:
+        document["acl"] = [format_entry(entry) for entry in record.acl]
+        if is_masked(record.acl):
+            document["aclMasked"] = True
     if record.owner:
         document["ephemeral"] = record.owner
     if record.problem:
@@ -110,55 +94,123 @@ def fields(record: Record) -> dict[str, object]:
     return document
 
 
-_encode = json.JSONEncoder(ensure_ascii=False).encode
+_encode_json = json.JSONEncoder(ensure_ascii=False).encode
 
 
-def _line(document: Fields) -> bytes:
+def _encode_line(document: Fields) -> bytes:
     try:
-        return _encode(document).encode() + b"\n"
+        return _encode_json(document).encode() + b"\n"
     except UnicodeEncodeError:
         return json.dumps(document).encode() + b"\n"
 
 
-def read_records(file: Iterable[bytes]) -> Iterator[Record]:
-    """Those of an export. Raises NotAnExport, also at its end when that is not the end that was written."""
-    raw = iter(file)
-    first = _document(next(raw, b""), 1)
-    if first.get("format") != FORMAT:
-        raise NotAnExport(f"This is no export of zktui: its first line does not say {FORMAT}.")
+def decode_export(lines: Iterable[bytes]) -> Iterator[tuple[int, Record]]:
+    """Yield each record with its line number. Raises InvalidExport, possibly after the last record."""
+    numbered = ((number, line) for number, line in enumerate(lines, 1) if len(line) > MAX_LINE or line.strip())
+    _check_header(*next(numbered, (0, b"")))
     count = 0
-    for number, line in enumerate(raw, 2):
-        document = _document(line, number)
-        if "end" in document:
-            if document["end"] != count:
-                raise NotAnExport(f"The export is damaged: it has {count} znodes and says {document['end']}.")
-            return
-        count += 1
-        yield record_from(document, f"Line {number}")
-    raise NotAnExport(f"The export was cut off after {count} znodes: its last line is missing.")
+    for number, line in numbered:
+        document = _decode_line(line, number)
+        if "format" in document:
+            raise _second_export(number)
+        if "end" not in document:
+            count += 1
+            yield number, decode_record(document, number)
+            continue
+        if (expected := _get(document, "end", int, number)) != count:
+            raise InvalidExport(f"Line {number} gives a count of {expected} znodes, but the export has {count}.")
+        for extra_number, extra in numbered:
+            if FORMAT.encode() in extra[:200]:
+                raise _second_export(extra_number)
+            raise InvalidExport(f"Line {extra_number} comes after the end of the export on line {number}. Remove it.")
+        return
+    raise InvalidExport(f"The export is truncated after {count} znodes: its last line is missing.")
 
 
-def record_from(document: Fields, where: str) -> Record:
-    """Raises NotAnExport."""
-    path, data = document.get("path"), document.get("text")
-    if not isinstance(path, str) or problem(path):
-        raise NotAnExport(f"{where} has no path that ZooKeeper takes.")
+def decode_record(document: Fields, line: int) -> Record:
+    """Return the record that `encode_record` wrote. Raises InvalidExport."""
+    path = _get(document, "path", str, line)
+    if path is None:
+        raise InvalidExport(f'Line {line} has no "path".')
+    if reason := problem(path):
+        raise InvalidExport(f'Line {line} has an invalid "path": {reason}.')
+    owner, unread = _get(document, "ephemeral", str, line), _get(document, "unread", str, line)
+    return Record(path, _decode_data(document, line), _decode_acl(document, line), owner or "", unread or "")
+
+
+def _decode_data(document: Fields, line: int) -> bytes | None:
+    text, encoded = _get(document, "text", str, line), _get(document, "base64", str, line)
+    if text is not None and encoded is not None:
+        raise InvalidExport(f'Line {line} has both "text" and "base64". Remove one of them.')
     try:
-        value = data.encode() if isinstance(data, str) else None
-        if isinstance(coded := document.get("base64"), str):
-            value = base64.b64decode(coded, validate=True)
-        entries = document.get("acl", [])
-        acl = None if entries is None else parse_all(cast("list[str]", entries)) or OPEN
-    except (NotAnAcl, binascii.Error, UnicodeEncodeError, TypeError, AttributeError) as error:
-        raise NotAnExport(f"{where} is damaged: {error}") from None
-    return Record(path, value, acl, str(document.get("ephemeral", "")), str(document.get("unread", "")))
+        if encoded is not None:
+            return base64.b64decode(encoded, validate=True)
+        return None if text is None else text.encode()
+    except ValueError as error:
+        raise InvalidExport(f'Line {line} has an invalid "{"base64" if text is None else "text"}": {error}.') from None
 
 
-def _document(line: bytes, number: int) -> Fields:
+def _decode_acl(document: Fields, line: int) -> tuple[Acl, ...] | None:
+    if "acl" not in document:
+        return OPEN
+    entries = cast("list[object] | None", _get(document, "acl", list, line))
+    if entries is None:
+        return None
+    if not all(isinstance(entry, str) for entry in entries):
+        raise _wrong_type("acl", list, line)
     try:
-        document: object = json.loads(line)
+        return parse_acl(cast("list[str]", entries)) or OPEN
+    except InvalidAcl as error:
+        raise InvalidExport(f'Line {line} has an invalid "acl": {error}') from None
+
+
+def _get(document: Fields, key: str, expected: type[T], line: int) -> T | None:
+    """Return the field, or None if it is absent or null. Raises InvalidExport if it has another type."""
+    value = document.get(key)
+    if value is not None and type(value) is not expected:
+        raise _wrong_type(key, expected, line)
+    return cast("T | None", value)
+
+
+def _wrong_type(key: str, expected: type, line: int) -> InvalidExport:
+    return InvalidExport(f'Line {line} has the wrong JSON type for "{key}": it must be {_TYPE_NAMES[expected]}.')
+
+
+def _second_export(line: int) -> InvalidExport:
+    return InvalidExport(f"Line {line} starts a second export. Split the file there, and use one export at a time.")
+
+
+def _check_header(number: int, line: bytes) -> None:
+    if not number:
+        raise InvalidExport(f"The file is empty. {_EXPECTED}")
+    if line.startswith((b"\xff\xfe", b"\xfe\xff")):
+        raise InvalidExport("Line 1 is UTF-16, but an export must be UTF-8. Convert it with iconv -f UTF-16 -t UTF-8.")
+    try:
+        header = _decode_line(line, number)
+    except InvalidExport as error:
+        raise InvalidExport(f"{error} {_EXPECTED}") from None
+    if header.get("format") != FORMAT:
+        raise InvalidExport(f"Line {number} is not the header of a zktui export. {_EXPECTED}")
+
+
+def _decode_line(line: bytes, number: int) -> Fields:
+    if len(line) > MAX_LINE:
+        raise InvalidExport(f"Line {number} is longer than the limit of {MAX_LINE >> 20} MiB.")
+    if len(line) > _MAX_STRUCTURE and _exceeds_structure_limit(line):
+        raise InvalidExport(f"Line {number} has more JSON structure than the limit of {_MAX_STRUCTURE:,} bytes.")
+    try:
+        document: object = json.loads(line.decode().removeprefix("\ufeff"))
+    except RecursionError:
+        raise InvalidExport(f"Line {number} is nested too deeply: the limit for an export is 2 levels.") from None
+    except UnicodeDecodeError:
+        raise InvalidExport(f"Line {number} is not valid UTF-8.") from None
     except ValueError:
         document = None
     if not isinstance(document, dict):
-        raise NotAnExport(f"Line {number} is no JSON object.")
+        raise InvalidExport(f"Line {number} is not a JSON object.")
     return cast("Fields", document)
+
+
+def _exceeds_structure_limit(line: bytes) -> bool:
+    unescaped = line.replace(b"\\\\", b"").replace(b'\\"', b"")
+    return unescaped.count(b'"') > _MAX_STRUCTURE or sum(map(len, unescaped.split(b'"')[::2])) > _MAX_STRUCTURE

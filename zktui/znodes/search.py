@@ -3,15 +3,44 @@
 from __future__ import annotations
 
 import fnmatch
-import re
+import time
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import AnyStr, Generic, NamedTuple
 
 from zktui.core.frozen import frozen
+from zktui.errors import UsageError
+from zktui.timed_regex import compile_regex
+from zktui.znodes.fetch import ZnodeState
 from zktui.znodes.kinds import Kind, kind_of, session_of
 from zktui.znodes.paths import inside, name_of
-from zktui.znodes.walk import Found
+
+SEARCH_BUDGET = 2.0
+"""Seconds of processor time that a pattern may use beyond its allowance."""
+_ALLOWANCE_PER_SEARCH = 100e-6
+_ALLOWANCE_PER_CHARACTER = 2e-6
+
+
+class SearchPattern(Generic[AnyStr]):
+    """A regular expression that fails when it keeps taking too long. Raises UsageError if it is invalid."""
+
+    def __init__(self, pattern: AnyStr, *, ignore_case: bool = False) -> None:
+        self._regex = compile_regex(pattern, "Use -F to search for plain text.", ignore_case=ignore_case)
+        self._budget = SEARCH_BUDGET
+
+    def search(self, text: AnyStr, path: str) -> tuple[int, int] | None:
+        """Return the span of the first match in `text`, which belongs to `path`. Raises UsageError on a timeout."""
+        timeout = self._budget + _ALLOWANCE_PER_SEARCH + len(text) * _ALLOWANCE_PER_CHARACTER
+        started = time.thread_time()
+        try:
+            match = self._regex.search(text, timeout=max(timeout, _ALLOWANCE_PER_SEARCH))
+        except (TimeoutError, MemoryError):
+            raise UsageError(
+                f"The search stopped at {path} because the pattern is too slow. The results are incomplete.",
+                "Simplify the pattern; nested repetition such as (a+)+ is the usual cause.",
+            ) from None
+        self._budget = min(SEARCH_BUDGET, timeout - (time.thread_time() - started))
+        return None if match is None else match.span()
 
 
 @frozen
@@ -34,13 +63,13 @@ class Wanted:
     before: float | None = None
 
 
-def find(walk: Iterable[Found], wanted: Wanted) -> Iterator[Found]:
+def find(walk: Iterable[ZnodeState], wanted: Wanted) -> Iterator[ZnodeState]:
     """Those that fit, as they are read. Capitals in the name count when there is one in the pattern."""
     tests = list(_tests(wanted))
     return (found for found in walk if all(test(found) for test in tests))
 
 
-def _tests(wanted: Wanted) -> Iterator[Callable[[Found], bool]]:
+def _tests(wanted: Wanted) -> Iterator[Callable[[ZnodeState], bool]]:
     if wanted.name:
         yield _named(wanted.name)
     if wanted.kind is not None:
@@ -60,13 +89,12 @@ def _tests(wanted: Wanted) -> Iterator[Callable[[Found], bool]]:
         yield lambda found: wanted.value in (found.data or b"")
 
 
-def _named(pattern: str) -> Callable[[Found], bool]:
+def _named(pattern: str) -> Callable[[ZnodeState], bool]:
     loose = pattern if any(sign in pattern for sign in "*?[") else f"*{pattern}*"
-    flags = 0 if pattern != pattern.lower() else re.IGNORECASE
-    fits = re.compile(fnmatch.translate(loose), flags).match
+    regex = SearchPattern(rf"\A{fnmatch.translate(loose)}", ignore_case=pattern == pattern.lower())
     if "/" in pattern:
-        return lambda found: fits(found.path) is not None
-    return lambda found: fits(name_of(found.path)) is not None
+        return lambda znode: regex.search(znode.path, znode.path) is not None
+    return lambda znode: regex.search(name_of(znode.path), znode.path) is not None
 
 
 class Hit(NamedTuple):
@@ -79,18 +107,18 @@ class Hit(NamedTuple):
     end: int = 0
 
 
-def grep(walk: Iterable[Found], pattern: re.Pattern[bytes]) -> Iterator[Hit]:
+def grep(walk: Iterable[ZnodeState], pattern: SearchPattern[bytes]) -> Iterator[Hit]:
     """Each line that matches. A value with a NUL in it is not text, as for grep(1)."""
     for found in walk:
         data = found.data
-        if not data or (first := pattern.search(data)) is None:
+        if not data or (first := pattern.search(data, found.path)) is None:
             continue
         if b"\0" in data:
-            yield Hit(found.path, 0, b"", first.start(), first.end())
+            yield Hit(found.path, 0, b"", *first)
             continue
         for number, line in enumerate(data.split(b"\n"), 1):
-            if (match := pattern.search(line)) is not None:
-                yield Hit(found.path, number, line, match.start(), match.end())
+            if (match := pattern.search(line, found.path)) is not None:
+                yield Hit(found.path, number, line, *match)
 
 
 @dataclass(slots=True)
@@ -112,7 +140,7 @@ class Usage:
         self.denied += other.denied
 
 
-def usage(walk: Iterable[Found], top: str, depth: int = 1) -> Iterator[Usage]:
+def usage(walk: Iterable[ZnodeState], top: str, depth: int = 1) -> Iterator[Usage]:
     """Of `top` and what is up to `depth` levels below it; children before their parents."""
     base = _level(top)
     above: list[Usage] = []
@@ -125,7 +153,7 @@ def usage(walk: Iterable[Found], top: str, depth: int = 1) -> Iterator[Usage]:
         counted.znodes += 1
         counted.size += found.stat.data_length
         counted.ephemerals += kind_of(found.stat) is Kind.EPHEMERAL
-        counted.denied += bool(found.problem and found.stat.children)
+        counted.denied += bool(found.problem and (found.stat.children or not found.stat.czxid))
     while above:
         yield _close(above)
 

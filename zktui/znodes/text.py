@@ -20,6 +20,7 @@ PRETTY = 4_000_000
 """Characters beyond which JSON is not indented: a small text can nest so deep that its indents fill the memory."""
 AUTOMATIC = 4 << 20
 """Bytes up to which JSON is indented without being asked for."""
+UNREADABLE_NOT_WATCHED = "Since 3.8.4 and 3.9.2, ZooKeeper reports no changes to znodes that your login cannot read."
 
 
 class Form(enum.StrEnum):

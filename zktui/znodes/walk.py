@@ -1,173 +1,172 @@
-"""Every znode of a subtree in order, parents first, thousands in one request, with little in memory."""
+"""Walks a subtree in sorted order, parents first, with few round trips and little memory."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
-from typing import NamedTuple
 
 from zktui.core.ordering import in_order
-from zktui.core.ports.znodes import Link, Value, Why, ZnodeError
-from zktui.core.zookeeper import Stat
+from zktui.core.ports.znodes import Link, Why, ZnodeError
+from zktui.znodes.acls import is_world_readable
+from zktui.znodes.fetch import MAX_BATCH, REPLY_BUDGET, ChildLister, ZnodeState, fetch_acls, fetch_stats, fetch_values
 from zktui.znodes.pace import Pace
 
-MOST = 2_000
-"""Znodes in one request."""
-_FIRST = 32
-_REPLY = 1 << 20
-"""Bytes of data that one request is meant to bring. How many znodes that are is learned as it goes."""
-_HELD = 4 * MOST
-"""Znodes that may wait for what comes before them."""
+_FIRST_BATCH = 32
+"""Znodes in the first round. Each round doubles it, so that the first results come at once."""
+_MAX_READ_AHEAD = 4 * MAX_BATCH
+"""Znodes that have been read and wait for earlier ones."""
 
 
-class Found(NamedTuple):
-    """One znode as it was read."""
+def walk(
+    link: Link,
+    top: str = "/",
+    pace: Pace | None = None,
+    *,
+    values: bool = False,
+    acls: bool = False,
+    depth: int | None = None,
+    without: Collection[str] = (),
+) -> Iterator[ZnodeState]:
+    """Yield `top` and its descendants, down to `depth` levels and except for the subtrees in `without`.
 
-    path: str
-    data: bytes | None
-    stat: Stat
-    problem: str = ""
-    """Why its data and its children could not be read. Servers before 3.9 tell its stat all the same."""
+    Only stats are read unless `values` or `acls` is set. With either, every unreadable znode is marked as such. The
+    order is that of `paths.steps`, and znodes that are deleted during the walk are left out.
+
+    Raises ZnodeError if `top` does not exist, LinkLost, and Stopped.
+    """
+    pace = pace or Pace()
+    for batch in _Walker(link, pace, depth, frozenset(without), acls=acls, probe=acls and not values).run(top):
+        size = 0
+        for znode in fetch_values(link, batch) if values else batch:
+            if znode is None:
+                continue
+            pace.denied += bool(znode.problem)
+            size += len(znode.data or b"")
+            if size >= REPLY_BUDGET // 4:
+                pace.spend(0, size)
+                size = 0
+            yield znode
+        if size:
+            pace.spend(0, size)
 
 
 @dataclass(slots=True)
-class _Names:
-    """Children to be read, from `at` on."""
+class _Siblings:
+    """Children whose stats have not been read yet, from `position` on."""
 
     prefix: str
     names: list[str]
     depth: int
-    at: int = 0
+    position: int = 0
 
 
 @dataclass(slots=True)
-class _Below:
-    """A znode whose children are to be listed."""
+class _Parent:
+    """A znode whose children have not been listed yet."""
 
-    path: str
+    znode: ZnodeState
     depth: int
 
 
 @dataclass(slots=True)
-class _Values:
-    """Where in the reply the values of these are."""
+class _StatRange:
+    """The position of some siblings among the stats of one round."""
 
     start: int
     end: int
     depth: int
 
 
-def walk(
-    link: Link, top: str = "/", pace: Pace | None = None, *, depth: int | None = None, without: Collection[str] = ()
-) -> Iterator[Found]:
-    """`top` and everything below it, down to `depth` levels. Subtrees in `without` are left out.
+class _Walker:
+    """Keeps the remaining work on a stack, next item on top. Each round reads as much of the top as fits."""
 
-    Names are in the order of their characters, so that two walks can be compared as they go. What is deleted
-    meanwhile is left out. Raises ZnodeError when there is no `top`, LinkLost, and Stopped.
-    """
-    return _Walk(link, pace or Pace(), depth, frozenset(without)).run(top)
-
-
-class _Walk:
-    """What is still to come lies on a stack, the next on top. A round reads as much of it as fits one request."""
-
-    def __init__(self, link: Link, pace: Pace, depth: int | None, without: frozenset[str]) -> None:
+    def __init__(
+        self, link: Link, pace: Pace, depth: int | None, without: frozenset[str], *, acls: bool, probe: bool
+    ) -> None:
+        """With `probe`, leaves are listed too, which shows whether they are readable without fetching their data."""
         self._link = link
         self._pace = pace
-        self._depth = depth
+        self._max_depth = depth
         self._without = without
-        self._room = _FIRST
-        self._work: list[Found | _Names | _Below] = []
+        self._fetch = fetch_acls if acls else fetch_stats
+        self._probe = probe
+        self._lister = ChildLister(link)
+        self._batch_size = _FIRST_BATCH
+        self._stack: list[ZnodeState | _Siblings | _Parent] = []
 
-    def run(self, top: str) -> Iterator[Found]:
+    def run(self, top: str) -> Iterator[list[ZnodeState]]:
         self._pace.check()
-        (first,), _ = self._link.read((top,))
-        if isinstance(first, ZnodeError) and first.why is not Why.DENIED:
-            raise first
-        work = self._work
-        work += reversed(self._found([top], [first], 0))
-        while work:
-            while work and isinstance(ready := work[-1], Found):
-                work.pop()
-                yield ready
-            if work:
-                self._round()
+        roots = self._fetch(self._link, [top])
+        if roots[0] is None:
+            raise ZnodeError(top, Why.GONE)
+        self._push(roots, 0)
+        stack = self._stack
+        while stack:
+            ready: list[ZnodeState] = []
+            while stack and isinstance(znode := stack[-1], ZnodeState):
+                ready.append(znode)
+                stack.pop()
+            yield ready
+            if stack:
+                self._read_round()
 
-    def _round(self) -> None:
-        taken: list[Found | _Below | _Values] = []
-        values: list[str] = []
-        lists: list[str] = []
-        held = weight = 0
-        work = self._work
-        while work and len(values) + len(lists) < self._room and held < _HELD and weight < 4 * _REPLY:
-            item = work.pop()
-            if isinstance(item, _Names):
-                room = self._room - len(values) - len(lists)
-                end = min(len(item.names), item.at + room)
-                taken.append(_Values(len(values), len(values) + end - item.at, item.depth))
-                values += [item.prefix + name for name in item.names[item.at : end]]
-                if end < len(item.names):
-                    item.at = end
-                    work.append(item)
-                continue
-            taken.append(item)
-            if isinstance(item, Found):
-                held += 1
-                weight += len(item.data or b"")
-            else:
-                lists.append(item.path)
-        found, below = self._link.read(values, lists)
-        size = sum(len(each.data or b"") for each in found if isinstance(each, Value))
-        self._learn(len(values), size)
-        self._put_back(taken, values, found, below)
-        self._pace.spend(len(values) + len(lists), size, (values or lists or [""])[-1])
-
-    def _put_back(
-        self,
-        taken: list[Found | _Below | _Values],
-        values: list[str],
-        found: list[Value | ZnodeError],
-        below: list[list[str] | ZnodeError],
-    ) -> None:
+    def _read_round(self) -> None:
+        taken, paths, parents = self._take()
+        znodes = self._fetch(self._link, paths)
+        child_lists = list(self._lister.fetch(parents))
         for item in reversed(taken):
-            if isinstance(item, Found):
-                self._work.append(item)
-            elif isinstance(item, _Values):
-                part = slice(item.start, item.end)
-                self._work += reversed(self._found(values[part], found[part], item.depth))
+            if isinstance(item, _StatRange):
+                self._push(znodes[item.start : item.end], item.depth)
+            elif isinstance(item, _Parent):
+                self._push_children(item, child_lists.pop())
             else:
-                names = below.pop()
-                if isinstance(names, ZnodeError):
-                    self._pace.denied += names.why is Why.DENIED  # it could be read a moment ago
-                elif names:
-                    prefix = item.path if item.path == "/" else f"{item.path}/"
-                    self._work.append(_Names(prefix, list(in_order(names)), item.depth + 1))
+                self._stack.append(item)
+        self._batch_size = min(MAX_BATCH, 2 * self._batch_size)
+        self._pace.spend(len(paths), at=paths[-1] if paths else "")
 
-    def _found(self, paths: list[str], found: list[Value | ZnodeError], depth: int) -> list[Found | _Names | _Below]:
-        """Each that is there, followed by its children's place."""
-        denied = [path for path, one in zip(paths, found, strict=True) if _is_denied(one)]
-        stats = dict(zip(denied, self._link.stats(denied), strict=True)) if denied else {}
-        deep = self._depth is None or depth < self._depth
-        rows: list[Found | _Names | _Below] = []
-        for path, one in zip(paths, found, strict=True):
-            if path in self._without:
+    def _take(self) -> tuple[list[ZnodeState | _Parent | _StatRange], list[str], list[ZnodeState]]:
+        """Pop one round of work. Return it, the paths to stat, and the znodes to list."""
+        taken: list[ZnodeState | _Parent | _StatRange] = []
+        paths: list[str] = []
+        parents: list[ZnodeState] = []
+        list_size = 0
+        stack = self._stack
+        while stack and (capacity := self._batch_size - len(paths) - len(parents)) and len(taken) < _MAX_READ_AHEAD:
+            item = stack[-1]
+            if isinstance(item, _Siblings):
+                names = item.names[item.position : item.position + capacity]
+                taken.append(_StatRange(len(paths), len(paths) + len(names), item.depth))
+                paths += [item.prefix + name for name in names]
+                item.position += len(names)
+                if item.position < len(item.names):
+                    break
+            elif isinstance(item, _Parent):
+                list_size += self._lister.estimate_size(item.znode)
+                if taken and list_size > REPLY_BUDGET:
+                    break
+                taken.append(item)
+                parents.append(item.znode)
+            else:
+                taken.append(item)
+            stack.pop()
+        return taken, paths, parents
+
+    def _push(self, znodes: list[ZnodeState | None], depth: int) -> None:
+        descend = self._max_depth is None or depth < self._max_depth
+        for znode in reversed(znodes):
+            if znode is None or znode.path in self._without:
                 continue
-            if isinstance(one, Value):
-                rows.append(Found(path, one.data, one.stat))
-                if one.stat.children and deep:
-                    rows.append(_Below(path, depth))
-            elif one.why is Why.DENIED:
-                self._pace.denied += 1
-                stat = stats[path]
-                rows.append(Found(path, None, stat if isinstance(stat, Stat) else Stat(), Why.DENIED.value))
-        return rows
+            must_list = znode.stat.children or (self._probe and not is_world_readable(znode.acl or ()))
+            self._stack.append(_Parent(znode, depth) if descend and must_list and not znode.problem else znode)
 
-    def _learn(self, count: int, size: int) -> None:
-        """How many fit the next request. It doubles at most, since the next ones may be larger."""
-        if count:
-            fitting = _REPLY * count // max(size, 1)
-            self._room = max(4, min(MOST, 2 * max(self._room, 1), fitting))
-
-
-def _is_denied(one: Value | ZnodeError) -> bool:
-    return isinstance(one, ZnodeError) and one.why is Why.DENIED
+    def _push_children(self, parent: _Parent, names: list[str] | ZnodeError) -> None:
+        znode = parent.znode
+        if isinstance(names, ZnodeError):
+            if names.denied:
+                self._stack.append(znode.as_denied())
+            elif not names.gone:
+                raise names
+            return
+        if names:
+            self._stack.append(_Siblings(znode.path.rstrip("/") + "/", list(in_order(names)), parent.depth + 1))
+        self._stack.append(znode)

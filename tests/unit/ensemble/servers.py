@@ -108,7 +108,7 @@ class ZooKeepers:
         admin: bool = False,
         options: tuple[str, ...] = (),
     ) -> None:
-        """With `admin` AdminServer listens, too. `options` are for the JVM."""
+        """With `admin`, AdminServer listens too. `options` are for the JVM, and override the defaults here."""
         self._options = options
         self._admin = admin
         self._found = found
@@ -135,7 +135,7 @@ class ZooKeepers:
             f"4lw.commands.whitelist={self._words}\njute.maxbuffer=67108864\n" + "\n".join(servers) + "\n"
         )
         java = [str(self._found.java), "-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
-        java += [*self._options, "-Djute.maxbuffer=67108864", "-cp", self._found.classpath]
+        java += ["-Djute.maxbuffer=67108864", *self._options, "-cp", self._found.classpath]
         self.started[name] = time.time()
         with (home / "out").open("ab") as out:
             self.processes[name] = subprocess.Popen(

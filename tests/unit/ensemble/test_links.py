@@ -42,7 +42,7 @@ def place(zookeepers: ZooKeepers) -> str:
     deadline = time.monotonic() + CLUSTER_DEADLINE
     while True:
         try:
-            link = connect(text, Access())
+            link = connect(text, Access(writable=True))
         except LinkLost:
             assert time.monotonic() < deadline
             time.sleep(0.2)
@@ -54,7 +54,7 @@ def place(zookeepers: ZooKeepers) -> str:
 
 @pytest.fixture
 def link(place: str) -> Iterator[Link]:
-    link = connect(f"{place}/links", Access(Login("digest", "alice", "pass:word")))
+    link = connect(f"{place}/links", Access(Login("digest", "alice", "pass:word"), writable=True))
     yield link
     link.close()
 
@@ -100,6 +100,7 @@ def test_acls_are_those_of_who_is_logged_in(place: str, link: Link) -> None:
     with pytest.raises(ZnodeError, match="it was changed in the meantime"):
         link.set_acl("/mine", OPEN, 0)
     stranger = connect(f"{place}/links", Access())
+    assert not hasattr(stranger, "commit") and not hasattr(stranger, "set_acl")
     (value,), _ = stranger.read(["/mine"])
     assert isinstance(value, ZnodeError) and value.why is Why.DENIED
     stranger.close()
@@ -171,7 +172,7 @@ class Old:
 
 def test_a_server_that_knows_no_multi_read_is_asked_one_by_one(zookeepers: ZooKeepers, place: str) -> None:
     old = Old(zookeepers.addresses["zk-0"])
-    link = connect(f"{old.address}/links", Access())
+    link = connect(f"{old.address}/links", Access(writable=True))
     try:
         done = link.commit([Create("/old", None, OPEN), *(Create(f"/old/{n}", b"x", OPEN) for n in range(500))])
         assert [one.stat is not None and one.stat.czxid > 0 for one in done] == [True] * 501

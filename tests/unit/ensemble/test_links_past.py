@@ -9,11 +9,14 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.unit.ensemble.servers import ZooKeepers
+from tests.unit.znodes.editing import AgreeingUser
 from zktui.core.ports.znodes import Access, Create, LinkLost, Why, ZnodeError
 from zktui.demo.node import zookeeper
 from zktui.ensemble.links import connect
 from zktui.znodes.acls import OPEN
-from zktui.znodes.change import Editor, NotAllowed
+from zktui.znodes.edit.delete import delete
+from zktui.znodes.edit.execute import WriteAccess, execute
+from zktui.znodes.errors import ChangeRefused
 
 SETTINGS = "srvr\nlocalSessionsEnabled=true"
 """Without local sessions a server that can't write opens none, whatever `readonlymode.enabled` says."""
@@ -37,18 +40,18 @@ def test_it_is_read_and_not_changed(
     try:
         while link is None:
             try:
-                link = connect(hosts, Access())
+                link = connect(hosts, Access(writable=True))
             except LinkLost:
                 assert time.monotonic() < deadline
                 time.sleep(0.2)
         assert link.read_only
         (value,), _ = link.read(["/zookeeper"])
         assert not isinstance(value, ZnodeError)
-        with pytest.raises(NotAllowed, match="has no quorum and answers reads alone"):
-            Editor(link, tmp_path, "")
         with pytest.raises(ZnodeError) as refused:
             link.commit([Create("/b", b"", OPEN)])
         assert refused.value.why is Why.READ_ONLY
-        link.close()
+        with pytest.raises(ChangeRefused, match="has no quorum and is read-only"):
+            execute(delete("/b"), link, AgreeingUser(), WriteAccess(lambda: link, tmp_path))
+        assert not link.alive
     finally:
         servers.stop()

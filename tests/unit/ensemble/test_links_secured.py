@@ -88,9 +88,9 @@ def mine(tmp_path: Path, authority: Authority) -> Tls:
 
 @pytest.mark.sample
 def test_a_client_with_a_certificate_reads_many_znodes(front: Front, mine: Tls) -> None:
-    link = connect(f"127.0.0.1:{front.port}/links", Access(tls=mine))
+    link = connect(f"127.0.0.1:{front.port}/links", Access(tls=mine, writable=True))
     link.commit([Create("/tls", None, OPEN), *(Create(f"/tls/{n}", b"x" * 600, OPEN) for n in range(200))])
-    assert len(list(walk(link, "/tls", Pace(1e9)))) == 201
+    assert len(list(walk(link, "/tls", Pace(1e9), values=True))) == 201
     assert len(link.acls([f"/tls/{n}" for n in range(200)])) == 200
     link.close()
 

@@ -20,14 +20,15 @@ from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, RealClock, ZooKeepers, left_behind, make_ensemble, make_pod
 from zktui.core.deltas import Polled
 from zktui.core.kube import Pod
-from zktui.core.ports import Answer, TreeError, Unanswered
+from zktui.core.ports import Answer, Tree, TreeError, Unanswered
 from zktui.core.quorum import Health, judge, members_of
 from zktui.core.threads import aside
 from zktui.core.zookeeper import EnsembleConfig, MemberReport, Mode
+from zktui.ensemble.links import PodLinks
 from zktui.ensemble.polling import PodMembers
 from zktui.ensemble.probe import SessionProbe
-from zktui.ensemble.tree import SessionTree, SessionTrees
 from zktui.ensemble.watcher import MemberWatcher
+from zktui.znodes.tree_client import LinkTrees
 
 pytestmark = pytest.mark.cluster
 
@@ -43,6 +44,7 @@ class Live:
         self.dialer = LoopbackDialer(servers.addresses)
         self.members = PodMembers(self.dialer, RealClock())
         self.pods = [make_pod(name) for name in servers.hosts]
+        self.trees = LinkTrees(lambda: PodLinks(self.dialer, self.dialer, ""))
 
     def pod(self, name: str) -> Pod:
         return next(pod for pod in self.pods if pod.name == name)
@@ -191,13 +193,13 @@ async def test_the_watcher_follows_an_election(live: Live) -> None:
 
 
 @pytest.fixture
-async def tree(live: Live) -> AsyncIterator[SessionTree]:
-    tree = SessionTrees(live.dialer).open(ENSEMBLE, live.pods)
+async def tree(live: Live) -> AsyncIterator[Tree]:
+    tree = live.trees.open(ENSEMBLE, live.pods)
     yield tree
     await tree.close()
 
 
-async def test_the_tree_reads_data_stat_and_acl(live: Live, tree: SessionTree, written: Any) -> None:
+async def test_the_tree_reads_data_stat_and_acl(live: Live, tree: Tree, written: Any) -> None:
     base = f"/reads-{time.monotonic_ns()}"
     written.create(f"{base}/b", b"0123456789", makepath=True)
     written.create(f"{base}/a", b"x", ephemeral=True)
@@ -212,13 +214,14 @@ async def test_the_tree_reads_data_stat_and_acl(live: Live, tree: SessionTree, w
     assert (await tree.get(f"{base}/b", limit=10)).truncated is False
     ephemeral = await tree.stat(f"{base}/a")
     assert (ephemeral.data, ephemeral.stat.ephemeral_owner) == (b"", written.client_id[0])
+    assert ephemeral.acl == ("world:anyone:cdrwa",)
     with pytest.raises(TreeError, match="not permitted by its ACL") as refused:
         await tree.get(f"{base}/secret")
     assert refused.value.gone is False
     with pytest.raises(TreeError, match="not permitted"):
         await tree.children(f"{base}/secret")
     for read in (tree.get, tree.stat, tree.children):
-        with pytest.raises(TreeError, match="it is gone") as gone:
+        with pytest.raises(TreeError, match="it does not exist") as gone:
             await read(f"{base}/none")
         assert gone.value.gone is True
 
@@ -226,7 +229,7 @@ async def test_the_tree_reads_data_stat_and_acl(live: Live, tree: SessionTree, w
 async def test_the_tree_goes_on_through_another_member(live: Live) -> None:
     leader = await live.all_serving()
     first, second = [name for name in live.servers.hosts if name != leader][::-1]
-    tree = SessionTrees(live.dialer).open(ENSEMBLE, [live.pod(first), live.pod(second)])
+    tree = live.trees.open(ENSEMBLE, [live.pod(first), live.pod(second)])
     assert "zookeeper" in (await tree.children("/")).names
     assert tree.through == first
     live.servers.kill(first)
@@ -236,7 +239,7 @@ async def test_the_tree_goes_on_through_another_member(live: Live) -> None:
     assert tree.through == ""
     with pytest.raises(TreeError, match="closed"):
         await tree.children("/")
-    none = SessionTrees(live.dialer).open(ENSEMBLE, [live.pod(first)])
+    none = live.trees.open(ENSEMBLE, [live.pod(first)])
     with pytest.raises(TreeError, match=f"no member serves \\({first}: connection refused\\)"):
         await none.children("/")
     await none.close()
@@ -248,11 +251,11 @@ async def test_a_frozen_member_holds_up_neither_the_tree_nor_its_end(
     live: Live, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     close_in_thread = Mock(wraps=aside)
-    monkeypatch.setattr("zktui.ensemble.tree.aside", close_in_thread)
+    monkeypatch.setattr("zktui.znodes.tree_client.aside", close_in_thread)
     leader = await live.all_serving()
     first, second = [name for name in live.servers.hosts if name != leader][::-1]
-    tree = SessionTrees(live.dialer).open(ENSEMBLE, [live.pod(first), live.pod(second)])
-    stuck = SessionTrees(live.dialer).open(ENSEMBLE, [live.pod(first)])
+    tree = live.trees.open(ENSEMBLE, [live.pod(first), live.pod(second)])
+    stuck = live.trees.open(ENSEMBLE, [live.pod(first)])
     await tree.children("/")
     await stuck.children("/")
     live.servers.freeze(first)
@@ -268,7 +271,7 @@ async def test_a_frozen_member_holds_up_neither_the_tree_nor_its_end(
     await live.all_serving()
 
 
-async def test_a_hundred_thousand_children(live: Live, tree: SessionTree, written: Any) -> None:
+async def test_a_hundred_thousand_children(live: Live, tree: Tree, written: Any) -> None:
     base = f"/many-{time.monotonic_ns()}"
     written.create(base, b"")
     count = 100_000
@@ -318,7 +321,7 @@ async def _until(true: Callable[[], bool]) -> None:
 async def test_nothing_is_left_behind_and_nothing_printed(live: Live, capfd: pytest.CaptureFixture[str]) -> None:
     before = set(threading.enumerate())
     files = _open_files()
-    tree = SessionTrees(live.dialer).open(ENSEMBLE, live.pods)
+    tree = live.trees.open(ENSEMBLE, live.pods)
     probe = SessionProbe(live.dialer, RealClock())
     members = PodMembers(live.dialer, RealClock())
     probe.start(ENSEMBLE, live.pods)

@@ -122,7 +122,7 @@ async def test_nothing_from_a_log_is_obeyed_by_a_terminal(
     [
         ({"members": ("zk-9",)}, "There is no member zk-9. There are zk-0, zk-1 and zk-2."),
         ({"since": "soon"}, "--since: 'soon' is no time such as"),
-        ({"grep": "("}, "is no regular expression"),
+        ({"grep": "("}, "is not a valid regular expression"),
         ({"follow": True, "previous": True}, "can't be followed"),
         ({"run": "r1"}, "There is no run r1"),
         ({"run": "last", "since": "1h"}, "Leave out --since"),

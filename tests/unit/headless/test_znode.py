@@ -23,7 +23,7 @@ from zktui.flags import parser
 from zktui.headless.znode import Desk, Request, attend
 from zktui.headless.znode_access import access_of
 from zktui.settings import Settings
-from zktui.znodes.saved import saved
+from zktui.znodes.edit.backup import list_backups
 
 Run = Callable[..., int]
 
@@ -38,9 +38,8 @@ def run(memory: Memory, tmp_path: Path) -> Run:
     async def typed(*words: str, read_only: bool = False) -> int:
         given = parser().parse_args(["znode", *words])
         settings = Settings(state=tmp_path, read_only=read_only)
-        request = Request(tmp_path, json=given.output == "json", rate=1e9, read_only=read_only)
-        memory.alive = True
-        return await attend(lambda _: memory, request, work_of(given, settings))
+        request = Request(tmp_path, json=given.output == "json", rate=1e9, read_only_reason=settings.read_only_reason)
+        return await attend(memory.reopen, request, work_of(given, settings))
 
     return typed
 
@@ -69,7 +68,7 @@ async def test_what_is_not_there_fails_and_what_is_shut_is_forbidden(run: Run, m
     memory.nodes["/app/a"].acl = (Acl(2, "world", "anyone"),)
     with pytest.raises(ZktuiError, match="--auth") as shut:
         await run("get", "/app/a")
-    assert shut.value.exit_code == await run("find", "/") == EXIT_FORBIDDEN
+    assert shut.value.exit_code == await run("find", "/", "--value", "x") == EXIT_FORBIDDEN
 
 
 async def test_grep_returns_what_grep_does(run: Run, capfd: pytest.CaptureFixture[str]) -> None:
@@ -85,17 +84,20 @@ async def test_a_subtree_is_deleted_after_a_plan_and_comes_back(
     before = set(memory.nodes)
     assert await run("rm", "-r", "/app", "--plan") == 0
     assert capfd.readouterr().out == (
-        "/app: 6 znodes, 14 B of data\n"
-        f"  1 live ephemeral znode, /app/e: session 0x{SESSION:x} of client 10.0.0.7:40000\n"
+        "Plan for rm -r /app:\n"
+        "  Delete 6 znodes, 14 B of data\n"
+        f"  1 live ephemeral znode of session 0x{SESSION:x} (client 10.0.0.7:40000): /app/e\n"
+        "  Undo cannot restore /app/e: it is ephemeral\n"
+        "Changes:\n" + "".join(f"  delete /app{name}\n" for name in ("", "/a", "/b", "/c", "/c/d", "/e"))
     )
-    with pytest.raises(UsageError, match="Nobody is there to confirm it; nothing was changed"):
+    with pytest.raises(UsageError, match="no terminal to confirm on"):
         await run("rm", "-r", "/app")
     assert set(memory.nodes) == before
     assert await run("rm", "-r", "/app", "--yes") == 0
     assert set(memory.nodes) == {"/"}
     assert await run("undo", "--yes") == EXIT_BLOCKED
     assert set(memory.nodes) == before - {"/app/e"}
-    assert "/app/e stays as it is: it was ephemeral" in capfd.readouterr().err
+    assert "Not restored: /app/e: it was ephemeral" in capfd.readouterr().out
 
 
 async def test_a_subtree_goes_when_its_path_is_typed_in_full(
@@ -117,7 +119,7 @@ async def test_a_subtree_goes_when_its_path_is_typed_in_full(
 
 def test_a_line_to_be_typed_leads_to_the_same_ensemble() -> None:
     given = parser().parse_args(["znode", "rm", "/a", "--connect", "a:1/b", "--auth", "digest:ann", "--tls"])
-    desk = Desk(lambda _: Memory(), Request(Path(), way=_way(given)), None)
+    desk = Desk(Memory().reopen, Request(Path(), way=_way(given)), None)
     assert desk.command("undo", "1") == "zktui znode undo 1 --connect a:1/b --auth digest:ann --tls"
 
 
@@ -129,7 +131,7 @@ async def test_yes_skips_no_guard(run: Run, memory: Memory) -> None:
     assert memory.commits == []
     assert await run("rm", "-r", "/kafka", "--yes", "--unprotect", "/kafka/brokers/ids") == 0
     memory.make(zookeeper__config=b"")
-    with pytest.raises(ZktuiError, match="belongs to ZooKeeper itself"):
+    with pytest.raises(ZktuiError, match="reserved by ZooKeeper"):
         await run("set", "/zookeeper/config", "x", "--unprotect", "/zookeeper/config")
 
 
@@ -151,7 +153,7 @@ async def test_protected_znodes_are_not_written_over_nor_shut(run: Run, memory: 
 
 @pytest.mark.parametrize("words", [("set", "/app/a", "x"), ("rm", "/app/a"), ("cp", "/app", "/x"), ("undo",)])
 async def test_read_only_refuses_every_change(run: Run, memory: Memory, words: tuple[str, ...]) -> None:
-    with pytest.raises(UsageError, match="--read-only refuses"):
+    with pytest.raises(UsageError, match="because of --read-only"):
         await run(*words, read_only=True)
     assert (memory.commits, memory.requests) == ([], 0)
 
@@ -160,24 +162,25 @@ async def test_read_only_refuses_every_change(run: Run, memory: Memory, words: t
 @pytest.mark.parametrize(
     ("argv", "expected"),
     [
-        (("rm", "/app/a"), "/app/a: 1 znode, 7 B of data\n"),
-        (("set", "/app/a", "x"), "/app/a: 1 B would replace version 0, 7 B\n"),
+        (("rm", "/app/a"), "Delete 1 znode, 7 B of data\n"),
+        (("set", "/app/a", "x"), "Overwrite 1 znode, 1 B of data\n"),
+        (("create", "/app/new", "xy"), "Create 1 znode, 2 B of data\n"),
     ],
 )
 async def test_plan_for_one_znode_changes_nothing(
     run: Run, memory: Memory, tmp_path: Path, capfd, argv: tuple[str, ...], expected: str, read_only: bool
 ) -> None:
     assert await run(*argv, "--plan", read_only=read_only) == 0
-    assert capfd.readouterr().out == expected
+    assert expected in capfd.readouterr().out
     assert memory.commits == []
-    assert not saved(tmp_path), "a plan saves no backup"
+    assert not list_backups(tmp_path), "a plan saves no backup"
 
 
 @pytest.mark.parametrize("argv", [("rm", "/cluster/id"), ("set", "/cluster/id", "other")])
 async def test_plan_reports_a_protected_znode_and_keeps_it(run: Run, memory: Memory, capfd, argv) -> None:
     memory.make(cluster__id=b"abc")
     assert await run(*argv, "--plan") == 0
-    assert "  protected: /cluster/id, the id of a Kafka cluster" in capfd.readouterr().out
+    assert "  Protected: /cluster/id (the id of a Kafka cluster" in capfd.readouterr().out
     assert await run(*argv, "--plan", "-o", "json") == 0
     assert list(json.loads(capfd.readouterr().out)["protected"]) == ["/cluster/id"]
     with pytest.raises(ZktuiError, match="/cluster/id is protected"):
@@ -207,13 +210,14 @@ async def test_an_export_is_previewed_and_imported(
     capfd.readouterr()
     assert await run("diff", "/app", "/new/app", "-u") == 1
     assert capfd.readouterr().out.startswith("~ /a  data (7 B, 5 B)\n    --- left\n")
-    assert await run("import", "/new/app", file, "--plan") == EXIT_BLOCKED
-    with pytest.raises(ZktuiError, match="1 znode would get other data"):
-        await run("import", "/new/app", file, "--yes")
+    for flag in ("--plan", "--yes"):
+        with pytest.raises(ZktuiError, match="1 znode would get other data") as conflict:
+            await run("import", "/new/app", file, flag)
+        assert conflict.value.exit_code == EXIT_BLOCKED
     assert await run("import", "/new/app", file, "--yes", "--overwrite", "--only", "/new/app/a") == 0
     assert memory.nodes["/new/app/a"].data == b"one\ntwo"
     (tmp_path / "app.gz").write_bytes(b"nonsense")
-    with pytest.raises(ZktuiError, match="no JSON object"):
+    with pytest.raises(ZktuiError, match="not a JSON object"):
         await run("import", "/x", file, "--yes")
 
 
@@ -225,8 +229,8 @@ async def test_an_import_can_make_a_subtree_just_what_the_export_has(
     memory.make(app__new__deep=b"1", app__c__more=b"22")
     await run("set", "/app/a", "other")
     capfd.readouterr()
-    assert await run("import", "/app", file, "--delete", "--plan") == EXIT_BLOCKED
-    assert "/app: 3 znodes, 3 B of data\n" in capfd.readouterr().out
+    assert await run("import", "/app", file, "--delete", "--overwrite", "--plan") == 0
+    assert "Delete 3 znodes, 3 B of data\n" in capfd.readouterr().out
     assert await run("import", "/app", file, "--delete", "--overwrite", "--yes") == 0
     assert await run("diff", "/app", f"file:{file}") == 0
     assert await run("undo", "--yes") == 0
@@ -234,7 +238,7 @@ async def test_an_import_can_make_a_subtree_just_what_the_export_has(
 
 
 async def test_copies_do_not_mix_with_what_is_there(run: Run, memory: Memory) -> None:
-    with pytest.raises(ZktuiError, match="/app/c exists already"):
+    with pytest.raises(ZktuiError, match="/app/c already exists"):
         await run("cp", "/app/a", "/app/c")
     assert await run("mv", "/app/c", "/app/x") == 0
     assert {"/app/x", "/app/x/d"} <= set(memory.nodes) and "/app/c" not in memory.nodes
@@ -263,6 +267,8 @@ async def test_ctrl_c_ends_it_between_two_requests(run: Run, memory: Memory) -> 
         ("create", "/x", "--container", "--ephemeral"),
         ("acl", "/x", "--set", "world:anyone"),
         ("set", "/x", "a", "--null"),
+        ("create", "/x/"),
+        ("cp", "/app", "/x", "--acl", "source", "--acl", "target"),
     ],
 )
 async def test_wrong_words_are_told_before_anybody_is_asked(run: Run, memory: Memory, words: tuple[str, ...]) -> None:
@@ -301,3 +307,29 @@ def test_nothing_is_loaded_that_only_a_cluster_needs() -> None:
     assert loaded[0] == "1" and "kazoo.client" in loaded
     useless = ("zktui.cluster", "zktui.ui", "kubernetes", "urllib3", "textual", "rich", "yaml", "msgspec", "aiohttp")
     assert [name for name in loaded if f"{name}.".startswith(tuple(f"{each}." for each in useless))] == []
+
+
+@pytest.mark.parametrize("readable", [True, False])
+async def test_watch_says_what_the_server_does_not_report(run: Run, memory: Memory, capfd, readable: bool) -> None:
+    def interrupt(*_: object) -> None:
+        os.kill(os.getpid(), signal.SIGINT)
+
+    memory.watch = interrupt
+    if not readable:
+        memory.nodes["/app"].acl = (Acl(2, "world", "anyone"),)
+    assert await run("watch", "/app") == EXIT_INTERRUPTED
+    notes = capfd.readouterr().err
+    assert "reports no changes to znodes that your login cannot read" in notes
+    assert ("The ACL of /app forbids reading it" in notes) != readable
+
+
+async def test_stat_only_commands_fetch_no_values(run: Run, memory: Memory) -> None:
+    for argv in (("du", "/"), ("tree", "/"), ("ls", "-l", "/app"), ("find", "/", "--name", "a"), ("stat", "/app/a")):
+        assert await run(*argv) == 0
+    assert not any(reply.values for reply in memory.replies)
+
+
+async def test_export_says_when_it_replaces_a_file(run: Run, tmp_path: Path, capfd) -> None:
+    for replaces in (False, True):
+        assert await run("export", "/app", "--file", str(tmp_path / "app.jsonl")) == 0
+        assert ("replaced the previous file" in capfd.readouterr().err) == replaces

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from zktui.core.ports.znodes import (
     ANY,
@@ -35,7 +36,14 @@ class Node:
     data: bytes | None
     acl: tuple[Acl, ...]
     stat: Stat
-    sequence: int = 0
+
+
+class Reply(NamedTuple):
+    """One reply to `read`."""
+
+    values: int
+    lists: int
+    size: int
 
 
 class Memory:
@@ -44,6 +52,7 @@ class Memory:
     def __init__(self, place: str = "memory") -> None:
         self.place = place
         self.through = "zk-0"
+        self.chroot = ""
         self.read_only = False
         self.session = SESSION
         self.alive = True
@@ -51,6 +60,7 @@ class Memory:
         self.below: dict[str, set[str]] = {"/": set()}
         self.zxid = 0
         self.requests = 0
+        self.replies: list[Reply] = []
         self.commits: list[Sequence[Change]] = []
         self.before: Callable[[Sequence[Change]], None] = lambda _: None
         self.lose_answer = False
@@ -65,17 +75,25 @@ class Memory:
     def put(self, path: str, data: bytes | None, mode: Mode = Mode.PERSISTENT, acl: tuple[Acl, ...] = OPEN) -> None:
         if parent_of(path) not in self.nodes:
             self.put(parent_of(path), None)
-        self._apply([Create(path, data, acl, mode)])
+        self.zxid += 1
+        self._create(Create(path, data, acl, mode))
+
+    def reopen(self, *_: object) -> Memory:
+        self.alive = True
+        return self
 
     def tree(self) -> dict[str, tuple[bytes | None, frozenset[Acl]]]:
         return {path: (node.data, frozenset(node.acl)) for path, node in self.nodes.items()}
 
     def read(
-        self, values: Sequence[str], lists: Sequence[str] = ()
+        self, values: Sequence[str], lists: Sequence[str] = (), *, timeout: float | None = None
     ) -> tuple[list[Value | ZnodeError], list[list[str] | ZnodeError]]:
         self._ask()
         found = [self._readable(path) for path in values]
         names = [self._readable(path) for path in lists]
+        size = sum(len(node.data or b"") for node in found if isinstance(node, Node))
+        size += sum(len(name) for path in lists for name in self.below.get(path, ()))
+        self.replies.append(Reply(len(values), len(lists), size))
         return (
             [one if isinstance(one, ZnodeError) else Value(one.data, one.stat) for one in found],
             [
@@ -84,11 +102,11 @@ class Memory:
             ],
         )
 
-    def stats(self, paths: Sequence[str]) -> list[Stat | ZnodeError]:
+    def stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
         self._ask()
         return [self.nodes[path].stat if path in self.nodes else ZnodeError(path, Why.GONE) for path in paths]
 
-    def acls(self, paths: Sequence[str]) -> list[Acls | ZnodeError]:
+    def acls(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Acls | ZnodeError]:
         self._ask()
         nodes = [self.nodes.get(path) for path in paths]
         return [
@@ -122,6 +140,9 @@ class Memory:
 
     def who(self) -> list[tuple[str, str]]:
         return [("ip", "127.0.0.1")]
+
+    def acl_ids(self) -> list[tuple[str, str]]:
+        return self.who()
 
     def clients(self) -> dict[str, str]:
         return {f"0x{SESSION:x}": "10.0.0.7:40000"}
@@ -181,14 +202,13 @@ class Memory:
 
     def _create(self, change: Create) -> Done:
         above, path = self._there(parent_of(change.path)), change.path
-        if change.mode in (Mode.SEQUENTIAL, Mode.EPHEMERAL_SEQUENTIAL, Mode.TTL_SEQUENTIAL):
-            path = f"{path}{above.sequence:010}"
-            above.sequence += 1
+        if change.mode.is_sequential:
+            path = f"{path}{(above.stat.cversion + above.stat.children) // 2:010}"
         if problem(path):
             raise ZnodeError(path, Why.ARGUMENTS)
         if path in self.nodes:
             raise ZnodeError(path, Why.EXISTS)
-        owner = SESSION if change.mode in (Mode.EPHEMERAL, Mode.EPHEMERAL_SEQUENTIAL) else 0
+        owner = SESSION if change.mode.is_ephemeral else 0
         stat = Stat(self.zxid, self.zxid, ephemeral_owner=owner, data_length=len(change.data or b""), pzxid=self.zxid)
         self.nodes[path], self.below[path] = Node(change.data, change.acl, stat), set()
         self._children(parent_of(path), name_of(path), there=True)

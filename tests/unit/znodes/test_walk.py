@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-import re
 import threading
 import time
 
@@ -12,13 +11,15 @@ import pytest
 from tests.unit.znodes.memory import Memory
 from zktui.core.ports.znodes import Acl, Mode, ZnodeError
 from zktui.core.threads import Threads
+from zktui.errors import UsageError
 from zktui.znodes.aside import stream
 from zktui.znodes.kinds import Kind
 from zktui.znodes.pace import Pace, Stopped
 from zktui.znodes.paths import inside, moved, problem, steps, under
-from zktui.znodes.search import Wanted, find, grep, usage
+from zktui.znodes.search import SearchPattern, Wanted, find, grep, usage
 from zktui.znodes.walk import walk
 
+MAX_REPLY = 8_000_000
 SHUT = (Acl(2, "world", "anyone"),)
 
 
@@ -37,10 +38,10 @@ def grown(seed: int, count: int) -> Memory:
 @pytest.mark.parametrize("seed", range(5))
 def test_a_walk_tells_every_znode_in_order_and_in_few_requests(seed: int) -> None:
     memory = grown(seed, 700)
-    found = list(walk(memory, "/", Pace(1e9)))
+    found = list(walk(memory, "/", Pace(1e9), values=True))
     assert [each.path for each in found] == sorted(memory.nodes, key=steps)
     assert {each.path: each.data for each in found} == {path: node.data for path, node in memory.nodes.items()}
-    assert memory.requests < 100
+    assert memory.requests < 3 * 50, "each round reads stats, child lists and values"
 
 
 def test_a_walk_stays_below_its_top_and_above_its_depth() -> None:
@@ -60,15 +61,47 @@ def test_what_can_not_be_read_is_told_with_its_stat() -> None:
     assert found.problem == "not permitted by its ACL"
 
 
-def test_large_values_come_in_smaller_requests() -> None:
+def test_no_reply_exceeds_the_bound_when_large_values_follow_small_ones() -> None:
+    memory, large = Memory(), b"x" * 100_000
+    for number in range(3000):
+        memory.put(f"/a/{number}", b"v")
+    for number in range(300):
+        memory.put(f"/b/{number}", large)
+    assert sum(len(znode.data or b"") for znode in walk(memory, "/", Pace(1e9), values=True)) == 30_003_000
+    assert max(reply.size for reply in memory.replies) <= MAX_REPLY
+    assert max(reply.values for reply in memory.replies) > 500, "small values are still read in large batches"
+
+
+@pytest.mark.parametrize(("children", "name_length"), [(30, 900), (3, 20_000)])
+def test_no_reply_exceeds_the_bound_with_many_long_names(children: int, name_length: int) -> None:
     memory = Memory()
-    for number in range(60):
-        memory.put(f"/a/{number:02}", b"x" * 300_000)
-    asked: list[int] = []
-    read = memory.read
-    memory.read = lambda values, lists=(): (asked.append(len(values)), read(values, lists))[1]
-    assert len(list(walk(memory, "/a", Pace(1e9)))) == 61
-    assert max(asked[3:]) <= 8
+    for parent in range(400):
+        for child in range(children):
+            memory.put(f"/{parent}/{child:0{name_length}}", None)
+    assert sum(1 for _ in walk(memory, "/", Pace(1e9))) == len(memory.nodes)
+    assert max(reply.size for reply in memory.replies) <= MAX_REPLY < sum(reply.size for reply in memory.replies)
+
+
+def test_a_long_child_list_is_requested_alone() -> None:
+    memory = Memory().make(a__child=b"", c__child=b"")
+    for number in range(5000):
+        memory.put(f"/b/{number:04}", None)
+    assert len(list(walk(memory, "/", Pace(1e9)))) == len(memory.nodes)
+    assert [reply.lists for reply in memory.replies if reply.size >= 20_000] == [1]
+
+
+@pytest.mark.parametrize("acls", [False, True])
+def test_a_walk_fetches_no_values_unless_asked(acls: bool) -> None:
+    memory = grown(1, 100)
+    assert len(list(walk(memory, "/", Pace(1e9), acls=acls))) == 100
+    assert not any(reply.values for reply in memory.replies)
+
+
+def test_a_backtracking_pattern_is_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("zktui.znodes.search.SEARCH_BUDGET", 0.01)
+    memory = Memory().make(a=b"a" * 60 + b"!")
+    with pytest.raises(UsageError, match="stopped at /a because the pattern is too slow"):
+        list(grep(walk(memory, values=True), SearchPattern(b"^(a|aa)+$")))
 
 
 def test_a_pace_holds_its_rate_and_ends_the_walk() -> None:
@@ -101,7 +134,7 @@ def test_znodes_are_found_by_name_value_and_kind() -> None:
     memory.put("/brokers/ids/2", b"", Mode.EPHEMERAL)
 
     def paths(**wanted: object) -> list[str]:
-        return [each.path for each in find(walk(memory), Wanted(**wanted))]
+        return [each.path for each in find(walk(memory, values=True), Wanted(**wanted))]
 
     assert paths(name="order") == ["/brokers/topics/Orders"]
     assert paths(name="ORDER") == []
@@ -114,7 +147,7 @@ def test_znodes_are_found_by_name_value_and_kind() -> None:
 
 def test_grep_tells_lines_of_text_and_that_binary_data_matches() -> None:
     memory = Memory().make(a=b"one\ntwo\nthree", b=b"\0two", c=b"none")
-    hits = list(grep(walk(memory), re.compile(b"tw.")))
+    hits = list(grep(walk(memory, values=True), SearchPattern(b"^.?tw.")))
     assert [(hit.path, hit.line, hit.text) for hit in hits] == [("/a", 2, b"two"), ("/b", 0, b"")]
 
 

@@ -24,13 +24,14 @@ class Znode:
 class TreeError(Exception):
     """A znode could not be read or the session is gone; the message is one line for people.
 
-    `gone` says that the znode does not exist (any more).
+    `gone` is true if the znode does not exist, and `denied` if its ACL forbids the request.
     """
 
-    def __init__(self, reason: str, *, gone: bool = False) -> None:
+    def __init__(self, reason: str, *, gone: bool = False, denied: bool = False) -> None:
         super().__init__(reason)
         self.reason = reason
         self.gone = gone
+        self.denied = denied
 
 
 class Tree(Protocol):
@@ -38,7 +39,7 @@ class Tree(Protocol):
 
     async def children(self, path: str) -> Children: ...
     async def stat(self, path: str) -> Znode:
-        """Stat without data (data is empty, truncated False)."""
+        """Return the stat and the ACL, with empty data."""
         ...
 
     async def get(self, path: str, limit: int = 1_048_576) -> Znode: ...

@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import field
-from typing import NamedTuple, Protocol
+from typing import NamedTuple, Protocol, runtime_checkable
 
 from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
@@ -38,7 +38,8 @@ class ZnodeError(TreeError):
     """A server refused something about one znode. The session stands."""
 
     def __init__(self, path: str, why: Why, more: str = "") -> None:
-        super().__init__(f"{path}: {why.value}{f' ({more})' if more else ''}", gone=why is Why.GONE)
+        message = f"{path}: {why.value}{f' ({more})' if more else ''}"
+        super().__init__(message, gone=why is Why.GONE, denied=why is Why.DENIED)
         self.path = path
         self.why = why
 
@@ -79,6 +80,8 @@ class Access:
     tls: Tls | None = None
     port: int | None = None
     """Another one than the ensemble's own, such as secureClientPort."""
+    writable: bool = False
+    """Ask for a `WritableLink`. Any other link has no method that changes data."""
 
 
 class Value(NamedTuple):
@@ -110,6 +113,18 @@ class Mode(enum.IntEnum):
     CONTAINER = 4
     TTL = 5
     TTL_SEQUENTIAL = 6
+
+    @property
+    def is_sequential(self) -> bool:
+        return self in (Mode.SEQUENTIAL, Mode.EPHEMERAL_SEQUENTIAL, Mode.TTL_SEQUENTIAL)
+
+    @property
+    def is_ephemeral(self) -> bool:
+        return self in (Mode.EPHEMERAL, Mode.EPHEMERAL_SEQUENTIAL)
+
+    @property
+    def has_ttl(self) -> bool:
+        return self in (Mode.TTL, Mode.TTL_SEQUENTIAL)
 
 
 @frozen
@@ -168,7 +183,7 @@ Listener = Callable[[Happening, str], None]
 
 
 class Link(Protocol):
-    """One session, through one member. Thread-safe. Paths are below the chroot, if there is one.
+    """One read-only session, through one member. Thread-safe. Paths are below the chroot, if there is one.
 
     Every call raises LinkLost when there is no answer. It never reconnects: who holds it decides what is next.
     """
@@ -181,6 +196,11 @@ class Link(Protocol):
     @property
     def place(self) -> str:
         """Which ensemble this is, in words that stay the same from one session to the next."""
+        ...
+
+    @property
+    def chroot(self) -> str:
+        """The server path that `/` stands for, or "" without a chroot."""
         ...
 
     @property
@@ -197,27 +217,25 @@ class Link(Protocol):
     def alive(self) -> bool: ...
 
     def read(
-        self, values: Sequence[str], lists: Sequence[str] = ()
+        self, values: Sequence[str], lists: Sequence[str] = (), *, timeout: float | None = None
     ) -> tuple[list[Value | ZnodeError], list[list[str] | ZnodeError]]:
-        """Data and stat of the first, names of the children of the second, in one request where the server can."""
+        """Return the data of `values` and the child names of `lists`, in one request where the server supports it.
+
+        The server builds the whole reply in memory. Read several znodes only through `znodes.fetch`, which limits the
+        size of the reply.
+        """
         ...
 
-    def stats(self, paths: Sequence[str]) -> list[Stat | ZnodeError]:
-        """Without the data. Since 3.9 it takes the permission to read all the same."""
+    def stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
+        """Return the stats. Recent servers require the read permission for this."""
         ...
 
-    def acls(self, paths: Sequence[str]) -> list[Acls | ZnodeError]: ...
+    def acls(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Acls | ZnodeError]:
+        """Return the ACLs with the stats. This requires the read or the admin permission."""
+        ...
 
     def sync(self, path: str = "/") -> None:
         """What is read from now on is no older than this call."""
-        ...
-
-    def commit(self, changes: Sequence[Change]) -> list[Done]:
-        """All of them or none. Raises ZnodeError of the one that was refused; LinkLost with `sent` when unknown."""
-        ...
-
-    def set_acl(self, path: str, acl: Sequence[Acl], version: int) -> Stat:
-        """`version` is the ACL's own (`Stat.aversion`). Raises as `commit`."""
         ...
 
     def watch(self, path: str, listener: Listener) -> None:
@@ -228,11 +246,31 @@ class Link(Protocol):
         """Schemes and ids by which ACLs judge this session (ZooKeeper 3.7 and later)."""
         ...
 
+    def acl_ids(self) -> list[tuple[str, str]]:
+        """Return this session's schemes and ids in the form that ACL entries use. An unknown id is ""."""
+        ...
+
     def clients(self) -> Mapping[str, str]:
         """Addresses of all members' clients by their session (0x…), as far as the members tell (`cons`)."""
         ...
 
     def close(self) -> None: ...
+
+
+@runtime_checkable
+class WritableLink(Link, Protocol):
+    """A session that can change data. Only `znodes.edit.writer` calls these methods."""
+
+    def commit(self, changes: Sequence[Change]) -> list[Done]:
+        """Apply all of the changes or none.
+
+        Raises ZnodeError for the change that was refused, and LinkLost with `sent` if the outcome is unknown.
+        """
+        ...
+
+    def set_acl(self, path: str, acl: Sequence[Acl], version: int) -> Stat:
+        """Replace the ACL if its version (`Stat.aversion`) is `version`. Raises the same errors as `commit`."""
+        ...
 
 
 class Links(Protocol):

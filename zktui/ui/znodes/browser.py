@@ -72,6 +72,8 @@ class Browser:
         """Until when a list is not read anew unasked."""
         self._stale: set[str] = set()
         """Lists that have changed and rest."""
+        self._denied: set[str] = set()
+        """Unreadable znodes. They are polled, because the server drops their watch events."""
         self._begun = False
 
     @property
@@ -83,7 +85,7 @@ class Browser:
         if other:
             self.stop()
             self._begun, self._chosen = False, ""
-            for known in (self._values, self._gone, self._rest, self._stale):
+            for known in (self._values, self._gone, self._rest, self._stale, self._denied):
                 known.clear()
             self._tree.clear()
             self._reader.aim(None)
@@ -151,7 +153,8 @@ class Browser:
         self._watching.cover([branch.path for branch in self._tree.shape.all_open()])
         self._rechecks += 1
         if self._rechecks % TRUST:
-            seen = {path for path in seen if path in self._stale or not self._watching.hears(path)}
+            unwatched = self._stale | self._denied
+            seen = {path for path in seen if path in unwatched or not self._watching.hears(path)}
         self.look(seen)
         known = self._values.get(self._chosen)
         if not self._rechecks % ANEW and known is not None and self._chosen not in self._gone:
@@ -259,10 +262,13 @@ class Browser:
             async with self._room:
                 stat = (await self._reader.stat(path)).stat
         except TreeError as error:
+            if error.denied:
+                self._denied.add(path)
             # Other errors stand where they matter: in the branch, and in place of the data.
             if error.gone and path != "/":
                 self._lost(path)
             return
+        self._denied.discard(path)
         self._back(path)
         self._tree.learn(path, stat)
         branch = self._tree.shape.branch(path)
@@ -278,7 +284,7 @@ class Browser:
     async def _go_to(self, path: str, missing: Callable[[str], None]) -> None:
         branch = self._tree.shape.root
         names = path.split("/")[1:] if path != "/" else []
-        for name in names:
+        for depth, name in enumerate(names, 1):
             if branch.state is not State.LISTED or branch.position(name) is None:
                 await self._list(branch.path)
             found = await self._pinned(branch, name)
@@ -287,7 +293,7 @@ class Browser:
                 return
             if branch.position(name) is None:
                 branch.set_filter("")
-            if name != names[-1] or branch.child(name) is not None:
+            if depth < len(names) or branch.child(name) is not None:
                 branch = branch.unfold(name)
         self._tree.changed()
         self._tree.go_to(path)
@@ -301,7 +307,8 @@ class Browser:
         try:
             await self._reader.stat(path)
         except TreeError as error:
-            return f"{path} does not exist" if error.gone else error.reason
+            if not error.denied:  # a denial proves that the znode exists
+                return f"{path} does not exist" if error.gone else error.reason
         if branch.state is not State.LISTED:
             branch.pin(name)
         return None if name in branch.names else f"{path} came and went"

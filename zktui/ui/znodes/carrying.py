@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import ClassVar
@@ -14,7 +13,6 @@ from textual.screen import Screen
 
 from zktui.core.ports.znodes import Link
 from zktui.core.text import count
-from zktui.core.zookeeper import Stat
 from zktui.ui.kit.columns import Column
 from zktui.ui.kit.contained import Contained
 from zktui.ui.kit.grid import Grid, Row, cell
@@ -25,18 +23,18 @@ from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
 from zktui.ui.znodes.changes import Changes
 from zktui.ui.znodes.doing import difference
-from zktui.znodes import adopting, files
-from zktui.znodes.acls import told
-from zktui.znodes.adopting import Comparison
-from zktui.znodes.change import Editor, NotAllowed
+from zktui.ui.znodes.review import Question
+from zktui.znodes.acls import format_entry
 from zktui.znodes.compare import Difference, side_of
-from zktui.znodes.guard import OWN
-from zktui.znodes.importing import Verdict
+from zktui.znodes.edit.apply_diff import Comparison, apply_diff, find_obstacles, gather_differences, selection_problem
+from zktui.znodes.edit.copy_move import copy
+from zktui.znodes.edit.operations import Action
+from zktui.znodes.errors import ChangeRefused
+from zktui.znodes.files import Export, load_export, save_export
 from zktui.znodes.pace import Pace
 from zktui.znodes.paths import moved
 from zktui.znodes.records import Record, export
 from zktui.znodes.text import size
-from zktui.znodes.transfer import Transfer, transfer
 
 COLUMNS = (Column("ZNODE", 24, 100), Column("DIFFERENCE", 10, 30), Column("APPLYING IT", 11, 30))
 SHOWN = 20_000
@@ -48,37 +46,29 @@ class Carrying(Changes):
     """Changes of whole subtrees."""
 
     async def copy(self, source: str, target: str, *, move: bool) -> bool:
-        """Never over what exists: a comparison does that, line by line."""
-
-        def look(link: Link, pace: Pace) -> Transfer:
-            if isinstance(link.stats([target])[0], Stat):
-                raise NotAllowed(f"{target} exists already; nothing was changed. = there compares the two.")
-            return transfer(link, source, target, pace, move=move)
-
-        found = await self._ask("Counting", look)
-        if found is None or (found.removal is not None and self._protects(source, found.removal.protected)):
-            return False
-        many, verb = count(found.verdicts[Verdict.CREATE], "znode"), "move" if move else "copy"
-        lines = [row("", f"{many}, {size(found.size)} of data, to {target}")]
-        if left := found.verdicts[Verdict.LEFT_OUT]:
-            lines.append(row("", Piece(f"{left} left out: ephemeral, or not readable", Tone.WAITING)))
-        if not await self._sure(f"{verb.capitalize()} {source}?", lines, f"{verb} it", source if move else ""):
-            return False
-        what = f"{'mv' if move else 'cp'} {source} {target}"
-        done = await self._edit(what, lambda editor, link: editor.apply(found.changes(link)))
-        return self._tell(done, f"{'Moved' if move else 'Copied'} {many} to {target}")
+        """Copy or move a subtree to a new path. Writing over existing znodes is left to the comparison."""
+        verb = "move" if move else "copy"
+        question = Question(f"{verb.capitalize()} {source}?", f"{verb} it", source, typed=move)
+        execution = await self._execute(copy(source, target, move=move), question)
+        copied = count(execution.plan.counts[Action.CREATE] if execution is not None else 0, "znode")
+        return self._report(execution, lambda _: f"{'Moved' if move else 'Copied'} {copied} to {target}")
 
     async def export(self, path: str, name: str) -> bool:
-        def write(link: Link, pace: Pace) -> tuple[int, int]:
+        def write(link: Link, pace: Pace) -> Export:
             if (file := _file(name)).exists():
-                raise NotAllowed(f"{name} exists already and stays as it is. Choose another name.")
-            written = files.Export(link, path, pace)
-            files.save(file, written)
-            return written.count, written.unread
+                raise ChangeRefused(f"{name} already exists.", "Choose another name.")
+            lines = Export(link, path, pace)
+            save_export(file, lines)
+            return lines
 
-        if (found := await self._ask("Exporting", write)) is not None:
-            unread = f" Their ACLs hid {found[1]} of them: L logs in." if found[1] else ""
-            self._say(f"Exported {count(found[0], 'znode')} to {name}.{unread}", "warning" if unread else "information")
+        if (lines := await self._read("Exporting", write)) is None:
+            return False
+        message = f"Exported {count(lines.count, 'znode')} to {name}."
+        if lines.is_complete:
+            self._say(message, "information")
+        else:
+            gaps = f"{lines.unread:,} unreadable, {lines.masked:,} with a masked ACL"
+            self._say(f"{message} It is incomplete: {gaps}. Press L to log in.")
         return False
 
     async def compare(self, path: str, other: str, reach: Callable[[str], Link], *, read_only: bool) -> bool:
@@ -86,29 +76,23 @@ class Carrying(Changes):
 
         def look(link: Link, pace: Pace) -> Comparison:
             with ExitStack() as stack:
+                theirs: Iterable[Record]
                 if (side := side_of(other)) is None:
-                    theirs = stack.enter_context(files.opened(str(_file(other.removeprefix("file:")).absolute())))()
+                    theirs = stack.enter_context(load_export(str(_file(other.removeprefix("file:")).absolute())))
                 else:
                     there = stack.enter_context(closing(reach(side[0]))) if side[0] else link
-                    theirs = export(_synced(there), side[1], pace, without=(OWN,))
-                return adopting.gather(path, export(_synced(link), path, pace, without=(OWN,)), theirs)
+                    theirs = export(_synced(there), side[1], pace)
+                return gather_differences(path, link.chroot, export(_synced(link), path, pace), theirs)
 
-        found = await self._ask("Comparing", look)
+        found = await self._read("Comparing", look)
         chosen = found and await self._app.push_screen_wait(ComparisonScreen(found, other, read_only=read_only))
-        if not chosen or self._protects(path, (moved(one.path, path) for one in chosen if one.left is not None)):
+        if not chosen:
             return False
-        effects = Counter(map(_effect, chosen))
-        lines = [row("", f"{effect} {count(many, 'znode')}") for effect, many in effects.items()]
-        if not await self._sure(f"Change {path}?", lines, "apply it", "" if set(effects) == {CREATES} else path):
-            return False
-        changes, acls = adopting.changes(path, chosen)
-
-        def put(editor: Editor, _: Link) -> None:
-            if editor.apply(changes).error is None:
-                editor.set_acls(acls)
-
-        many = len(changes) + len(acls)
-        return self._tell(await self._edit(f"import {path}", put, many), f"Made {count(many, 'change')}", many)
+        replaces = any(difference.left is not None for difference in chosen)
+        execution = await self._execute(
+            apply_diff(path, chosen), Question(f"Change {path}?", "apply it", path, replaces)
+        )
+        return self._report(execution, lambda outcome: f"Made {count(outcome.made, 'change')}")
 
 
 class ComparisonScreen(Contained, Screen[list[Difference] | None]):
@@ -126,13 +110,15 @@ class ComparisonScreen(Contained, Screen[list[Difference] | None]):
         super().__init__()
         self._found, self._other = found, other.removeprefix("file:")
         self._known = {each.path: each for each in found.differences}
-        self._obstacles = adopting.obstacles(found)
+        self._obstacles = find_obstacles(found)
         self._grid = Grid(COLUMNS, empty="Both are the same.", marking=not read_only)
         self._page = Page()
 
     def compose(self) -> ComposeResult:
         found, above, below = self._found, GridPane(self._grid), Pane(self._page)
-        figures = f"{len(found.differences):,} differ" + (f", {found.same:,} same" if found.whole else ", and more")
+        figures = f"{len(found.differences):,} differ" + (
+            f", {found.same:,} same" if found.is_complete else ", and more"
+        )
         above.titled(Piece(figures, Tone.STRONG), f" · {found.top} and {self._other}")
         below.titled("- here  + there", " · space chooses a line" if self._grid.marking else "")
         yield from (above, below, KeyBar())
@@ -162,7 +148,7 @@ class ComparisonScreen(Contained, Screen[list[Difference] | None]):
 
     def action_apply(self) -> None:
         marks = self._grid.marks
-        if why := adopting.unmet(self._found, marks) if marks else "Choose lines first, by space or a.":
+        if why := selection_problem(self._found, marks) if marks else "Choose lines first, by space or a.":
             self.notify(why, severity="warning", markup=False)
         else:
             self.dismiss([each for each in self._found.differences if each.path in marks])
@@ -176,7 +162,7 @@ def _text(record: Record | None) -> str:
     if record is None:
         return "(no such znode)"
     data = record.data or b""
-    about = f"({'null' if record.data is None else size(len(data))}; {' '.join(map(told, record.acl or ()))})"
+    about = f"({'null' if record.data is None else size(len(data))}; {' '.join(map(format_entry, record.acl or ()))})"
     rest = f"\n(the first {size(SHOWN)} are shown)" if len(data) > SHOWN else ""
     return record.problem or f"{about}\n{data[:SHOWN].decode('utf-8', 'backslashreplace')}{rest}"
 
@@ -191,4 +177,4 @@ def _file(name: str) -> Path:
     try:
         return Path(name).expanduser()
     except RuntimeError:
-        raise NotAllowed(f"{name}: there is no such home folder.") from None
+        raise ChangeRefused(f"{name}: there is no such home directory.") from None

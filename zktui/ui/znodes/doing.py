@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import difflib
+import queue
 from collections.abc import Callable, Iterator, Sequence
-from typing import ClassVar, Generic, Literal, TypeVar
+from contextlib import suppress
+from typing import ClassVar, Generic, Literal, Protocol, TypeVar
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Vertical
+from textual.message import Message
 from textual.screen import ModalScreen, Screen
 from textual.widgets import Static
 
@@ -19,17 +22,36 @@ from zktui.ui.kit.fed import Fed
 from zktui.ui.kit.keybar import KeyBar
 from zktui.ui.kit.page import Page, row
 from zktui.ui.kit.pane import Pane
+from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece, content
 from zktui.ui.kit.theme import Tone
-from zktui.znodes.change import NotAllowed
+from zktui.znodes.errors import ChangeRefused, InvalidExport, StorageError
 from zktui.znodes.pace import Pace, Stopped
-from zktui.znodes.records import NotAnExport
 
 T = TypeVar("T")
 SHOW = 0.3
 """Seconds after which it is said what is being done."""
 MOST = 5_000
 """Lines of a difference that are shown."""
+
+
+class Task(Protocol):
+    """What work in a thread can ask of the screen that shows its progress."""
+
+    def start_phase(self, label: str, rate: float, total: int = 0) -> Pace:
+        """Show progress under this label from now on, and return its counter."""
+        ...
+
+    def ask(self, build_dialog: Callable[[], ModalScreen[bool]]) -> bool:
+        """Show a dialog and wait for the answer. Raises Stopped if the screen is closed first."""
+        ...
+
+
+class DialogRequested(Message):
+    def __init__(self, build_dialog: Callable[[], ModalScreen[bool]]) -> None:
+        super().__init__()
+        self.build_dialog = build_dialog
+        self.answer = queue.SimpleQueue[bool]()
 
 
 class Doing(Fed, ModalScreen[T | str], Generic[T]):
@@ -46,11 +68,11 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
     Doing > Vertical.-early { display: none; }
     """
 
-    def __init__(self, what: str, work: Callable[[Pace], T], total: int, rate: float) -> None:
-        """`what` it does, in a word or two; `total` is how many znodes it will have read or changed in the end."""
+    def __init__(self, what: str, work: Callable[[Task], T]) -> None:
+        """`what` labels the progress until the work starts a phase."""
         super().__init__()
-        self._what, self._work, self._total = what, work, total
-        self._pace = Pace(rate)
+        self._what, self._work, self._total = what, work, 0
+        self._pace = Pace()
         self._threads = Threads("znode-change", 1)
 
     def compose(self) -> ComposeResult:
@@ -63,12 +85,32 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
         self.set_interval(SHOW, self.guarded(self._tell))
         self.run_worker(self._run, name=self._what)
 
+    def start_phase(self, label: str, rate: float, total: int = 0) -> Pace:
+        self._what, self._total, self._pace = label, total, Pace(rate, self._pace.stop)
+        return self._pace
+
+    def ask(self, build_dialog: Callable[[], ModalScreen[bool]]) -> bool:
+        request = DialogRequested(build_dialog)
+        self.post_message(request)
+        while True:
+            with suppress(queue.Empty):
+                return request.answer.get(timeout=SHOW)
+            if self.leaving:
+                raise Stopped
+
+    def on_dialog_requested(self, request: DialogRequested) -> None:
+        request.stop()
+        self.query_one(Vertical).add_class("-early")
+        app_of(self).push_screen(request.build_dialog(), lambda answer: request.answer.put(bool(answer)))
+
     async def _run(self) -> None:
         try:
-            self.dismiss(await self._threads.run(lambda: self._work(self._pace)))
+            self.dismiss(await self._threads.run(lambda: self._work(self)))
         except Stopped:
             self.dismiss("Stopped.")
-        except (NotAllowed, NotAnExport) as error:
+        except ChangeRefused as error:
+            self.dismiss(f"{error} Nothing was changed. {error.hint}".rstrip())
+        except (InvalidExport, StorageError) as error:
             self.dismiss(str(error))
         except OSError as error:
             self.dismiss(f"{error.filename or 'A file'}: {error.strerror or error}.")
@@ -80,7 +122,7 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
             self._threads.close()
 
     def _tell(self) -> None:
-        self.query_one(Vertical).remove_class("-early")
+        self.query_one(Vertical).set_class(not self.is_active, "-early")
         of = f" of {self._total:,}" if self._total else ""
         stopping = " · stopping" if self._pace.stop.is_set() else ""
         self.query_one("#far", Static).update(content(f"{self._what}: {self._pace.read:,}{of} znodes{stopping}"))

@@ -5,9 +5,10 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from zktui.core.ports.znodes import PASSWORD, Access, Acl, Create, Login, Mode, Tls
+from zktui.core.ports.znodes import PASSWORD, Access, Acl, Login, Mode, Tls
 from zktui.ui.kit.form import Entry, Form, Given
-from zktui.znodes.acls import OPEN, NotAnAcl, parse_all, told
+from zktui.znodes.acls import OPEN, InvalidAcl, format_entry, parse_acl
+from zktui.znodes.edit.operations import CreateZnode
 from zktui.znodes.paths import problem
 from zktui.znodes.route import Route
 
@@ -46,29 +47,29 @@ def _route(given: Given) -> Route | str:
     return Route(given["member"], given["address"], Access(login, tls, int(port) if port else None))
 
 
-def create_form(parent: str) -> Form[Create]:
+def create_form(parent: str) -> Form[CreateZnode]:
     entries = (
         Entry("path", "path", "/path/of/the/new/znode", parent.rstrip("/") + "/"),
         Entry("value", "value", "none (null); E edits it later", exact=True),
         Entry("mode", "mode", "persistent; ephemeral, sequential, container, ttl"),
         Entry("ttl", "TTL", "seconds, for the mode ttl"),
-        Entry("acl", "ACL", told(OPEN[0])),
+        Entry("acl", "ACL", format_entry(OPEN[0])),
     )
     return Form("Create a znode", entries, "create it", _created)
 
 
-def _created(given: Given) -> Create | str:
+def _created(given: Given) -> CreateZnode | str:
     mode, acl, ttl = MODES.get(given["mode"] or "persistent"), _acl(given["acl"]), given["ttl"]
-    if why := problem(given["path"]):
+    if why := problem(given["path"], sequential=mode is not None and mode.is_sequential):
         return why
     if mode is None:
         return f"the mode is one of: {', '.join(MODES)}"
-    timed = mode in (Mode.TTL, Mode.TTL_SEQUENTIAL)
+    timed = mode.has_ttl
     if timed != bool(ttl) or (timed and not (ttl.isdecimal() and len(ttl) < 10 and int(ttl))):
         return "the modes ttl and ttl sequential need a TTL in seconds, and no other takes one"
     if isinstance(acl, str):
         return acl
-    return Create(given["path"], given["value"].encode() or None, acl or OPEN, mode, int(ttl or 0) * 1000)
+    return CreateZnode(given["path"], given["value"].encode() or None, acl or OPEN, mode, int(ttl or 0) * 1000)
 
 
 def acl_form(path: str, now: Sequence[Acl]) -> Form[tuple[tuple[Acl, ...], bool]]:
@@ -81,7 +82,7 @@ def acl_form(path: str, now: Sequence[Acl]) -> Form[tuple[tuple[Acl, ...], bool]
         return acl if isinstance(acl, str) else (acl, given["below"] == "yes")
 
     entries = (
-        Entry("acl", "ACL", "SCHEME:ID:PERMS; …", "; ".join(map(told, now))),
+        Entry("acl", "ACL", "SCHEME:ID:PERMS; …", "; ".join(map(format_entry, now))),
         Entry("below", "recursive", "no; or yes"),
     )
     return Form(f"ACL of {path}", entries, "review it", read)
@@ -90,6 +91,6 @@ def acl_form(path: str, now: Sequence[Acl]) -> Form[tuple[tuple[Acl, ...], bool]
 def _acl(text: str) -> tuple[Acl, ...] | str:
     """Semicolons part the entries: the ids of x509 have commas and blanks."""
     try:
-        return parse_all(filter(None, map(str.strip, text.split(";"))))
-    except NotAnAcl as error:
+        return parse_acl(filter(None, map(str.strip, text.split(";"))))
+    except InvalidAcl as error:
         return str(error)

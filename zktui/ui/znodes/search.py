@@ -25,10 +25,11 @@ from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
 from zktui.znodes.aside import stream
 from zktui.znodes.branches import name_of
+from zktui.znodes.fetch import ZnodeState
 from zktui.znodes.pace import Pace, Stopped
 from zktui.znodes.search import usage
 from zktui.znodes.text import size
-from zktui.znodes.walk import Found, walk
+from zktui.znodes.walk import walk
 
 MOST = 2_000
 """Rows after which a search ends: a narrower one tells more."""
@@ -37,7 +38,7 @@ AROUND = 40
 TELL = 0.25
 """Seconds between two words on how far it is."""
 
-Rows = Callable[[Iterable[Found]], Iterator[Row]]
+Rows = Callable[[Iterable[ZnodeState]], Iterator[Row]]
 
 
 HITS = (Column("ZNODE", 30, 120), Column("WHERE", 20, 90), Column("SIZE", 8, 12, align="right", priority=1))
@@ -54,7 +55,7 @@ def hits(text: str) -> Rows:
     exact = text != text.lower()
     needle = text.encode()
 
-    def found(walked: Iterable[Found]) -> Iterator[Row]:
+    def found(walked: Iterable[ZnodeState]) -> Iterator[Row]:
         for one in walked:
             name, data = name_of(one.path), one.data or b""
             named = text in (name if exact else name.lower())
@@ -71,7 +72,7 @@ def hits(text: str) -> Rows:
 def weights(top: str) -> Rows:
     """What each child of `top` comes to, with all that is below it; the last row is `top` itself."""
 
-    def found(walked: Iterable[Found]) -> Iterator[Row]:
+    def found(walked: Iterable[ZnodeState]) -> Iterator[Row]:
         for one in usage(walked, top):
             unseen = f", {one.denied} not readable" if one.denied else ""
             cells = (
@@ -157,7 +158,7 @@ class WalkScreen(Fed, Screen[str]):
         return link
 
     def _begin(self, link: Link) -> Iterator[Row]:
-        return self._make(walk(link, self._top, self._pace))
+        return self._make(walk(link, self._top, self._pace, values=self._grid.columns == HITS))
 
     def _tell(self) -> None:
         took = max(0.1, time.monotonic() - self._begun)

@@ -18,6 +18,7 @@ from zktui.ui.znodes.forms import route_form
 from zktui.ui.znodes.piping import PipeScreen
 from zktui.ui.znodes.search import HITS, USAGES, Rows, WalkScreen, hits, weights
 from zktui.ui.znodes.value import ValuePane
+from zktui.znodes.edit.execute import WriteAccess
 from zktui.znodes.paths import name_of, typed_path
 from zktui.znodes.reader import preferred
 from zktui.znodes.route import Route, Router
@@ -99,8 +100,10 @@ class Tools:
         self._value.run_worker(run, name=WORK, group=WORK)
 
     def _over(self, view: EnsembleView, route: Route | None = None) -> Carrying:
-        opener = self._router.opener(view.ensemble, preferred(view), route)
-        return Carrying(self._app, opener, self._session.settings.state)
+        settings, route = self._session.settings, route or self._router.route
+        opener = partial(self._router.opener, view.ensemble, preferred(view))
+        access = None if settings.read_only else WriteAccess(opener(route.as_writable()), settings.state)
+        return Carrying(self._app, opener(route), access)
 
     def _reach(self, view: EnsembleView, known: Sequence[EnsembleView], route: Route, name: str) -> Link:
         """Through a member, or through `NAMESPACE/ENSEMBLE`, which is not sent this one's login. It blocks."""

@@ -21,7 +21,7 @@ from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece, content, middle, printable, width
 from zktui.ui.kit.theme import Tone
 from zktui.ui.znodes.dataview import DataView
-from zktui.znodes.text import Document, Form, document, size, stat_rows, summary
+from zktui.znodes.text import UNREADABLE_NOT_WATCHED, Document, Form, document, size, stat_rows, summary
 
 AT_ONCE = 32_768
 """Bytes of a value that are laid out without a thread."""
@@ -114,6 +114,8 @@ class ValuePane(Pane):
         elif isinstance(answer, TreeError):
             more = " Its value was not read before." if self._gone else ""
             self.data.show_notice(f"⚠ {answer.reason}{'.' if more else ''}{more}", Tone.BLOCKED)
+            if answer.denied:
+                self.explain(path, (f"{UNREADABLE_NOT_WATCHED} Press L to log in.",))
         self._retitle()
 
     def explain(self, path: str, lines: Sequence[str]) -> None:

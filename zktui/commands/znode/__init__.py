@@ -6,13 +6,12 @@ import argparse
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from zktui.commands.znode import changes
 from zktui.errors import UsageError
 from zktui.parsing import Parser, add_output, add_place, command, duration, not_negative, positive
 
 if TYPE_CHECKING:
-    from zktui.core.ports.znodes import Mode
     from zktui.headless.znode import Work
-    from zktui.headless.znode_change import Sure
     from zktui.settings import Settings
 
 RANK = 25
@@ -34,7 +33,7 @@ def add_flags(target: Parser) -> None:
 
     _add_reading(one)
     _add_carrying(one)
-    _add_changing(one)
+    changes.add_operations(one)
     for each in subparsers.choices.values():
         _add_way(each)
 
@@ -87,7 +86,8 @@ def _add_carrying(one: Adder) -> None:
     load.add_argument("--overwrite", action="store_true", help="also write over what is there with other data")
     load.add_argument("--delete", action="store_true", help="also delete what the export does not have")
     load.add_argument("-p", "--parents", action="store_true", help="create what is missing above PATH")
-    _add_sure(load)
+    changes.add_acl_choice(load)
+    changes.add_confirmation(load)
     more = "Exits with 1 where they differ. Each side is a path, MEMBER:/path, or an export."
     diff = one(
         "diff", "compare two subtrees, members or files", "/a /b", "zk-0:/ zk-2:/", "/ all.gz", more=more, path=""
@@ -96,55 +96,6 @@ def _add_carrying(one: Adder) -> None:
     diff.add_argument("right", metavar="RIGHT", help="likewise")
     diff.add_argument("-u", "--unified", action="store_true", help="show the lines that differ")
     diff.add_argument("--no-acl", action="store_true", help="compare the data alone, which is faster")
-
-
-def _add_changing(one: Adder) -> None:
-    write = one("set", "write a znode's data", "/flag on", "/app/config --file app.json --if-version 4")
-    _add_value(write)
-    write.add_argument("--if-version", type=not_negative, metavar="N", help="only if it still has this version")
-    _add_sure(write, ask=False)
-    create = one("create", "create a znode", "/flag on", "/locks/l- --ephemeral --sequential")
-    _add_value(create)
-    create.add_argument("--ephemeral", action="store_true", help="hold it until Ctrl-C")
-    create.add_argument("--sequential", action="store_true", help="ZooKeeper adds the next number to its name")
-    create.add_argument("--container", action="store_true", help="the server deletes it once its last child is gone")
-    create.add_argument("--ttl", type=duration, metavar="DURATION", help="deleted after so long without a change")
-    create.add_argument("--acl", action="append", default=[], metavar="ENTRY", help="SCHEME:ID:PERMS; may be repeated")
-    create.add_argument("-p", "--parents", action="store_true", help="create what is missing above it")
-    remove = one("rm", "delete a znode", "/flag", "-r /old --plan")
-    remove.add_argument("-r", "--recursive", action="store_true", help="with everything below it")
-    remove.add_argument("--if-version", type=not_negative, metavar="N", help="only if it still has this version")
-    _add_sure(remove)
-    acl = one(
-        "acl", "show a znode's ACL, or set it", "/app", "-r /app --set digest:app:h4sh=:cdrwa --set world:anyone:r"
-    )
-    words = "SCHEME:ID:PERMS, with PERMS out of cdrwa; all of them together are the new ACL"
-    acl.add_argument("--set", action="append", default=[], dest="entries", metavar="ENTRY", help=words)
-    acl.add_argument("-r", "--recursive", action="store_true", help="of everything below it too")
-    _add_sure(acl)
-    for name, words in (("cp", "copy a subtree"), ("mv", "move a subtree")):
-        copy = one(name, words, "/app /app-old", "/app /app-old --plan", path="SOURCE")
-        copy.add_argument("target", metavar="TARGET", help="what it is to be called")
-        copy.add_argument("--overwrite", action="store_true", help="also write over what is there with other data")
-        _add_sure(copy, ask=False)
-    undo = one("undo", "put back what a change replaced", "", "--list", "20260131-120000", path="")
-    undo.add_argument("change", nargs="?", default="", metavar="ID", help="default: the last one")
-    undo.add_argument("--list", action="store_true", help="show what can be undone")
-    _add_sure(undo)
-
-
-def _add_value(target: Parser) -> None:
-    target.add_argument("value", nargs="?", metavar="VALUE", help="text; else --file, or (for set) standard input")
-    target.add_argument("--file", default="", metavar="FILE", help="its bytes are the value")
-    target.add_argument("--null", action="store_true", help="no data at all, which is other than empty")
-
-
-def _add_sure(target: Parser, *, ask: bool = True) -> None:
-    target.add_argument("--plan", action="store_true", help="show what would be done, and change nothing")
-    words = "name a protected znode that may go; may be repeated"
-    target.add_argument("--unprotect", action="append", default=[], metavar="PATH", help=words)
-    if ask:
-        target.add_argument("-y", "--yes", action="store_true", help="do not ask; skips no guard")
 
 
 def _add_way(target: Parser) -> None:
@@ -167,20 +118,27 @@ def _add_way(target: Parser) -> None:
 
 def run(given: argparse.Namespace, settings: Settings) -> int:
     from zktui import wiring
+    from zktui.core.ports.znodes import Access
     from zktui.headless.znode import Request, attend, offline, through
     from zktui.headless.znode_access import access_of
 
     work = work_of(given, settings)
     rate = float(given.rate) if given.rate else None
-    request = Request(settings.state, given.member, given.output == "json", rate, settings.read_only, _way(given))
-    if given.operation == "undo" and given.list:
+    if given.connect and given.port:
+        raise UsageError("--port applies to pods, not to --connect.", "Give the port as --connect HOST:PORT.")
+    access = Access()
+    is_offline = given.operation == "undo" and given.list
+    if not is_offline:
+        access = access_of(
+            given.auth, given.password_file, given.tls, given.tls_ca, given.tls_cert, given.tls_key, given.port
+        )
+    is_json = given.output == "json"
+    request = Request(settings.state, given.member, is_json, rate, settings.read_only_reason, _way(given), access)
+    if is_offline:
         return offline(request, work)
-    access = access_of(
-        given.auth, given.password_file, given.tls, given.tls_ca, given.tls_cert, given.tls_key, given.port
-    )
     if given.connect:
-        return wiring.with_servers(settings, given.connect, access, lambda way: attend(way, request, work))
-    return wiring.with_session(settings, lambda session: through(session, access, request, work), poll=False)
+        return wiring.with_servers(settings, given.connect, lambda way: attend(way, request, work))
+    return wiring.with_session(settings, lambda session: through(session, request, work), poll=False)
 
 
 def _way(given: argparse.Namespace) -> tuple[str, ...]:
@@ -198,15 +156,13 @@ def work_of(given: argparse.Namespace, settings: Settings) -> Work:
 
     for name in ("path", "target"):
         path = getattr(given, name, None)
-        if path is not None and (why := problem(path)):
+        if path is not None and (why := problem(path, sequential=getattr(given, "sequential", False))):
             raise UsageError(f"{path or 'Nothing'} is no path of a znode: {why}.")
-    plans = getattr(given, "plan", False) or (given.operation == "acl" and not given.entries)
-    changing = given.operation in ("import", "set", "create", "rm", "acl", "cp", "mv") or (
-        given.operation == "undo" and not given.list
-    )
-    if settings.read_only and changing and not plans:
-        raise UsageError(f"--read-only refuses {given.operation}: nothing was changed.", "See --plan.")
-    return _READING[given.operation](given) if given.operation in _READING else _changing(given)
+    if not changes.is_change(given):
+        return _READING[given.operation](given)
+    if settings.read_only and not given.plan:
+        raise UsageError(settings.read_only_reason, "Nothing was changed. --plan shows what this command would do.")
+    return changes.build_work(given)
 
 
 def _ls(given: argparse.Namespace) -> Work:
@@ -248,7 +204,7 @@ def _find(given: argparse.Namespace) -> Work:
     now = time.time()
     wanted = Wanted(
         name=given.name,
-        value=given.value.encode(),
+        value=given.value.encode("utf-8", "surrogateescape"),
         kind=Kind.EPHEMERAL if given.ephemeral else None,
         owner=owner,
         least=given.larger,
@@ -262,12 +218,10 @@ def _grep(given: argparse.Namespace) -> Work:
     import re
 
     from zktui.headless import znode_read
+    from zktui.znodes.search import SearchPattern
 
-    text = re.escape(given.pattern) if given.fixed else given.pattern
-    try:
-        pattern = re.compile(text.encode(), re.IGNORECASE if given.ignore_case else 0)
-    except re.error as error:
-        raise UsageError(f"{given.pattern} is no regular expression: {error}.", "For plain text give -F.") from None
+    text: bytes = given.pattern.encode("utf-8", "surrogateescape")
+    pattern = SearchPattern(re.escape(text) if given.fixed else text, ignore_case=given.ignore_case)
     return lambda desk: znode_read.match(desk, given.path, pattern, names=given.names)
 
 
@@ -290,6 +244,18 @@ def _diff(given: argparse.Namespace) -> Work:
     return lambda desk: znode_carry.diff(desk, given.left, given.right, acls=not given.no_acl, unified=given.unified)
 
 
+def _acl(given: argparse.Namespace) -> Work:
+    from zktui.headless import znode_read
+
+    return lambda desk: znode_read.show_acl(desk, given.path, recursive=given.recursive)
+
+
+def _undo_list(given: argparse.Namespace) -> Work:
+    from zktui.headless import znode_change
+
+    return lambda desk: znode_change.list_changes(desk, given.change)
+
+
 _READING: dict[str, Callable[[argparse.Namespace], Work]] = {
     "ls": _ls,
     "tree": _tree,
@@ -302,83 +268,6 @@ _READING: dict[str, Callable[[argparse.Namespace], Work]] = {
     "du": _du,
     "export": _export,
     "diff": _diff,
+    "acl": _acl,
+    "undo": _undo_list,
 }
-
-
-def _changing(given: argparse.Namespace) -> Work:
-    from zktui.headless import znode_carry, znode_change
-    from zktui.znodes.acls import NotAnAcl, parse_all
-
-    sure, name = _sure(given), given.operation
-    try:
-        acl = parse_all(getattr(given, "entries", None) or getattr(given, "acl", None) or ())
-    except NotAnAcl as error:
-        raise UsageError(str(error)) from None
-    if name == "import":
-        if given.delete and given.only:
-            raise UsageError("--delete and --only contradict each other.", "Give one of them.")
-        how = znode_carry.Importing(given.overwrite, given.delete, given.parents, tuple(given.only))
-        return lambda desk: znode_carry.import_tree(desk, given.path, given.file, how, sure)
-    if name == "set":
-        data = _value(given)
-        return lambda desk: znode_change.write(desk, given.path, data, version=given.if_version, sure=sure)
-    if name == "create":
-        data, mode, ttl = _value(given), _mode(given), int((given.ttl or 0) * 1000)
-        return lambda desk: znode_change.create(
-            desk, given.path, data, mode=mode, ttl=ttl, acl=acl, parents=given.parents
-        )
-    if name == "rm":
-        deep, version = given.recursive, given.if_version
-        return lambda desk: znode_change.remove(desk, given.path, recursive=deep, version=version, sure=sure)
-    if name == "acl":
-        if not acl:
-            return lambda desk: znode_change.show_acl(desk, given.path)
-        return lambda desk: znode_change.set_acl(desk, given.path, acl, recursive=given.recursive, sure=sure)
-    if name == "undo":
-        if given.list:
-            return znode_change.list_saved
-        return lambda desk: znode_change.undo_last(desk, given.change, sure)
-    move, over = name == "mv", given.overwrite
-    return lambda desk: znode_change.copy(desk, given.path, given.target, move=move, overwrite=over, sure=sure)
-
-
-def _sure(given: argparse.Namespace) -> Sure:
-    from zktui.headless.znode_change import Sure
-
-    named = tuple(getattr(given, "unprotect", ()))
-    return Sure(getattr(given, "yes", False), named, getattr(given, "plan", False))
-
-
-def _value(given: argparse.Namespace) -> bytes | None:
-    import sys
-    from pathlib import Path
-
-    if (given.value is not None) + bool(given.file) + given.null > 1:
-        raise UsageError("VALUE, --file and --null contradict each other.", "Give one of them.")
-    if given.null:
-        return None
-    if given.value is not None:
-        return given.value.encode()
-    if given.file and given.file != "-":
-        try:
-            return Path(given.file).read_bytes()
-        except OSError as error:
-            raise UsageError(f"{given.file} can't be read: {error.strerror}.") from None
-    if given.operation == "create" and not given.file:
-        return None
-    if sys.stdin.isatty() and not given.file:
-        raise UsageError("There is no value.", "Give VALUE, --file FILE or --null, or write it to standard input.")
-    return sys.stdin.buffer.read()
-
-
-def _mode(given: argparse.Namespace) -> Mode:
-    from zktui.core.ports.znodes import Mode
-
-    lasting = given.container or given.ttl is not None
-    if (given.ephemeral and lasting) or (given.container and (given.sequential or given.ttl is not None)):
-        raise UsageError("ZooKeeper has no znodes of these kinds together.", "Give one, or --sequential with another.")
-    if given.container:
-        return Mode.CONTAINER
-    if given.ttl is not None:
-        return Mode.TTL_SEQUENTIAL if given.sequential else Mode.TTL
-    return Mode(given.ephemeral + 2 * given.sequential)

@@ -1,0 +1,15 @@
+"""One real server for each test module and ZooKeeper release."""
+
+import pytest
+
+from tests.unit.ensemble.conftest import distribution  # noqa: F401 - a fixture
+from tests.unit.znodes.live import running_server
+
+RELEASES = [pytest.param("current", marks=pytest.mark.smoke), "3.8.1", "3.6.4"]
+
+
+@pytest.fixture(scope="module", params=RELEASES)
+def server(request, distribution, tmp_path_factory):  # noqa: F811
+    version = distribution.version if request.param == "current" else request.param
+    with running_server(distribution, version, tmp_path_factory.mktemp("zookeeper")) as running:
+        yield running

@@ -1,0 +1,213 @@
+"""Backup files: what a change replaces is on disk before the change is sent.
+
+After a header, each batch has one line per change and then a line with its outcome. A batch is applied as a whole or
+not at all. A batch without an outcome line was sent, and its result is unknown.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import itertools
+import json
+import os
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from zktui.core.ports.znodes import Acl
+from zktui.znodes.acls import format_entry
+from zktui.znodes.edit.operations import Action, Skip
+from zktui.znodes.errors import StorageError
+from zktui.znodes.records import Record, decode_record, encode_record
+
+FORMAT = "zktui/znode-changes/v1"
+UNDO_PREFIX = "undo "
+_DIRECTORY = "znodes"
+_MAX_HEADER = 8 << 20
+
+
+class Backup(NamedTuple):
+    file: Path
+    place: str
+    """The ensemble, as `Link.place` names it."""
+    description: str
+    created_at: float
+    undone: bool
+
+    @property
+    def id(self) -> str:
+        return self.file.stem
+
+    @property
+    def is_undo(self) -> bool:
+        return self.description.startswith(UNDO_PREFIX)
+
+    def mark_undone(self) -> None:
+        self.file.with_suffix(".undone").touch()
+
+
+class BackupEntry(NamedTuple):
+    """One change, and what it replaced."""
+
+    action: Action
+    path: str
+    previous: Record | None
+    fingerprint: str
+    """Identifies the data or the ACL that the change left."""
+    mark: int | None = None
+    """The mzxid that the change left, or the aversion for an ACL. None if the outcome is unknown."""
+
+
+def data_fingerprint(data: bytes | None) -> str:
+    return "null" if data is None else hashlib.sha256(data).hexdigest()
+
+
+def acl_fingerprint(acl: Iterable[Acl]) -> str:
+    return " ".join(sorted(map(format_entry, acl)))
+
+
+class BackupWriter:
+    """Writes one backup, which only its owner can read. The file is created with the first batch."""
+
+    def __init__(self, state: Path, place: str, description: str) -> None:
+        self._directory = state / _DIRECTORY
+        self._header = {"format": FORMAT, "place": place, "what": description}
+        self._descriptor = -1
+        self._batch_start = 0
+        self._batches = 0
+        self.file: Path | None = None
+
+    def begin_batch(self, entries: Sequence[BackupEntry]) -> None:
+        """Write the entries to disk. Raises StorageError, in which case the batch must not be sent."""
+        try:
+            if self.file is None:
+                self._create()
+            self._batch_start = os.lseek(self._descriptor, 0, os.SEEK_END)
+        except OSError as error:
+            raise self._error(error) from error
+        self._batches += 1
+        try:
+            self._write(map(_encode_entry, entries))
+            os.fsync(self._descriptor)
+        except OSError as error:
+            self.cancel_batch()
+            raise self._error(error) from error
+
+    def end_batch(self, marks: Sequence[tuple[str, int]]) -> None:
+        """Record the actual path and the mark of each change. Raises StorageError."""
+        end = os.lseek(self._descriptor, 0, os.SEEK_END)
+        try:
+            self._write([{"made": marks}])
+        except OSError as error:
+            self._truncate(end)
+            raise self._error(error) from error
+
+    def cancel_batch(self) -> None:
+        """Remove a batch that was not applied. If that fails, undo treats its outcome as unknown."""
+        self._batches -= 1
+        self._truncate(self._batch_start)
+
+    def close(self) -> None:
+        """Close the file, and delete it if it holds no change."""
+        if self.file is None:
+            return
+        with suppress(OSError):
+            os.close(self._descriptor)
+            if not self._batches:
+                file, self.file = self.file, None
+                file.unlink()
+
+    def _create(self) -> None:
+        self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        now = time.time()
+        name = datetime.fromtimestamp(now, UTC).strftime("%Y%m%d-%H%M%S")
+        for number in itertools.count():
+            file = self._directory / f"{name}{f'-{number}' if number else ''}.jsonl"
+            with suppress(FileExistsError):
+                self._descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_APPEND, 0o600)
+                self.file = file
+                break
+        self._write([{**self._header, "at": now}])
+
+    def _write(self, rows: Iterable[Mapping[str, object]]) -> None:
+        data = memoryview("".join(json.dumps(row) + "\n" for row in rows).encode())
+        while data:
+            data = data[os.write(self._descriptor, data) :]
+
+    def _truncate(self, size: int) -> None:
+        with suppress(OSError):
+            os.ftruncate(self._descriptor, size)
+
+    def _error(self, error: OSError) -> StorageError:
+        return StorageError(f"Cannot write the backup in {self._directory}: {error.strerror}")
+
+
+def _encode_entry(entry: BackupEntry) -> dict[str, object]:
+    previous = {"was": encode_record(entry.previous)} if entry.previous is not None else {}
+    return {"do": entry.action.value, "path": entry.path, "left": entry.fingerprint, **previous}
+
+
+def list_backups(state: Path) -> list[Backup]:
+    """Return the backups, newest first. Other files are ignored."""
+    backups = filter(None, map(_read_header, (state / _DIRECTORY).glob("*.jsonl")))
+    return sorted(backups, key=lambda backup: (backup.created_at, backup.id), reverse=True)
+
+
+def find_last_change(state: Path, place: str) -> Backup | None:
+    """Return the newest change of this ensemble that is neither undone nor an undo, so that undo walks back in time."""
+    candidates = (backup for backup in list_backups(state) if backup.place == place)
+    return next((backup for backup in candidates if not backup.undone and not backup.is_undo), None)
+
+
+def _read_header(file: Path) -> Backup | None:
+    try:
+        with file.open("rb") as lines:
+            header: Any = json.loads(lines.readline(_MAX_HEADER))
+        if header["format"] != FORMAT:
+            return None
+        undone = file.with_suffix(".undone").exists()
+        return Backup(file, str(header["place"]), str(header["what"]), float(header["at"]), undone)
+    except (OSError, ValueError, TypeError, KeyError, RecursionError):
+        return None
+
+
+def read_entries(backup: Backup) -> Iterator[BackupEntry | Skip]:
+    """Yield the changes that were or may have been made, in order, and a Skip for each damaged line. Raises OSError."""
+    batch: list[BackupEntry] = []
+    with backup.file.open("rb") as lines:
+        next(lines, None)
+        for number, line in enumerate(lines, 2):
+            try:
+                row: Any = json.loads(line)
+                if "made" in row:
+                    marks = [(str(path), int(mark)) for path, mark in row["made"]]
+                    yield from _with_marks(batch, marks)
+                    batch = []
+                elif "refused" in row:
+                    batch = []
+                else:
+                    batch.append(_decode_entry(row, number))
+            except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+                if line.endswith(b"\n") and line.strip():  # an unfinished last line was never acted on
+                    yield Skip(f"line {number} of backup {backup.id}", "it is damaged")
+    yield from batch
+
+
+def _decode_entry(row: Any, line: int) -> BackupEntry:
+    action = Action(row["do"])
+    previous = None if action is Action.CREATE else decode_record(row["was"], line)
+    return BackupEntry(action, str(row["path"]), previous, str(row["left"]))
+
+
+def _with_marks(batch: list[BackupEntry], marks: list[tuple[str, int]]) -> Iterator[BackupEntry]:
+    """Give the marks to the last entries. Any before them belong to a batch whose outcome is unknown."""
+    first = len(batch) - len(marks)
+    pairs = list(zip(batch[first:], marks, strict=True)) if first >= 0 else []
+    if not pairs or not all(path.startswith(entry.path) for entry, (path, _) in pairs):  # a line is missing
+        yield from batch
+        return
+    yield from batch[:first]
+    yield from (entry._replace(path=path, mark=mark) for entry, (path, mark) in pairs)  # a sequential path has grown

@@ -1,0 +1,44 @@
+"""The edit for `rm`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zktui.core.ports.znodes import Link, Why, ZnodeError
+from zktui.core.text import count
+from zktui.znodes.edit.basic import require_version
+from zktui.znodes.edit.operations import Blocker, DeleteZnode, Edit, PlanItem
+from zktui.znodes.errors import ChangeRefused
+from zktui.znodes.fetch import ZnodeState, fetch_znode
+from zktui.znodes.guard import RESERVED
+from zktui.znodes.pace import Pace
+from zktui.znodes.walk import walk
+
+
+def delete(path: str, *, recursive: bool = False, version: int | None = None) -> Edit:
+    """Delete a znode, provided that it has `version`. With `recursive`, its descendants are deleted too."""
+
+    def compute_one(link: Link, _: Pace) -> Iterator[PlanItem]:
+        znode = fetch_znode(link, path)
+        require_version(znode, version)
+        if znode.stat.children:
+            children = count(znode.stat.children, "child", "children")
+            raise ChangeRefused(f"{path} has {children}.", "Use -r to delete the subtree.")
+        yield from delete_znode(znode)
+
+    def compute_subtree(link: Link, pace: Pace) -> Iterator[PlanItem]:
+        if path == "/" and not link.chroot:
+            raise ChangeRefused(f"/ cannot be deleted: it holds {RESERVED}, which is reserved by ZooKeeper.")
+        for znode in walk(link, path, pace, acls=True):
+            if znode.path == path and not znode.problem:
+                require_version(znode, version)
+            yield from delete_znode(znode)
+
+    return Edit(f"rm -r {path}", compute_subtree) if recursive else Edit(f"rm {path}", compute_one)
+
+
+def delete_znode(znode: ZnodeState) -> Iterator[PlanItem]:
+    """Yield the deletion. An unreadable znode blocks the plan: it cannot be backed up, nor its children listed."""
+    if znode.problem:
+        yield Blocker(ZnodeError(znode.path, Why.DENIED, "nothing was deleted"))
+    yield DeleteZnode(znode._replace(data=None))

@@ -1,0 +1,92 @@
+"""Puts plans and outcomes into words, for the command line and the browser alike."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import NamedTuple
+
+from zktui.core.text import count
+from zktui.znodes.acls import OPEN, format_acl
+from zktui.znodes.edit.operations import Action
+from zktui.znodes.edit.plan import PathNotes, Plan
+from zktui.znodes.edit.writer import Outcome
+from zktui.znodes.text import size
+
+_VERBS = {Action.CREATE: "Create", Action.WRITE: "Overwrite", Action.ACL: "Change the ACL of", Action.DELETE: "Delete"}
+
+
+class Line(NamedTuple):
+    text: str
+    is_warning: bool = False
+
+
+def describe_plan(plan: Plan, limit: int) -> Iterator[Line]:
+    """Yield the totals, then the details, with at most `limit` entries of each kind."""
+    for action in Action:
+        if plan.counts[action]:
+            data = "" if action is Action.ACL else f", {size(plan.sizes[action])} of data"
+            yield Line(f"{_VERBS[action]} {count(plan.counts[action], 'znode')}{data}")
+    if not plan.total:
+        yield Line("Nothing to change")
+    yield from map(Line, _describe_acls(plan, limit))
+    yield from map(Line, describe_notes(plan.counter_steps, "Advance the sequence counter of {path} {text}", limit))
+    yield from map(Line, describe_notes(plan.temporary_acls, "Add {text} to {path} until the change is done", limit))
+    warnings = (
+        *_describe_sessions(plan, limit),
+        *describe_notes(plan.denials, "The server will probably refuse this at {path}: {text}", limit),
+        *describe_warnings(plan, limit),
+    )
+    yield from (Line(text, is_warning=True) for text in warnings)
+
+
+def describe_warnings(plan: Plan, limit: int) -> Iterator[str]:
+    """Yield what the user must be told even if the plan is not shown."""
+    skipped = "Not restored: {path}: {text}" if plan.edit.undoes is not None else "Left out: {path}: {text}"
+    yield from describe_notes(plan.skipped, skipped, limit)
+    yield from describe_notes(plan.irreversible, "Undo cannot restore {path}: {text}", limit)
+    yield from describe_notes(plan.unremovable, "Undo cannot remove {path}: {text}", limit)
+    yield from describe_notes(plan.warnings, "{path}: {text}", limit)
+
+
+def describe_notes(notes: PathNotes, template: str, limit: int) -> Iterator[str]:
+    for path, text in islice(notes.listed.items(), limit):
+        yield template.format(path=path, text=text)
+    if notes.count > limit:
+        yield f"  and {notes.count - limit:,} more"
+
+
+def describe_leftovers(outcome: Outcome, limit: int) -> Iterator[str]:
+    """Yield what turned out differently from the plan."""
+    yield from describe_notes(outcome.skipped, "Not restored: {path}: {text}", limit)
+    yield from describe_notes(outcome.temporary_acls, "{path} may still have its temporary ACL; check it", limit)
+
+
+def describe_failure(outcome: Outcome, total: int) -> str:
+    """Return why a change stopped and how far it got."""
+    cause = str(outcome.error).rstrip(".") or "Interrupted"
+    if outcome.unknown:
+        unknown = f"The reply for {count(outcome.unknown, 'more change')} was lost: either all were made or none"
+        return f"{cause}. {outcome.made:,} of {total:,} changes were confirmed. {unknown}."
+    if outcome.made:
+        return f"{cause}. {outcome.made:,} of {total:,} changes were made."
+    return f"{cause}. {'Only an ACL was changed temporarily' if outcome.backup_id else 'Nothing was changed'}."
+
+
+def _describe_acls(plan: Plan, limit: int) -> Iterator[str]:
+    if set(plan.resulting_acls) == {OPEN} and not (plan.counts[Action.ACL] or plan.counts[Action.WRITE]):
+        return
+    for acl, znodes in islice(plan.resulting_acls.items(), limit):
+        others = f" and {znodes.count - 1:,} more" if znodes.count > 1 else ""
+        yield f"Resulting ACL of {min(znodes.listed)}{others}: {format_acl(acl)}"
+    if len(plan.resulting_acls) > limit:
+        yield "  and other ACLs"
+
+
+def _describe_sessions(plan: Plan, limit: int) -> Iterator[str]:
+    for session, number in plan.sessions.most_common(limit):
+        client = f" (client {plan.clients[session]})" if session in plan.clients else ""
+        example = f"{'such as ' * (number > 1)}{plan.session_examples[session]}"
+        yield f"{count(number, 'live ephemeral znode')} of session {session}{client}: {example}"
+    if len(plan.sessions) > limit:
+        yield f"  and {count(len(plan.sessions) - limit, 'more session')}"

@@ -1,0 +1,102 @@
+"""What a command hands to `execute`: at most one operation for each znode, in any order."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, NamedTuple
+
+from zktui.core.ports.znodes import Acl, Link, Mode, ZnodeError
+from zktui.znodes.errors import ChangeRefused
+from zktui.znodes.fetch import ZnodeState
+from zktui.znodes.pace import Pace
+
+if TYPE_CHECKING:
+    from zktui.znodes.edit.backup import Backup
+
+
+class CreateZnode(NamedTuple):
+    path: str
+    data: bytes | None
+    acl: tuple[Acl, ...]
+    mode: Mode = Mode.PERSISTENT
+    ttl: int = 0
+    """Milliseconds."""
+
+
+class UpdateZnode(NamedTuple):
+    """Replaces the data, the ACL or both. With neither, it only requires that the znode is still as it was read."""
+
+    current: ZnodeState
+    """With its ACL, and with its data if that is replaced."""
+    writes: bool = False
+    data: bytes | None = None
+    acl: tuple[Acl, ...] | None = None
+    skip_protection: bool = False
+    """It reverses a change that has already passed the guard."""
+
+    @property
+    def path(self) -> str:
+        return self.current.path
+
+
+class DeleteZnode(NamedTuple):
+    current: ZnodeState
+    """With its ACL. The data is read for the backup right before the deletion."""
+    skip_protection: bool = False
+
+    @property
+    def path(self) -> str:
+        return self.current.path
+
+
+Operation = CreateZnode | UpdateZnode | DeleteZnode
+
+
+class Skip(NamedTuple):
+    """A znode that the command leaves out."""
+
+    path: str
+    reason: str
+
+
+class Blocker(NamedTuple):
+    """A reason to refuse the change, raised after the plan has been shown."""
+
+    error: ChangeRefused | ZnodeError
+
+
+class Failure(NamedTuple):
+    """An error that the server is certain to return. It is reported as the outcome, without sending anything."""
+
+    error: ZnodeError
+
+
+PlanItem = Operation | Skip | Blocker | Failure
+
+
+class Edit(NamedTuple):
+    """One change as the user means it. It is undone as a whole."""
+
+    description: str
+    """The command in short, such as `rm -r /a`. It is stored in the backup."""
+    compute: Callable[[Link, Pace], Iterable[PlanItem]]
+    advances_counters: bool = False
+    """It recreates znodes whose names may come from a sequence counter."""
+    undoes: Backup | None = None
+    """The backup that it restores. An undo skips what it cannot restore, where any other edit stops."""
+
+
+class Action(enum.StrEnum):
+    """The kinds of change, as plans and backups name them."""
+
+    CREATE = "create"
+    WRITE = "write"
+    ACL = "acl"
+    DELETE = "delete"
+
+
+def actions_of(operation: Operation) -> tuple[Action, ...]:
+    if isinstance(operation, UpdateZnode):
+        return (Action.WRITE,) * operation.writes + (Action.ACL,) * (operation.acl is not None)
+    return (Action.CREATE,) if isinstance(operation, CreateZnode) else (Action.DELETE,)

@@ -1,0 +1,74 @@
+"""Predicts what an ACL permits the current login to do, as the server's `checkACL` decides it."""
+
+from __future__ import annotations
+
+import ipaddress
+from functools import cached_property, lru_cache
+
+from zktui.core.ports.znodes import Acl, Link
+from zktui.znodes.acls import ADMIN, ALL, WORLD, is_masked
+
+_LOGIN_SCHEMES = ("digest", "sasl", "x509")
+_SHA1_BASE64_LENGTH = 28
+
+
+class Permissions:
+    """The session's ids are requested only when an ACL's `world` entries do not settle the question."""
+
+    def __init__(self, link: Link) -> None:
+        self._link = link
+        self._granted = lru_cache(1024)(self._compute_granted)
+
+    def allows(self, acl: tuple[Acl, ...], permissions: int) -> bool:
+        """Return whether the ACL grants all of these permissions."""
+        if not permissions or any(entry.perms == ALL and entry[1:] == WORLD for entry in acl):
+            return True
+        return not permissions & ~self._granted(acl)
+
+    def extend(self, acl: tuple[Acl, ...], permissions: int) -> tuple[Acl, ...]:
+        """Return an ACL that grants the permissions: `acl` itself, or `acl` with one entry more.
+
+        The entry includes the admin permission, to be able to remove it. It names the login if there is one, else the
+        client's address, and `world` only if the server is too old to report that.
+        """
+        if self.allows(acl, permissions):
+            return acl
+        address = next((name for scheme, name in self._ids if scheme == "ip" and "." in name), "")
+        grantee = ("auth", "") if self._is_logged_in else ("ip", address) if address else WORLD
+        return (*acl, Acl((permissions | ADMIN) & ~self._granted(acl), *grantee))
+
+    @cached_property
+    def _ids(self) -> list[tuple[str, str]]:
+        return self._link.acl_ids()
+
+    @property
+    def _is_logged_in(self) -> bool:
+        return any(scheme in _LOGIN_SCHEMES for scheme, _ in self._ids)
+
+    def _compute_granted(self, acl: tuple[Acl, ...]) -> int:
+        granted = 0
+        for entry in acl:
+            if entry[1:] == WORLD or self._matches(entry):
+                granted |= entry.perms
+        return ALL if granted != ALL and any(scheme == "super" for scheme, _ in self._ids) else granted
+
+    def _matches(self, entry: Acl) -> bool:
+        if entry.scheme == "auth":
+            return self._is_logged_in
+        return any(scheme == entry.scheme and _id_matches(entry, name) for scheme, name in self._ids)
+
+
+def _id_matches(entry: Acl, own_id: str) -> bool:
+    """Return whether the entry applies to this id. An id that cannot be compared is assumed to match."""
+    if not own_id or own_id == entry.id:
+        return True
+    if entry.scheme == "digest":
+        user, _, digest = entry.id.partition(":")
+        cannot_compare = is_masked([entry]) or len(digest) > _SHA1_BASE64_LENGTH
+        return cannot_compare and user == own_id.partition(":")[0]
+    if entry.scheme == "ip":
+        try:
+            return ipaddress.ip_address(own_id) in ipaddress.ip_network(entry.id, strict=False)
+        except ValueError:
+            return False
+    return False

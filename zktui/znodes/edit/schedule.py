@@ -1,0 +1,321 @@
+"""Turns a plan's operations into ordered requests, and predicts their problems.
+
+It visits the operations parents first and keeps the path from the root on a stack. A znode is scheduled when it leaves
+the stack, because its requests depend on what happens to its children:
+
+- A parent whose ACL would forbid creating or deleting them gets a temporary ACL, and its own ACL last.
+- A parent of recreated sequential znodes has its sequence counter advanced past them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from zktui.core.ports.znodes import Acl, Check, Create, Delete, Link, Mode, Why, Write, ZnodeError
+from zktui.core.text import count
+from zktui.core.zookeeper import Stat
+from zktui.znodes.acls import ADMIN, CREATE, DELETE, READ, WRITE, format_entry, is_masked, keeps_readers
+from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Operation, UpdateZnode
+from zktui.znodes.edit.permissions import Permissions
+from zktui.znodes.edit.plan import AdvanceCounter, Plan, SetAcl, Step
+from zktui.znodes.edit.sizes import SERVER_LIMIT, request_size
+from zktui.znodes.fetch import ZnodeState, batched, fetch_acls
+from zktui.znodes.kinds import session_of
+from zktui.znodes.pace import Pace
+from zktui.znodes.paths import inside, parent_of
+from zktui.znodes.records import Record, to_record
+
+MAX_COUNTER_STEPS = 1_000
+_MAX_SEQUENCE = 2**31 - 1
+_SEQUENCE = re.compile(r"[0-9]{10}")
+_PERMISSION_NAMES = {CREATE: "create", DELETE: "delete", READ: "read", WRITE: "write", ADMIN: "admin"}
+
+
+def schedule(plan: Plan, link: Link, pace: Pace) -> None:
+    """Fill in the plan's steps, totals and warnings from its operations."""
+    _Scheduler(plan, link).run(pace)
+
+
+@dataclass(slots=True)
+class _Node:
+    """A znode that has an operation, or whose children have one."""
+
+    path: str
+    operation: Operation | None
+    current: ZnodeState | None
+    parent: _Node | None = None
+    child_creates: int = 0
+    child_deletes: int = 0
+    highest_sequence: int = -1
+    irreversible: bool = False
+    has_irreversible_child: bool = False
+
+    @property
+    def exists(self) -> bool:
+        """Whether it exists by the time its children are created."""
+        return self.current is not None or self.operation is not None
+
+    @property
+    def old_acl(self) -> tuple[Acl, ...]:
+        return (self.current.acl or ()) if self.current is not None else ()
+
+    @property
+    def new_acl(self) -> tuple[Acl, ...] | None:
+        """The ACL that the plan gives it, if any."""
+        return None if self.operation is None or isinstance(self.operation, DeleteZnode) else self.operation.acl
+
+
+class _Scheduler:
+    def __init__(self, plan: Plan, link: Link) -> None:
+        self._plan = plan
+        self._link = link
+        self._permissions = Permissions(link)
+        self._is_undo = plan.edit.undoes is not None
+        self._stack: list[_Node] = []
+
+    def run(self, pace: Pace) -> None:
+        for batch in batched(self._plan.operations, _memory_size):
+            pace.check()
+            parents = self._fetch_unchanged_parents(batch)
+            for operation in batch:
+                self._enter(operation, parents)
+        while self._stack:
+            self._leave(self._stack.pop())
+
+    def _fetch_unchanged_parents(self, batch: Sequence[Operation]) -> dict[str, ZnodeState | None]:
+        planned = {operation.path for operation in batch if not _is_sequential(operation)}
+        planned.update(node.path for node in self._stack)
+        paths = list({parent_of(operation.path) for operation in batch if _changes_parent(operation)} - planned)
+        return dict(zip(paths, fetch_acls(self._link, paths), strict=True))
+
+    def _enter(self, operation: Operation, parents: dict[str, ZnodeState | None]) -> None:
+        stack, path = self._stack, operation.path
+        while stack and not inside(path, stack[-1].path):
+            self._leave(stack.pop())
+        node = _Node(path, operation, None if isinstance(operation, CreateZnode) else operation.current)
+        if _changes_parent(operation):
+            parent_path = parent_of(path)
+            if not stack or stack[-1].path != parent_path:
+                stack.append(_Node(parent_path, None, parents[parent_path]))
+            node.parent = stack[-1]
+        stack.append(node)
+        if isinstance(operation, CreateZnode) and node.parent is not None:
+            self._register_create(node, node.parent)
+        elif isinstance(operation, DeleteZnode) and not self._is_undo:
+            self._mark_irreversible(node, self._undelete_obstacle(node, operation))
+
+    def _register_create(self, node: _Node, parent: _Node) -> None:
+        if not parent.exists:
+            self._drop(node, ZnodeError(parent.path, Why.GONE), "its parent does not exist")
+        elif parent.current is not None and parent.current.stat.ephemeral_owner:
+            self._drop(node, ZnodeError(node.path, Why.EPHEMERAL), "its parent is ephemeral")
+        else:
+            parent.child_creates += 1
+            digits = node.path[-10:]
+            if self._plan.edit.advances_counters and _SEQUENCE.fullmatch(digits) and int(digits) <= _MAX_SEQUENCE:
+                parent.highest_sequence = max(parent.highest_sequence, int(digits))
+
+    def _drop(self, node: _Node, error: ZnodeError, reason: str) -> None:
+        """Handle an operation that cannot succeed: an undo skips it, and any other plan fails."""
+        node.operation = None
+        self._plan.operations.remove(node.path)
+        if self._is_undo:
+            self._plan.skipped.add(node.path, reason)
+        else:
+            self._plan.failure = self._plan.failure or error
+
+    def _leave(self, node: _Node) -> None:
+        if self._is_undo and isinstance(node.operation, DeleteZnode):
+            self._drop_unless_emptied(node, node.operation)
+        operation = node.operation
+        needed = CREATE * bool(node.child_creates) | DELETE * bool(node.child_deletes)
+        needed |= self._schedule_counter(node)
+        if isinstance(operation, CreateZnode):
+            self._schedule_create(node, operation, needed)
+        elif isinstance(operation, UpdateZnode):
+            self._schedule_update(node, operation, needed)
+        elif isinstance(operation, DeleteZnode):
+            self._schedule_delete(node, operation, needed)
+        else:
+            self._expect_permissions(node, needed)
+        if operation is not None:
+            self._plan.add_to_totals(operation)
+
+    def _drop_unless_emptied(self, node: _Node, operation: DeleteZnode) -> None:
+        if node.child_deletes < operation.current.stat.children:
+            self._drop(node, ZnodeError(node.path, Why.CHILDREN), "it has children that stay")
+
+    # Steps
+
+    def _schedule_create(self, node: _Node, operation: CreateZnode, needed: int) -> None:
+        path, data, acl, mode, ttl = operation
+        request = Create(path, data, self._permissions.extend(acl, needed), mode, ttl)
+        write = Write(path, data, 0)
+        more: list[Step] = []
+        # A create also carries the ACL, so the largest values that a write accepts do not fit into it.
+        if mode is Mode.PERSISTENT and not self._fits(request) and self._fits(write):
+            request = Create(path, None, self._permissions.extend(acl, needed | WRITE))
+            more.append(Step(write, previous=Record(path, None, acl), counted=False))
+        self._warn_if_too_large(request)
+        self._plan.writes.put(path, [Step(request, final_acl=self._note_temporary(path, request.acl, acl)), *more])
+        if not self._is_undo and not mode.is_ephemeral:
+            self._mark_irreversible(node, self._uncreate_obstacle(node, operation))
+
+    def _schedule_update(self, node: _Node, operation: UpdateZnode, needed: int) -> None:
+        path, stat, old, new = node.path, operation.current.stat, node.old_acl, operation.acl
+        needed |= WRITE * operation.writes
+        self._expect_permissions(node, needed if new is None else ADMIN)
+        if new is not None:
+            # New data must never be readable under the old ACL if the new one is stricter.
+            is_stricter = operation.writes and not keeps_readers(old, new)
+            if is_stricter or not self._permissions.allows(old, needed):
+                acl = self._permissions.extend(new, needed)
+                final_acl = self._note_temporary(path, acl, new)
+                self._plan.acls_first.put(path, Step(SetAcl(path, acl, stat.aversion), stat, final_acl=final_acl))
+                stat = _after_acl_change(stat)
+            else:
+                self._plan.acls_last.put(path, Step(SetAcl(path, new, stat.aversion), stat))
+        if operation.writes:
+            request = Write(path, operation.data, stat.version)
+            self._warn_if_too_large(request)
+            self._plan.writes.put(path, [Step(request, stat, to_record(operation.current))])
+        elif new is None:
+            self._plan.writes.put(path, [Step(Check(path, stat.version), stat, counted=False)])
+        if not self._is_undo:
+            self._mark_irreversible(node, self._unupdate_obstacle(node, operation))
+
+    def _schedule_delete(self, node: _Node, operation: DeleteZnode, needed: int) -> None:
+        path, stat, acl = node.path, operation.current.stat, node.old_acl
+        allows = self._permissions.allows
+        if self._is_undo and not allows(acl, needed) and allows(acl, ADMIN) and not is_masked(acl):
+            request = SetAcl(path, self._permissions.extend(acl, needed), stat.aversion)
+            final_acl = self._note_temporary(path, request.acl, acl)
+            self._plan.acls_first.put(path, Step(request, stat, final_acl=final_acl, counted=False))
+            stat = _after_acl_change(stat)
+        else:
+            self._expect_permissions(node, needed)
+        self._plan.deletes.put(path, Step(Delete(path, stat.version), stat))
+        if node.parent is not None:
+            node.parent.child_deletes += 1
+
+    def _schedule_counter(self, node: _Node) -> int:
+        """Advance the sequence counter past the recreated children. Return the permissions that this needs."""
+        if node.highest_sequence < 0:
+            return 0
+        stat = node.current.stat if node.current is not None else Stat()
+        # The counter is the number of children ever created. cversion counts their deletions too.
+        counter = (stat.cversion + stat.children) // 2 + node.child_creates
+        steps = node.highest_sequence + 1 - counter
+        if steps <= 0:
+            return 0
+        if steps > MAX_COUNTER_STEPS:
+            obstacle = f"that takes {steps:,} steps, and the limit is {MAX_COUNTER_STEPS:,}"
+        elif node.new_acl is None and not self._permissions.allows(node.old_acl, CREATE | DELETE):
+            obstacle = "that needs the create and delete permissions"
+        else:
+            self._plan.counters.put(node.path, Step(AdvanceCounter(node.path, steps), counted=False))
+            self._plan.counter_steps.add(node.path, f"to {node.highest_sequence + 1} ({count(steps, 'step')})")
+            return CREATE | DELETE
+        self._plan.warnings.add(
+            node.path,
+            f"its sequence counter is not advanced past {node.highest_sequence:010}: {obstacle}. "
+            "New sequential znodes will sort before the existing ones, or fail with NodeExists",
+        )
+        return 0
+
+    def _note_temporary(self, path: str, acl: tuple[Acl, ...], final: tuple[Acl, ...]) -> tuple[Acl, ...] | None:
+        """Return the ACL to set at the end, or None if `acl` already is that."""
+        if acl == final:
+            return None
+        self._plan.temporary_acls.add(path, format_entry(acl[-1]))
+        return final
+
+    def _fits(self, request: Create | Write) -> bool:
+        return request_size(request, self._plan.chroot) <= SERVER_LIMIT
+
+    def _warn_if_too_large(self, request: Create | Write) -> None:
+        if not self._fits(request):
+            limit = f"servers accept {SERVER_LIMIT:,} bytes in a request unless jute.maxbuffer is raised"
+            self._plan.warnings.add(request.path, f"its value may be refused: {limit}")
+
+    def _expect_permissions(self, node: _Node, needed: int) -> None:
+        if node.current is None:
+            return
+        if node.current.acl is None:
+            self._plan.denials.add(node.path, "you cannot read its ACL")
+        elif not self._permissions.allows(node.old_acl, needed):
+            self._plan.denials.add(node.path, f"its ACL lacks {self._name_missing(node.old_acl, needed)}")
+
+    # What undo will be able to do. Each method returns the obstacle, or "".
+
+    def _undelete_obstacle(self, node: _Node, operation: DeleteZnode) -> str:
+        parent = node.parent
+        if session_of(operation.current.stat):
+            return "it is ephemeral"
+        if is_masked(node.old_acl):
+            return "its ACL is masked, because you lack the admin permission"
+        if parent is not None and isinstance(parent.operation, DeleteZnode):
+            return "its parent cannot be restored" if parent.irreversible else ""
+        return self._parent_obstacle(parent, CREATE)
+
+    def _uncreate_obstacle(self, node: _Node, operation: CreateZnode) -> str:
+        if not self._permissions.allows(operation.acl, READ):
+            return f"its ACL will lack {self._name_missing(operation.acl, READ)}"
+        if node.has_irreversible_child:
+            return "one of its children cannot be removed"
+        return self._parent_obstacle(node.parent, DELETE)
+
+    def _unupdate_obstacle(self, node: _Node, operation: UpdateZnode) -> str:
+        if operation.acl is None:
+            return ""
+        if is_masked(node.old_acl):
+            return "its current ACL is masked"
+        needed = ADMIN | READ * operation.writes
+        if not self._permissions.allows(operation.acl, needed):
+            return f"its ACL will lack {self._name_missing(operation.acl, needed)}"
+        return ""
+
+    def _parent_obstacle(self, parent: _Node | None, permission: int) -> str:
+        """Undo can lift the ACL of a parent that it removes or whose ACL it restores, but not of any other."""
+        if parent is None:
+            return ""
+        acl, allows = parent.new_acl or parent.old_acl, self._permissions.allows
+        if not acl:
+            return "its parent's ACL cannot be read"
+        if allows(acl, permission) or (parent.new_acl and allows(acl, ADMIN | READ) and not is_masked(parent.old_acl)):
+            return ""
+        return f"its parent's ACL lacks {self._name_missing(acl, permission)}"
+
+    def _mark_irreversible(self, node: _Node, reason: str) -> None:
+        if reason:
+            node.irreversible = True
+            if node.parent is not None:
+                node.parent.has_irreversible_child = True
+            notes = self._plan.unremovable if isinstance(node.operation, CreateZnode) else self._plan.irreversible
+            notes.add(node.path, reason)
+
+    def _name_missing(self, acl: tuple[Acl, ...], needed: int) -> str:
+        allows = self._permissions.allows
+        names = [name for bit, name in _PERMISSION_NAMES.items() if needed & bit and not allows(acl, bit)]
+        return f"the {' and '.join(names)} permission{'s' * (len(names) > 1)} for you"
+
+
+def _after_acl_change(stat: Stat) -> Stat:
+    return stat._replace(aversion=stat.aversion + 1)
+
+
+def _is_sequential(operation: Operation) -> bool:
+    return isinstance(operation, CreateZnode) and operation.mode.is_sequential
+
+
+def _changes_parent(operation: Operation) -> bool:
+    """Return whether it adds or removes a child of a znode that this link can see. The parent of a chroot is not."""
+    return not isinstance(operation, UpdateZnode) and (operation.path != "/" or _is_sequential(operation))
+
+
+def _memory_size(operation: Operation) -> int:
+    new = b"" if isinstance(operation, DeleteZnode) else operation.data
+    old = b"" if isinstance(operation, CreateZnode) else operation.current.data
+    return len(operation.path) + len(new or b"") + len(old or b"")

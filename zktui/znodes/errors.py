@@ -1,0 +1,30 @@
+"""Errors of znode operations that do not come from a server."""
+
+from __future__ import annotations
+
+
+class ChangeRefused(Exception):
+    """zktui refuses a change before it sends anything. The message gives the reason, and `hint` the next action."""
+
+    def __init__(self, message: str, hint: str = "") -> None:
+        super().__init__(message)
+        self.hint = hint
+
+
+class ProtectedZnodes(ChangeRefused):
+    """A change affects protected znodes that the user has not named. `reasons` maps each path to what it holds."""
+
+    def __init__(self, reasons: dict[str, str], *, deletes: bool) -> None:
+        path, reason = next(iter(reasons.items()))
+        others = f" {len(reasons) - 1:,} more protected znodes are affected." if len(reasons) > 1 else ""
+        super().__init__(f"{path} is protected ({reason}).{others}")
+        self.reasons = reasons
+        self.deletes = deletes
+
+
+class InvalidExport(ValueError):
+    """An export or a backup cannot be read. The message names the line and the cause."""
+
+
+class StorageError(Exception):
+    """A local file cannot be written: a backup, an export, or temporary storage."""

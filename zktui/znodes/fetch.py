@@ -1,0 +1,145 @@
+"""Reads many znodes without overloading the server.
+
+A server builds each reply in memory, and one large multiRead can exhaust its heap. So the stat is read first, and
+values and child lists are then requested in batches sized by `dataLength` and `numChildren`. One request is outstanding
+at a time. It is planned for REPLY_BUDGET, which leaves room for znodes that grow between the stat and the read.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import NamedTuple, TypeVar
+
+from zktui.core.frozen import make_tuple
+from zktui.core.ports.znodes import Acl, Acls, Link, Value, Why, ZnodeError
+from zktui.core.zookeeper import Stat
+
+REPLY_BUDGET = 4_000_000
+"""Expected bytes in one reply: half of the 8 MB limit. A larger value or child list is requested alone."""
+MAX_BATCH = 2_000
+"""Znodes in one request."""
+NAME_ALLOWANCE = 1_000
+"""Bytes assumed for each child's name, which the stat does not report."""
+_REPLY_OVERHEAD = 100
+T = TypeVar("T")
+
+
+class ZnodeState(NamedTuple):
+    """One znode as it was read. `data` and `acl` are None unless they were requested and readable."""
+
+    path: str
+    stat: Stat
+    """All zeros if the server refused it."""
+    data: bytes | None = None
+    acl: tuple[Acl, ...] | None = None
+    problem: str = ""
+    """The reason why its data or its children could not be read."""
+
+    def as_denied(self) -> ZnodeState:
+        return self._replace(problem=Why.DENIED.value)
+
+
+def batched(items: Iterable[T], size_of: Callable[[T], int], max_count: int = MAX_BATCH) -> Iterator[list[T]]:
+    """Yield lists of at most `max_count` items and REPLY_BUDGET bytes. A larger item is yielded alone."""
+    batch: list[T] = []
+    total = 0
+    for item in items:
+        size = size_of(item)
+        if batch and (len(batch) == max_count or total + size > REPLY_BUDGET):
+            yield batch
+            batch, total = [], 0
+        batch.append(item)
+        total += size
+    if batch:
+        yield batch
+
+
+def fetch_stats(link: Link, paths: Sequence[str]) -> list[ZnodeState | None]:
+    """Return the stat of each path, or None if it does not exist."""
+    return [
+        make_tuple(ZnodeState, (path, reply, None, None, ""))
+        if isinstance(reply, Stat)
+        else _failed(ZnodeState(path, Stat()), reply)
+        for path, reply in zip(paths, link.stats(paths) if paths else (), strict=True)
+    ]
+
+
+def fetch_acls(link: Link, paths: Sequence[str]) -> list[ZnodeState | None]:
+    """Return the stat and the ACL of each path, or None if it does not exist."""
+    replies = link.acls(paths) if paths else []
+    denied = [reply.path for reply in replies if isinstance(reply, ZnodeError) and reply.denied]
+    stats = dict(zip(denied, fetch_stats(link, denied), strict=True))  # older servers give a stat to any client
+    return [
+        make_tuple(ZnodeState, (path, reply.stat, None, reply.entries, ""))
+        if isinstance(reply, Acls)
+        else _failed(stats.get(path) or ZnodeState(path, Stat()), reply)
+        for path, reply in zip(paths, replies, strict=True)
+    ]
+
+
+def fetch_values(link: Link, znodes: Iterable[ZnodeState | None]) -> Iterator[ZnodeState | None]:
+    """Yield each znode with its data added, or None if it does not exist. The stats must be recent."""
+    for batch in batched(znodes, _value_size):
+        paths = [znode.path for znode in batch if znode is not None and not znode.problem]
+        replies = iter(link.read(paths)[0] if paths else ())
+        for znode in batch:
+            yield znode if znode is None or znode.problem else _with_value(znode, next(replies))
+
+
+def fetch_znodes(link: Link, paths: Sequence[str]) -> Iterator[ZnodeState | None]:
+    """Yield the stat, the ACL and the data of each path, or None if it does not exist."""
+    return fetch_values(link, fetch_acls(link, paths))
+
+
+def fetch_znode(link: Link, path: str, *, value: bool = True) -> ZnodeState:
+    """Return one znode with its ACL. Raises ZnodeError if it does not exist or cannot be read."""
+    (znode,) = fetch_znodes(link, [path]) if value else fetch_acls(link, [path])
+    if znode is None or znode.problem:
+        raise ZnodeError(path, Why.GONE if znode is None else Why.DENIED)
+    return znode
+
+
+def is_readable(link: Link, path: str) -> bool:
+    """Return False if the znode exists and its ACL forbids reading it."""
+    (znode,) = fetch_values(link, fetch_stats(link, [path]))
+    return znode is None or not znode.problem
+
+
+class ChildLister:
+    """Reads child lists in bounded batches. The allowance for a name grows when longer names turn up."""
+
+    def __init__(self, link: Link) -> None:
+        self._link = link
+        self._allowance = NAME_ALLOWANCE
+
+    def estimate_size(self, znode: ZnodeState) -> int:
+        return _REPLY_OVERHEAD + znode.stat.children * self._allowance
+
+    def fetch(self, znodes: Iterable[ZnodeState]) -> Iterator[list[str] | ZnodeError]:
+        for batch in batched(znodes, self.estimate_size):
+            for names in self._link.read((), [znode.path for znode in batch])[1]:
+                if isinstance(names, list) and names:
+                    self._allowance = max(self._allowance, 3 * sum(map(len, names)) // len(names))
+                yield names
+
+
+def _value_size(znode: ZnodeState | None) -> int:
+    return 0 if znode is None else _REPLY_OVERHEAD + znode.stat.data_length
+
+
+def _with_value(znode: ZnodeState, reply: Value | ZnodeError) -> ZnodeState | None:
+    if isinstance(reply, ZnodeError):
+        return _failed(znode, reply)
+    # If the ACL is already out of date, keep its stat, so that a change based on it fails its version check.
+    is_current = (reply.stat.czxid, reply.stat.aversion) == (znode.stat.czxid, znode.stat.aversion)
+    stat = reply.stat if is_current or znode.acl is None else znode.stat
+    return make_tuple(ZnodeState, (znode.path, stat, reply.data, znode.acl, ""))
+
+
+def _failed(znode: ZnodeState, error: ZnodeError) -> ZnodeState | None:
+    """Return None for a missing znode and mark a forbidden one. Any other error is raised."""
+    if error.gone:
+        return None
+    if error.denied:
+        return znode.as_denied()
+    raise error

@@ -1,0 +1,149 @@
+"""Reads single znodes for the browser, and moves on to the next member when a session is lost."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Collection, Sequence
+from typing import TypeVar
+
+from zktui.core.kube import Pod
+from zktui.core.ordering import naturally
+from zktui.core.ports import Tree, TreeError, Znode
+from zktui.core.ports.znodes import Access, Acls, Link, LinkLost, Links, ZnodeError
+from zktui.core.threads import Threads, aside
+from zktui.core.zookeeper import Children, Ensemble
+from zktui.znodes.acls import format_entry
+
+T = TypeVar("T")
+
+READ_TIMEOUT = 5.0
+"""Seconds for a short reply. A long one gets more time, because 12 MB take a while over a slow connection."""
+_SECONDS_PER_CHILD = 1 / 50_000
+_SECONDS_PER_BYTE = 1 / 250_000
+_CLOSE_TIMEOUT = 0.9
+_CLOSED = "the tree is closed"
+
+
+class LinkTrees:
+    """Implements `Trees`: anonymous reads through an ensemble's pods. `get_links` is called in a worker thread."""
+
+    def __init__(self, get_links: Callable[[], Links]) -> None:
+        self._get_links = get_links
+
+    def open(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Tree:
+        return LinkTree(lambda failed: self._get_links().open(ensemble, order_pods(pods, failed), Access()))
+
+
+def order_pods(pods: Sequence[Pod], failed: Collection[str]) -> list[Pod]:
+    """Return the pods with those named in `failed` last."""
+    return sorted(pods, key=lambda pod: pod.name in failed)
+
+
+class LinkTree:
+    """Implements `Tree` over one link at a time. It has its own threads, so a long listing delays nothing else."""
+
+    def __init__(self, open_link: Callable[[Collection[str]], Link]) -> None:
+        """`open_link` gets the names of the members that have just failed, and should try the others first."""
+        self._open_link = open_link
+        self._threads = Threads("zk-tree", 3)
+        self._lock = threading.Lock()
+        self._link: Link | None = None
+        self._closed = False
+        self._last_failure = (0.0, "")
+        """When no member could be reached, by `time.monotonic`, and the reason."""
+
+    @property
+    def through(self) -> str:
+        link = self._link
+        if link is None or self._closed or not link.alive:
+            return ""
+        return f"{link.through} (no quorum: read-only, may be old)" if link.read_only else link.through
+
+    async def children(self, path: str) -> Children:
+        def read(link: Link) -> Children:
+            # The stat comes first, so a list that changes in between looks outdated and is read again.
+            stat = _unwrap(link.stats([path], timeout=READ_TIMEOUT))
+            _, lists = link.read((), [path], timeout=READ_TIMEOUT + stat.children * _SECONDS_PER_CHILD)
+            return Children(path, naturally(_unwrap(lists)), stat)
+
+        return await self._run(read)
+
+    async def stat(self, path: str) -> Znode:
+        return await self._run(lambda link: _read_stat(link, path))
+
+    async def get(self, path: str, limit: int = 1_048_576) -> Znode:
+        """Return the znode with at most `limit` bytes of its data. The server always sends all of it."""
+
+        def read(link: Link) -> Znode:
+            znode = _read_stat(link, path)
+            values, _ = link.read([path], timeout=READ_TIMEOUT + znode.stat.data_length * _SECONDS_PER_BYTE)
+            data, stat = _unwrap(values)
+            return Znode(path, data and data[:limit], stat, znode.acl, truncated=stat.data_length > limit)
+
+        return await self._run(read)
+
+    async def close(self) -> None:
+        """End the session within a second, whatever the server does. Reads in progress raise TreeError."""
+        self._closed = True
+        self._threads.close()
+        if self._link is not None:
+            await aside(self._link.close, _CLOSE_TIMEOUT)
+
+    async def _run(self, read: Callable[[Link], T]) -> T:
+        try:
+            return await self._threads.run(lambda: self._read_with_failover(read))
+        except RuntimeError:
+            if not self._closed:
+                raise
+            raise TreeError(_CLOSED) from None
+        except UnicodeDecodeError:
+            raise TreeError("the reply contains a name that is not valid UTF-8") from None
+
+    def _read_with_failover(self, read: Callable[[Link], T]) -> T:
+        """Retry through other members, until none is reachable or one fails for the second time."""
+        failed: set[str] = set()
+        while True:
+            link = self._connect(failed)
+            try:
+                return read(link)
+            except LinkLost:
+                if link.through in failed:
+                    raise
+                failed.add(link.through)
+
+    def _connect(self, failed: Collection[str]) -> Link:
+        requested_at = time.monotonic()
+        with self._lock:
+            if not self._closed and (self._link is None or not self._link.alive):
+                failed_at, reason = self._last_failure
+                if failed_at > requested_at:  # another read tried every member while this one waited for the lock
+                    raise LinkLost(reason)
+                if self._link is not None:
+                    self._link.close()
+                try:
+                    self._link = self._open_link(failed)
+                except LinkLost as error:
+                    self._last_failure = time.monotonic(), error.reason
+                    raise
+                if self._closed:
+                    self._link.close()
+            if self._closed or self._link is None:
+                raise TreeError(_CLOSED)
+            return self._link
+
+
+def _read_stat(link: Link, path: str) -> Znode:
+    """Return the stat, with the ACL if it is readable."""
+    (reply,) = link.acls([path], timeout=READ_TIMEOUT)
+    if isinstance(reply, Acls):
+        return Znode(path, b"", reply.stat, tuple(map(format_entry, reply.entries)))
+    if reply.gone:
+        raise reply
+    return Znode(path, b"", _unwrap(link.stats([path], timeout=READ_TIMEOUT)))
+
+
+def _unwrap(replies: Sequence[T | ZnodeError]) -> T:
+    if isinstance(reply := replies[0], ZnodeError):
+        raise reply
+    return reply
