@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import heapq
+import itertools
 import queue
 import time
 from datetime import UTC, datetime
@@ -23,7 +25,7 @@ from zktui.znodes.kinds import session_of
 from zktui.znodes.pace import RATE, Pace
 from zktui.znodes.paths import name_of
 from zktui.znodes.records import to_record
-from zktui.znodes.search import SearchPattern, Usage, Wanted, find, grep, usage
+from zktui.znodes.search import SearchPattern, Wanted, find, grep, usage
 from zktui.znodes.text import UNREADABLE_NOT_WATCHED, size, stat_rows
 from zktui.znodes.walk import walk
 
@@ -159,24 +161,21 @@ def match(desk: Desk, path: str, pattern: SearchPattern[bytes], *, names: bool =
 def du(desk: Desk, path: str, *, depth: int = 1, top: int = 20) -> int:
     """The heaviest subtrees first, the whole at the end."""
     pace = desk.pace(RATE)
-    found: list[Usage] = []
-    for each in usage(walk(desk.link(), path, pace), path, depth):
-        if desk.out.json:
-            desk.out.document(
-                {"path": each.path, "znodes": each.znodes, "size": each.size, "ephemerals": each.ephemerals}
-            )
-        found.append(each)
-    if not desk.out.json:
-        whole = found.pop()
-        found.sort(key=lambda each: (-each.size, -each.znodes, each.path))
-        rows = [
-            [f"{each.size:,}", f"{each.znodes:,}", f"{each.ephemerals:,}", each.path] for each in (*found[:top], whole)
-        ]
-        desk.quiet()
-        for line in table(("BYTES", "ZNODES", "EPHEMERAL", "PATH"), rows, right=frozenset({0, 1, 2})).split("\n"):
-            desk.out.line(line)
-        if found[top:]:
-            warn(f"{count(len(found) - top, 'smaller subtree')} left out; --top shows more.")
+    usages = usage(walk(desk.link(), path, pace), path, depth)
+    if desk.out.json:
+        for subtree in usages:
+            totals = {"znodes": subtree.znodes, "size": subtree.size, "ephemerals": subtree.ephemerals}
+            desk.out.document({"path": subtree.path, **totals})
+        return _complete(pace)
+    seen = itertools.count()
+    counted = (subtree for subtree, _ in zip(usages, seen, strict=False))
+    whole, *heaviest = heapq.nsmallest(top + 1, counted, key=lambda u: (-u.size, -u.znodes, u.path))
+    rows = [[f"{u.size:,}", f"{u.znodes:,}", f"{u.ephemerals:,}", u.path] for u in (*heaviest, whole)]
+    desk.quiet()
+    for line in table(("BYTES", "ZNODES", "EPHEMERAL", "PATH"), rows, right=frozenset({0, 1, 2})).split("\n"):
+        desk.out.line(line)
+    if omitted := next(seen) - len(rows):
+        warn(f"{count(omitted, 'smaller subtree')} left out; --top shows more.")
     return _complete(pace)
 
 

@@ -329,6 +329,13 @@ async def test_stat_only_commands_fetch_no_values(run: Run, memory: Memory) -> N
     assert not any(reply.values for reply in memory.replies)
 
 
+async def test_du_lists_the_heaviest_subtrees_and_then_the_total(run: Run, capfd) -> None:
+    assert await run("du", "/app", "--top", "2") == 0
+    out, err = capfd.readouterr()
+    assert [line.split()[::3] for line in out.splitlines()[1:]] == [["7", "/app/a"], ["7", "/app/b"], ["14", "/app"]]
+    assert err.startswith("1 smaller subtree left out")
+
+
 async def test_export_says_when_it_replaces_a_file(run: Run, tmp_path: Path, capfd) -> None:
     for replaces in (False, True):
         assert await run("export", "/app", "--file", str(tmp_path / "app.jsonl")) == 0
