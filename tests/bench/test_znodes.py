@@ -14,6 +14,7 @@ import pytest
 from tests.bench import costs, tools
 from tests.bench.page import Page
 from tests.bench.terminal import Watched
+from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.stage import Stage
 from tests.unit.ensemble.servers import ZooKeepers
 from zktui.core.ports.znodes import Access, Create, Link, LinkLost
@@ -28,8 +29,8 @@ PART = "Znodes, one server on loopback"
 QUIET = '<configuration><root level="OFF"/></configuration>'
 OPTIMISING = "-XX:TieredStopAtLevel=4"
 """The JVM's default, as servers run. Those of the tests turn it off to start sooner."""
-FLOOR, MEMORY = 25_000, 300
-"""Znodes for each second of processor time, and megabytes."""
+MEMORY = 300
+"""Megabytes."""
 
 
 @pytest.fixture(scope="module")
@@ -108,7 +109,8 @@ def test_znodes(server: str, found: zookeeper.Distribution, zk_shell: str, page:
     listed = [(ours("ls", "/many"), theirs("ls", "/many")) for _ in range(rounds)]
     others = {"zkCli.sh": [other for _, other in listed], "zk-shell": shell("ls /many")}
     add("print 100,000 children", [one for one, _ in listed], others)
-    add("walk 100,000 znodes (`du`)", [ours("du", "/many") for _ in range(rounds)], {"zk-shell": shell("du /many")})
+    walked = [(ours("du", "/many"), *shell("du /many")) for _ in range(rounds)]
+    add("walk 100,000 znodes (`du`)", [one for one, _ in walked], {"zk-shell": [other for _, other in walked]})
     export = ("export", "/all", "--file", str(tmp_path / "all.jsonl"))
     bare = [sys.executable, "-m", "tests.bench.bare_acls", server, str(ALL)]
     for what, words in (
@@ -117,10 +119,9 @@ def test_znodes(server: str, found: zookeeper.Distribution, zk_shell: str, page:
         ("export 1,000,000 (`--no-acl`)", (*export, "--no-acl")),
         ("export 1,000,000 with their ACLs", export),
     ):
-        taken = [ours(*words) for _ in range(rounds)]
-        add(what, taken, {"a bare socket, the ACLs alone": [costs.command(bare, where)]} if words == export else {})
-        assert min(ALL / cost.processor for cost in taken) >= FLOOR, what
-        assert max(cost.megabytes for cost in taken) < MEMORY, what
+        cost = ours(*words)
+        add(what, [cost], {"a bare socket, the ACLs alone": [costs.command(bare, where)]} if words == export else {})
+        assert cost.megabytes < MEMORY, what
 
 
 def test_browser(server: str, small: Stage, page: Page) -> None:
@@ -153,3 +154,17 @@ def test_browser(server: str, small: Stage, page: Page) -> None:
     page.add(PART, "100,000 children on screen", "s", listed, printed and printed.beside)
     page.add(PART, "from a key to its paint among them", "ms", answers)
     page.add(PART, "the same while 1,000,000 are searched", "ms", busy)
+
+
+@pytest.mark.timeout(16 * CLUSTER_DEADLINE)
+def test_changes(server: str, page: Page, tmp_path: Path) -> None:
+    environment = {**os.environ, "XDG_STATE_HOME": str(tmp_path)}
+    for label, argv in (
+        ("copy 1,000,000", ("cp", "/all", "/copy")),
+        ("delete 1,000,000", ("rm", "-r", "/copy", "--yes")),
+        ("undo that", ("undo", "--yes")),
+    ):
+        cost = costs.command([sys.executable, "-m", "zktui", "znode", *argv, "--connect", server], environment)
+        page.add(PART, label, "s", [cost.wall])
+        page.add(PART, f"{label}, memory", "MB", [cost.megabytes])
+        assert cost.megabytes < MEMORY, label

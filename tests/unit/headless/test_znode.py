@@ -268,6 +268,7 @@ async def test_ctrl_c_ends_it_between_two_requests(run: Run, memory: Memory) -> 
         ("acl", "/x", "--set", "world:anyone"),
         ("set", "/x", "a", "--null"),
         ("create", "/x/"),
+        ("export", "/app", "--without", "/app/c/"),
         ("cp", "/app", "/x", "--acl", "source", "--acl", "target"),
     ],
 )

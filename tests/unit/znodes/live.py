@@ -105,10 +105,10 @@ class Terminal:
 
 
 @contextmanager
-def running_server(distribution, version: str, directory: Path) -> Generator[Server]:
+def running_server(distribution, version: str, directory: Path, *jvm_options: str) -> Generator[Server]:
     """Start a server with the default request limit."""
     superuser = f"-Dzookeeper.DigestAuthenticationProvider.superDigest={make_digest_acl_credential('root', PASSWORD)}"
-    options = (superuser, f"-Djute.maxbuffer={DEFAULT_MAX_BUFFER}", "-Dzookeeper.forceSync=no")
+    options = (superuser, f"-Djute.maxbuffer={DEFAULT_MAX_BUFFER}", "-Dzookeeper.forceSync=no", *jvm_options)
     servers = ZooKeepers(find_release(distribution, version), directory, 1, options=options)
     address = "{}:{}".format(*servers.addresses["zk-0"])
     retry = KazooRetry(max_tries=-1, max_delay=0.2)

@@ -156,10 +156,12 @@ def test_a_znode_that_is_recreated_while_the_backup_is_written_is_not_deleted(tm
     assert memory.nodes["/a"].data == b"theirs"
 
 
-def test_a_move_keeps_its_source_if_an_identical_target_disappears(tmp_path):
+@pytest.mark.parametrize("interference", [Delete("/b", 0), Write("/b", b"2", 0)])
+@pytest.mark.parametrize("acl", [None, CLOSED_PARENT])
+def test_a_move_keeps_its_source_if_a_target_with_the_same_data_changes(tmp_path, interference, acl):
     memory = Memory().make(a=b"1", b=b"1")
-    user = AgreeingUser(lambda: memory.reopen().commit([Delete("/b", 0)]))
-    assert apply(memory, tmp_path, copy("/a", "/b", move=True, overwrite=True), user).error.gone
+    user = AgreeingUser(lambda: memory.reopen().commit([interference]))
+    assert apply(memory, tmp_path, copy("/a", "/b", move=True, overwrite=True, acl=acl), user).error is not None
     assert "/a" in memory.nodes
 
 
@@ -225,6 +227,16 @@ def test_no_edit_or_undo_asks_for_more_than_8_mb_in_one_reply(tmp_path, edit):
     assert undo_last(memory, tmp_path) == {}
     assert memory.tree() == before
     assert max(reply.size for reply in memory.replies) <= 8_000_000
+
+
+def test_only_the_first_transaction_is_large(tmp_path):
+    """A server keeps its last 500 transactions in memory."""
+    memory = Memory()
+    for number in range(300):
+        memory.put(f"/a/{number}", b"x" * 10_000)
+    assert apply(memory, tmp_path, copy("/a", "/b")).made == 301
+    first, *others = (sum(len(change.data or b"") for change in changes) for changes in memory.commits)
+    assert max(others) <= 32_000 < first <= 700_000
 
 
 def test_undo_leaves_what_was_changed_since_and_restores_the_rest(tmp_path):

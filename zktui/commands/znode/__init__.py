@@ -158,6 +158,10 @@ def work_of(given: argparse.Namespace, settings: Settings) -> Work:
         path = getattr(given, name, None)
         if path is not None and (why := problem(path, sequential=getattr(given, "sequential", False))):
             raise UsageError(f"{path or 'Nothing'} is no path of a znode: {why}.")
+    for flag in ("only", "without"):
+        for path in getattr(given, flag, ()):
+            if reason := problem(path):
+                raise UsageError(f"--{flag} {path} is not a valid path: {reason}.")
     if not changes.is_change(given):
         return _READING[given.operation](given)
     if settings.read_only and not given.plan:

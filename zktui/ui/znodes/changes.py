@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Callable
 from contextlib import closing
 from typing import TypeVar
 
 from textual.app import App
 
-from zktui.core import shell
 from zktui.core.ports.znodes import Link
 from zktui.core.text import clock, count
 from zktui.ui.kit.editor import in_editor, keeps
@@ -158,8 +158,8 @@ class Changes:
             try:
                 return execute(edit, self._open(), PlanDialog(task, question), access)
             except ProtectedZnodes as error:
-                command = shell.zktui("znode", "…", "--unprotect", next(iter(error.reasons)))
-                raise ChangeRefused(str(error), f"Only the command line can allow this: {command}") from None
+                flag = shlex.join(["--unprotect", next(iter(error.reasons))])
+                raise ChangeRefused(str(error), f"To go ahead, use zktui znode with {flag}") from None
             except ChangeRefused as error:  # its hint may name flags, which the browser does not have
                 raise ChangeRefused(
                     str(error), f"With zktui znode: {error.hint}" if "--" in error.hint else error.hint

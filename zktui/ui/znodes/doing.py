@@ -101,7 +101,13 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
     def on_dialog_requested(self, request: DialogRequested) -> None:
         request.stop()
         self.query_one(Vertical).add_class("-early")
-        app_of(self).push_screen(request.build_dialog(), lambda answer: request.answer.put(bool(answer)))
+        self.query_one(KeyBar).display = False
+
+        def resume(answer: bool | None) -> None:
+            self.query_one(KeyBar).display = True
+            request.answer.put(bool(answer))
+
+        app_of(self).push_screen(request.build_dialog(), resume)
 
     async def _run(self) -> None:
         try:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from zktui.core.ports.znodes import Link, Why, ZnodeError
 from zktui.znodes.edit.merge import AclChoice, Pairing, Verdict, merge_znode, pair_with_targets, verdict_of
-from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanItem, Skip
+from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanItem, Skip, UpdateZnode
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState, fetch_stats
 from zktui.znodes.guard import is_reserved, server_path
@@ -31,7 +31,9 @@ def copy(source: str, target: str, *, move: bool = False, overwrite: bool = Fals
                 yield Skip(source_path, pairing.exclusion)
                 continue
             operation = merge_znode(pairing, acl)
-            if move or verdict_of(operation) is not Verdict.SAME:  # a move must check that the copy is still there
+            if move and isinstance(operation, UpdateZnode):
+                yield operation._replace(holds_copy=True)
+            elif verdict_of(operation) is not Verdict.SAME:
                 yield operation
 
     return Edit(f"{'mv' if move else 'cp'} {source} {target}", compute, advances_counters=True)

@@ -25,7 +25,7 @@ class CreateZnode(NamedTuple):
 
 
 class UpdateZnode(NamedTuple):
-    """Replaces the data, the ACL or both. With neither, it only requires that the znode is still as it was read."""
+    """Replaces the data, the ACL, both or neither."""
 
     current: ZnodeState
     """With its ACL, and with its data if that is replaced."""
@@ -34,6 +34,8 @@ class UpdateZnode(NamedTuple):
     acl: tuple[Acl, ...] | None = None
     skip_protection: bool = False
     """It reverses a change that has already passed the guard."""
+    holds_copy: bool = False
+    """Its data must be unchanged before anything is deleted, even if it is not written."""
 
     @property
     def path(self) -> str:

@@ -165,7 +165,7 @@ class _Scheduler:
 
     def _schedule_update(self, node: _Node, operation: UpdateZnode, needed: int) -> None:
         path, stat, old, new = node.path, operation.current.stat, node.old_acl, operation.acl
-        needed |= WRITE * operation.writes
+        needed |= WRITE if operation.writes else READ * operation.holds_copy
         self._expect_permissions(node, needed if new is None else ADMIN)
         if new is not None:
             # New data must never be readable under the old ACL if the new one is stricter.
@@ -181,7 +181,7 @@ class _Scheduler:
             request = Write(path, operation.data, stat.version)
             self._warn_if_too_large(request)
             self._plan.writes.put(path, [Step(request, stat, to_record(operation.current))])
-        elif new is None:
+        elif operation.holds_copy:
             self._plan.writes.put(path, [Step(Check(path, stat.version), stat, counted=False)])
         if not self._is_undo:
             self._mark_irreversible(node, self._unupdate_obstacle(node, operation))

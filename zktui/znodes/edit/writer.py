@@ -36,8 +36,11 @@ from zktui.znodes.records import Record, to_record
 from zktui.znodes.store import PathStore
 
 MAX_TRANSACTION_CHANGES = 500
-MAX_TRANSACTION_BYTES = 700_000
-"""A larger change is sent alone."""
+MAX_TRANSACTION_BYTES = 32_000
+"""A server keeps several copies of its last 500 transactions on the heap, so a series of large ones can exhaust it.
+A larger change is sent alone."""
+MAX_FIRST_TRANSACTION_BYTES = 700_000
+"""One large transaction does no harm, and makes a small plan atomic."""
 
 
 @dataclass(slots=True)
@@ -80,7 +83,7 @@ class Writer:
                 else:
                     self._send(batch)
                 with suppress(Stopped):  # a stop after the last batch comes too late to be one
-                    self._pace.spend(sum(step.counted for step in batch), at=batch[-1].request.path)
+                    self._pace.spend(sum(step.counted for step in batch), _data_size(batch), batch[-1].request.path)
         except (TreeError, StorageError, Stopped) as error:
             outcome.error = error
         finally:
@@ -227,20 +230,29 @@ def _batch_steps(steps: Iterable[Step], chroot: str) -> Iterator[list[Step]]:
     """Group steps into transactions, limited in count, in request size, and in the data that their backup holds."""
     batch: list[Step] = []
     request_bytes = backup_bytes = 0
+    limit = MAX_FIRST_TRANSACTION_BYTES
     for step in steps:
         request = step.request
         # These cannot be part of a transaction, so they count as a full one.
-        size = MAX_TRANSACTION_BYTES if isinstance(request, SetAcl | AdvanceCounter) else request_size(request, chroot)
+        size = (
+            MAX_FIRST_TRANSACTION_BYTES
+            if isinstance(request, SetAcl | AdvanceCounter)
+            else request_size(request, chroot)
+        )
         replaced = step.expected.data_length if step.expected is not None else 0
-        is_full = request_bytes + size > MAX_TRANSACTION_BYTES or backup_bytes + replaced > REPLY_BUDGET
+        is_full = request_bytes + size > limit or backup_bytes + replaced > REPLY_BUDGET
         if batch and (is_full or len(batch) == MAX_TRANSACTION_CHANGES):
             yield batch
-            batch, request_bytes, backup_bytes = [], 0, 0
+            batch, request_bytes, backup_bytes, limit = [], 0, 0, MAX_TRANSACTION_BYTES
         batch.append(step)
         request_bytes += size
         backup_bytes += replaced
     if batch:
         yield batch
+
+
+def _data_size(batch: list[Step]) -> int:
+    return sum(len(step.request.data or b"") for step in batch if isinstance(step.request, Create | Write))
 
 
 def _checked(step: Step, znode: ZnodeState | None) -> ZnodeState:
