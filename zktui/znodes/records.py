@@ -29,6 +29,8 @@ MAX_LINE = 64 << 20
 _MAX_STRUCTURE = 200_000
 """Bytes of a line outside its strings. Parsing takes dozens of times as much memory for these."""
 _EXPECTED = f"Only the output of `zktui znode export` can be read (format {FORMAT}, one JSON object per line)."
+_MISTAKEN_DATA_KEYS = {"content", "data", "value"}
+"""Ignoring one of these would import null data."""
 _TYPE_NAMES: dict[type, str] = {str: "a string", list: "a list of strings", int: "a whole number"}
 
 Fields = Mapping[str, object]
@@ -142,6 +144,8 @@ def _decode_data(document: Fields, line: int) -> bytes | None:
     text, encoded = _get(document, "text", str, line), _get(document, "base64", str, line)
     if text is not None and encoded is not None:
         raise InvalidExport(f'Line {line} has both "text" and "base64". Remove one of them.')
+    if text is None and encoded is None and (keys := document.keys() & _MISTAKEN_DATA_KEYS):
+        raise InvalidExport(f'Line {line} has the key "{min(keys)}", but data belongs in "text" or "base64".')
     try:
         if encoded is not None:
             return base64.b64decode(encoded, validate=True)

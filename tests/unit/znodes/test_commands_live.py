@@ -112,6 +112,7 @@ def test_a_copy_of_several_znodes_can_be_undone(server, top, run):
 def test_a_moved_queue_continues_its_sequence_or_the_plan_warns(server, top, run, highest, steps):
     queue, target = server.create(f"{top}/queue"), f"{top}/moved"
     server.create(f"{queue}/item-{highest:010}")
+    assert ("not its sequence counter" in run("rm", "-r", queue, "--plan").out) == (steps is None)
     plan = run("mv", queue, target, "--plan").out
     assert (f"to {highest + 1} (1000 steps)" if steps else "sequence counter is not advanced") in plan
     assert run("mv", queue, target).code == 0

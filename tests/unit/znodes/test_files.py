@@ -70,6 +70,7 @@ def test_harmless_variations_are_accepted(tmp_path, content, through_pipe):
         (b'{"path": "/", "acl": [1]}', '"acl": it must be a list of strings'),
         (b'{"path": "/", "acl": ["anyone"]}', 'invalid "acl"'),
         (b'{"path": "/", "ephemeral": false}', '"ephemeral": it must be a string'),
+        (b'{"path": "/", "data": "v"}', 'data belongs in "text"'),
         (b'{"path": 1}', '"path": it must be a string'),
         (b'{"path": "a"}', 'invalid "path"'),
         (b"{}", 'no "path"'),

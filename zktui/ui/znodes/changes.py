@@ -11,7 +11,7 @@ from typing import TypeVar
 from textual.app import App
 
 from zktui.core.ports.znodes import Link
-from zktui.core.text import clock, count
+from zktui.core.text import clock, count, printable
 from zktui.ui.kit.editor import in_editor, keeps
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
@@ -205,6 +205,7 @@ class Changes:
 
     def _say(self, words: str, severity: str = "warning") -> None:
         timeout = 4 if severity == "information" else 12
+        words = "\n".join(map(printable, words.split("\n")))  # an ACL may contain control characters
         self._app.notify(words, severity="information" if timeout == 4 else "warning", markup=False, timeout=timeout)
 
 

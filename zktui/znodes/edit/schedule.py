@@ -49,6 +49,8 @@ class _Node:
     child_creates: int = 0
     child_deletes: int = 0
     highest_sequence: int = -1
+    """The highest number among the children that are created."""
+    highest_deleted_sequence: int = -1
     irreversible: bool = False
     has_irreversible_child: bool = False
 
@@ -113,9 +115,8 @@ class _Scheduler:
             self._drop(node, ZnodeError(node.path, Why.EPHEMERAL), "its parent is ephemeral")
         else:
             parent.child_creates += 1
-            digits = node.path[-10:]
-            if self._plan.edit.advances_counters and _SEQUENCE.fullmatch(digits) and int(digits) <= _MAX_SEQUENCE:
-                parent.highest_sequence = max(parent.highest_sequence, int(digits))
+            if self._plan.edit.advances_counters:
+                parent.highest_sequence = max(parent.highest_sequence, _sequence_number(node.path))
 
     def _drop(self, node: _Node, error: ZnodeError, reason: str) -> None:
         """Handle an operation that cannot succeed: an undo skips it, and any other plan fails."""
@@ -197,8 +198,12 @@ class _Scheduler:
         else:
             self._expect_permissions(node, needed)
         self._plan.deletes.put(path, Step(Delete(path, stat.version), stat))
-        if node.parent is not None:
-            node.parent.child_deletes += 1
+        if node.highest_deleted_sequence + 1 - node.child_deletes > MAX_COUNTER_STEPS:
+            self._plan.warnings.add(path, "undo can restore its sequential children, but not its sequence counter")
+        if (parent := node.parent) is not None:
+            parent.child_deletes += 1
+            if not node.irreversible:
+                parent.highest_deleted_sequence = max(parent.highest_deleted_sequence, _sequence_number(path))
 
     def _schedule_counter(self, node: _Node) -> int:
         """Advance the sequence counter past the recreated children. Return the permissions that this needs."""
@@ -304,6 +309,12 @@ class _Scheduler:
 
 def _after_acl_change(stat: Stat) -> Stat:
     return stat._replace(aversion=stat.aversion + 1)
+
+
+def _sequence_number(path: str) -> int:
+    """Return the number at the end of the name if a sequence counter could have made it, or -1."""
+    digits = path[-10:]
+    return int(digits) if _SEQUENCE.fullmatch(digits) and int(digits) <= _MAX_SEQUENCE else -1
 
 
 def _is_sequential(operation: Operation) -> bool:
