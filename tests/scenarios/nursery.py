@@ -19,7 +19,7 @@ from tempfile import TemporaryDirectory
 
 LOADED = (
     *("zktui.cli", "zktui.wiring", "zktui.cluster.connect", "zktui.ensemble.polling", "zktui.ensemble.probe"),
-    *("zktui.ensemble.rounds", "zktui.ensemble.tree", "zktui.ensemble.watcher", "zktui.headless.check"),
+    *("zktui.ensemble.rounds", "zktui.ensemble.links", "zktui.ensemble.watcher", "zktui.headless.check"),
     *("zktui.headless.maintain", "zktui.headless.plan", "zktui.headless.status", "zktui.headless.where"),
     *("zktui.maintenance.desk", "urllib3", "yaml", "tests.scenarios.nursery"),
 )

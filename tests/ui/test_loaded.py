@@ -24,7 +24,9 @@ LATER = (
 
 
 def test_the_first_screen_loads_what_it_shows() -> None:
-    code = "import sys, zktui.wiring, zktui.znodes.tree_client, zktui.ensemble.watcher, zktui.ui.app; print(*sys.modules)"
+    code = (
+        "import sys, zktui.wiring, zktui.znodes.tree_client, zktui.ensemble.watcher, zktui.ui.app; print(*sys.modules)"
+    )
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
     assert "zktui.ui.shell.main" in loaded
     assert [name for name in loaded if f"{name}.".startswith(tuple(f"{each}." for each in LATER))] == []

@@ -159,6 +159,7 @@ async def attend(open_link: OpenLink, request: Request, work: Work) -> int:
 
     with interrupts(interrupt):
         done = threads.submit(partial(_carry_out, desk, work))
+        threads.close()  # its thread ends after this work
         waiting = asyncio.ensure_future(told.wait())
         await asyncio.wait({done, waiting}, return_when=asyncio.FIRST_COMPLETED)
         if not done.done() and not desk.asking:

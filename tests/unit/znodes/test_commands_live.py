@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import itertools
 import shlex
+import threading
 from functools import partial
 
 import pytest
 
+from tests.unit.ensemble.servers import left_behind
 from tests.unit.znodes.live import ANN, DEFAULT_MAX_BUFFER, OPEN, Terminal
 from zktui.errors import EXIT_BLOCKED, EXIT_FORBIDDEN
 
@@ -162,6 +164,12 @@ def test_a_refused_ttl_names_the_server_setting(top, run):
     for flags in ([], ["-p"]):
         result = run("create", f"{top}/{'a/' * len(flags)}b", "--ttl", "1m", *flags)
         assert "zookeeper.extendedTypesEnabled" in result.err
+
+
+def test_a_change_leaves_no_thread_or_session(top, run):
+    before = set(threading.enumerate())
+    assert run("create", f"{top}/a/b", "-p", "--acl", "world:anyone:ra").code == run("undo", "--yes").code == 0
+    assert left_behind(before) == []
 
 
 def test_acls_are_listed_recursively(server, top, run):

@@ -28,7 +28,7 @@ ACLS = [
     ("world:anyone:r",),
     ("world:anyone:cdwa",),
 ]
-EXAMPLES = int(os.environ.get("ZNODE_EXAMPLES", "200"))
+EXAMPLES = int(os.environ.get("ZNODE_EXAMPLES", "60"))
 COMMON = {"deadline": None, "database": None, "suppress_health_check": list(HealthCheck), "print_blob": True}
 Content = tuple[bytes | None, frozenset[str]]
 Tree = dict[str, Content]

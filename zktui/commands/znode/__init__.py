@@ -116,76 +116,74 @@ def _add_way(target: Parser) -> None:
     add_output(target)
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:
+def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui import wiring
     from zktui.core.ports.znodes import Access
     from zktui.headless.znode import Request, attend, offline, through
     from zktui.headless.znode_access import access_of
 
-    work = work_of(given, settings)
-    rate = float(given.rate) if given.rate else None
-    if given.connect and given.port:
+    work = work_of(args, settings)
+    rate = float(args.rate) if args.rate else None
+    if args.connect and args.port:
         raise UsageError("--port applies to pods, not to --connect.", "Give the port as --connect HOST:PORT.")
     access = Access()
-    is_offline = given.operation == "undo" and given.list
+    is_offline = args.operation == "undo" and args.list
     if not is_offline:
-        access = access_of(
-            given.auth, given.password_file, given.tls, given.tls_ca, given.tls_cert, given.tls_key, given.port
-        )
-    is_json = given.output == "json"
-    request = Request(settings.state, given.member, is_json, rate, settings.read_only_reason, _way(given), access)
+        access = access_of(args.auth, args.password_file, args.tls, args.tls_ca, args.tls_cert, args.tls_key, args.port)
+    is_json = args.output == "json"
+    request = Request(settings.state, args.member, is_json, rate, settings.read_only_reason, _way(args), access)
     if is_offline:
         return offline(request, work)
-    if given.connect:
-        return wiring.with_servers(settings, given.connect, lambda way: attend(way, request, work))
+    if args.connect:
+        return wiring.with_servers(settings, args.connect, lambda way: attend(way, request, work))
     return wiring.with_session(settings, lambda session: through(session, request, work), poll=False)
 
 
-def _way(given: argparse.Namespace) -> tuple[str, ...]:
+def _way(args: argparse.Namespace) -> tuple[str, ...]:
     """The flags that lead to this ensemble, but for those that `core.shell` knows. No password is among them."""
     said: list[str] = []
     for name in ("namespace", "ensemble", "connect", "port", "auth", "password_file", "tls_ca", "tls_cert", "tls_key"):
-        if value := getattr(given, name, None):
+        if value := getattr(args, name, None):
             said += ("-n" if name == "namespace" else f"--{name.replace('_', '-')}", str(value))
-    return (*said, *(["--tls"] if given.tls else []))
+    return (*said, *(["--tls"] if args.tls else []))
 
 
-def work_of(given: argparse.Namespace, settings: Settings) -> Work:
+def work_of(args: argparse.Namespace, settings: Settings) -> Work:
     """What is to be done, with everything wrong in the flags found before anybody is asked."""
     from zktui.znodes.paths import problem
 
     for name in ("path", "target"):
-        path = getattr(given, name, None)
-        if path is not None and (why := problem(path, sequential=getattr(given, "sequential", False))):
+        path = getattr(args, name, None)
+        if path is not None and (why := problem(path, sequential=getattr(args, "sequential", False))):
             raise UsageError(f"{path or 'Nothing'} is no path of a znode: {why}.")
     for flag in ("only", "without"):
-        for path in getattr(given, flag, ()):
+        for path in getattr(args, flag, ()):
             if reason := problem(path):
                 raise UsageError(f"--{flag} {path} is not a valid path: {reason}.")
-    if not changes.is_change(given):
-        return _READING[given.operation](given)
-    if settings.read_only and not given.plan:
+    if not changes.is_change(args):
+        return _READING[args.operation](args)
+    if settings.read_only and not args.plan:
         raise UsageError(settings.read_only_reason, "Nothing was changed. --plan shows what this command would do.")
-    return changes.build_work(given)
+    return changes.build_work(args)
 
 
-def _ls(given: argparse.Namespace) -> Work:
+def _ls(args: argparse.Namespace) -> Work:
     from zktui.headless import znode_read
 
-    return lambda desk: znode_read.ls(desk, given.path, long=given.long)
+    return lambda desk: znode_read.ls(desk, args.path, long=args.long)
 
 
-def _tree(given: argparse.Namespace) -> Work:
+def _tree(args: argparse.Namespace) -> Work:
     from zktui.headless import znode_read
 
-    return lambda desk: znode_read.tree(desk, given.path, depth=given.depth)
+    return lambda desk: znode_read.tree(desk, args.path, depth=args.depth)
 
 
-def _one(given: argparse.Namespace) -> Work:
+def _one(args: argparse.Namespace) -> Work:
     from zktui.headless import znode_read
 
-    what = {"get": znode_read.get, "stat": znode_read.stat, "watch": znode_read.watch}[given.operation]
-    return lambda desk: what(desk, given.path)
+    what = {"get": znode_read.get, "stat": znode_read.stat, "watch": znode_read.watch}[args.operation]
+    return lambda desk: what(desk, args.path)
 
 
 def _whoami(_: argparse.Namespace) -> Work:
@@ -194,7 +192,7 @@ def _whoami(_: argparse.Namespace) -> Work:
     return whoami
 
 
-def _find(given: argparse.Namespace) -> Work:
+def _find(args: argparse.Namespace) -> Work:
     import time
 
     from zktui.headless import znode_read
@@ -202,62 +200,62 @@ def _find(given: argparse.Namespace) -> Work:
     from zktui.znodes.search import Wanted
 
     try:
-        owner = f"0x{int(given.session, 16):x}" if given.session else ""
+        owner = f"0x{int(args.session, 16):x}" if args.session else ""
     except ValueError:
-        raise UsageError(f"{given.session} is no session's id.", "It looks like 0x100000a1b2c0001.") from None
+        raise UsageError(f"{args.session} is no session's id.", "It looks like 0x100000a1b2c0001.") from None
     now = time.time()
     wanted = Wanted(
-        name=given.name,
-        value=given.value.encode("utf-8", "surrogateescape"),
-        kind=Kind.EPHEMERAL if given.ephemeral else None,
+        name=args.name,
+        value=args.value.encode("utf-8", "surrogateescape"),
+        kind=Kind.EPHEMERAL if args.ephemeral else None,
         owner=owner,
-        least=given.larger,
-        since=None if given.newer is None else now - given.newer,
-        before=None if given.older is None else now - given.older,
+        least=args.larger,
+        since=None if args.newer is None else now - args.newer,
+        before=None if args.older is None else now - args.older,
     )
-    return lambda desk: znode_read.search(desk, given.path, wanted)
+    return lambda desk: znode_read.search(desk, args.path, wanted)
 
 
-def _grep(given: argparse.Namespace) -> Work:
+def _grep(args: argparse.Namespace) -> Work:
     import re
 
     from zktui.headless import znode_read
     from zktui.znodes.search import SearchPattern
 
-    text: bytes = given.pattern.encode("utf-8", "surrogateescape")
-    pattern = SearchPattern(re.escape(text) if given.fixed else text, ignore_case=given.ignore_case)
-    return lambda desk: znode_read.match(desk, given.path, pattern, names=given.names)
+    text: bytes = args.pattern.encode("utf-8", "surrogateescape")
+    pattern = SearchPattern(re.escape(text) if args.fixed else text, ignore_case=args.ignore_case)
+    return lambda desk: znode_read.match(desk, args.path, pattern, names=args.names)
 
 
-def _du(given: argparse.Namespace) -> Work:
+def _du(args: argparse.Namespace) -> Work:
     from zktui.headless import znode_read
 
-    return lambda desk: znode_read.du(desk, given.path, depth=given.depth, top=given.top)
+    return lambda desk: znode_read.du(desk, args.path, depth=args.depth, top=args.top)
 
 
-def _export(given: argparse.Namespace) -> Work:
+def _export(args: argparse.Namespace) -> Work:
     from zktui.headless import znode_carry
 
-    without = tuple(given.without)
-    return lambda desk: znode_carry.export_tree(desk, given.path, given.file, acls=not given.no_acl, without=without)
+    without = tuple(args.without)
+    return lambda desk: znode_carry.export_tree(desk, args.path, args.file, acls=not args.no_acl, without=without)
 
 
-def _diff(given: argparse.Namespace) -> Work:
+def _diff(args: argparse.Namespace) -> Work:
     from zktui.headless import znode_carry
 
-    return lambda desk: znode_carry.diff(desk, given.left, given.right, acls=not given.no_acl, unified=given.unified)
+    return lambda desk: znode_carry.diff(desk, args.left, args.right, acls=not args.no_acl, unified=args.unified)
 
 
-def _acl(given: argparse.Namespace) -> Work:
+def _acl(args: argparse.Namespace) -> Work:
     from zktui.headless import znode_read
 
-    return lambda desk: znode_read.show_acl(desk, given.path, recursive=given.recursive)
+    return lambda desk: znode_read.show_acl(desk, args.path, recursive=args.recursive)
 
 
-def _undo_list(given: argparse.Namespace) -> Work:
+def _undo_list(args: argparse.Namespace) -> Work:
     from zktui.headless import znode_change
 
-    return lambda desk: znode_change.list_changes(desk, given.change)
+    return lambda desk: znode_change.list_changes(desk, args.change)
 
 
 _READING: dict[str, Callable[[argparse.Namespace], Work]] = {
