@@ -337,6 +337,16 @@ async def test_du_lists_the_heaviest_subtrees_and_then_the_total(run: Run, capfd
     assert err.startswith("1 smaller subtree left out")
 
 
+async def test_many_ephemeral_znodes_do_not_hide_another_undo_warning(run: Run, memory: Memory, capfd) -> None:
+    for number in range(1100):
+        memory.put(f"/app/locks/{number:04}", b"", Mode.EPHEMERAL)
+    memory.put("/app/masked", b"v", acl=(Acl(31, "digest", "ann:x"), Acl(1, "world", "anyone")))
+    assert await run("rm", "-r", "/app", "--plan") == 0
+    plan = capfd.readouterr().out
+    assert "Undo cannot restore /app/locks/0000 (and 1,099 more): it is ephemeral" in plan
+    assert "Undo cannot restore /app/masked: its ACL is masked" in plan
+
+
 async def test_export_says_when_it_replaces_a_file(run: Run, tmp_path: Path, capfd) -> None:
     for replaces in (False, True):
         assert await run("export", "/app", "--file", str(tmp_path / "app.jsonl")) == 0

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from zktui.core.text import count
 from zktui.znodes.acls import OPEN, format_acl
 from zktui.znodes.edit.operations import Action
-from zktui.znodes.edit.plan import PathNotes, Plan
+from zktui.znodes.edit.plan import NotesByCause, PathNotes, Plan
 from zktui.znodes.edit.writer import Outcome
 from zktui.znodes.text import size
 
@@ -44,8 +44,8 @@ def describe_warnings(plan: Plan, limit: int) -> Iterator[str]:
     """Yield what the user must be told even if the plan is not shown."""
     skipped = "Not restored: {path}: {text}" if plan.edit.undoes is not None else "Left out: {path}: {text}"
     yield from describe_notes(plan.skipped, skipped, limit)
-    yield from describe_notes(plan.irreversible, "Undo cannot restore {path}: {text}", limit)
-    yield from describe_notes(plan.unremovable, "Undo cannot remove {path}: {text}", limit)
+    yield from _describe_causes(plan.irreversible, "Undo cannot restore {path}: {text}", limit)
+    yield from _describe_causes(plan.unremovable, "Undo cannot remove {path}: {text}", limit)
     yield from describe_notes(plan.warnings, "{path}: {text}", limit)
 
 
@@ -71,6 +71,16 @@ def describe_failure(outcome: Outcome, total: int) -> str:
     if outcome.made:
         return f"{cause}. {outcome.made:,} of {total:,} changes were made."
     return f"{cause}. {'Only an ACL was changed temporarily' if outcome.backup_id else 'Nothing was changed'}."
+
+
+def _describe_causes(notes: NotesByCause, template: str, limit: int) -> Iterator[str]:
+    """Yield every znode if all fit within the limit, and otherwise one line for each cause."""
+    if notes.count <= limit:
+        yield from describe_notes(notes, template, limit)
+        return
+    for cause, znodes in notes.causes.items():
+        others = f" (and {znodes.count - 1:,} more)" if znodes.count > 1 else ""
+        yield template.format(path=next(iter(znodes.listed)) + others, text=cause)
 
 
 def _describe_acls(plan: Plan, limit: int) -> Iterator[str]:

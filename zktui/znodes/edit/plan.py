@@ -36,6 +36,18 @@ class PathNotes:
                 self.listed[path] = text
 
 
+class NotesByCause(PathNotes):
+    """Notes with a few fixed texts. Each is counted separately, so that a frequent one cannot hide the others."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.causes: dict[str, PathNotes] = {}
+
+    def add(self, path: str, text: str) -> None:
+        super().add(path, text)
+        self.causes.setdefault(text, PathNotes()).add(path, text)
+
+
 class SetAcl(NamedTuple):
     path: str
     acl: tuple[Acl, ...]
@@ -91,9 +103,9 @@ class Plan:
         self.skipped = PathNotes()
         self.counter_steps = PathNotes()
         self.temporary_acls = PathNotes()
-        self.irreversible = PathNotes()
+        self.irreversible = NotesByCause()
         """Changed or deleted znodes that undo cannot restore."""
-        self.unremovable = PathNotes()
+        self.unremovable = NotesByCause()
         """Created znodes that undo cannot remove."""
         self.denials = PathNotes()
         """Operations that an ACL seems to forbid. The server decides: it may have ACL checks turned off."""
