@@ -17,8 +17,9 @@ from difflib import get_close_matches
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
+from msgspec import Struct
+
 from zktui.config_guards import find_guard_key, infer_scope, infer_scope_from_text, resembles_context
-from zktui.core.frozen import frozen
 from zktui.core.overrides import WORDS, Rule, override
 from zktui.core.text import homely, printable
 from zktui.secrecy import without_secrets
@@ -33,8 +34,7 @@ _UNFINISHED = "(at end of document)"
 """How tomllib ends its words about a text that more lines might repair."""
 
 
-@frozen
-class _Expected:
+class _Expected(Struct, frozen=True):
     words: str
     fits: Callable[[object], bool]
 

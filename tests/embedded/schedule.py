@@ -9,7 +9,8 @@ import random
 import signal
 import sys
 import time
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.embedded.audit import EVICTIONS, LEASES, NODES, journals

@@ -12,13 +12,14 @@ SCREEN = ("textual", "rich")
 CHECKS = ("zktui.checks",)
 DRILLS = ("zktui.drills.desk", "zktui.drills.process", "zktui.drills.swapping")
 DESK = ("zktui.maintenance.desk", "zktui.maintenance.run.engine", "zktui.maintenance.planning.planner")
-NETWORK = ("zktui.cluster", "zktui.ensemble", "urllib3", "msgspec", "yaml")
+NETWORK = ("zktui.cluster", "zktui.ensemble", "urllib3", "yaml")
+PARSER_ONLY = ("asyncio", "msgspec", "zktui.wiring", "zktui.core", "zktui.maintenance", *NETWORK)
 CLIENT = ("kubernetes", "pydantic", "requests")
 NEVER = ("aiohttp", "zktui.demo", "zktui.workload", *CLIENT, *SCREEN)
 
 COMMANDS = {
-    "--version": ("zktui.flags", ("asyncio", "zktui.wiring", "zktui.core", "zktui.maintenance", *NETWORK)),
-    "--help": ("zktui.flags", ("asyncio", "zktui.wiring", "zktui.core", "zktui.maintenance", *NETWORK)),
+    "--version": ("zktui.flags", PARSER_ONLY),
+    "--help": ("zktui.flags", PARSER_ONLY),
     "runs": ("zktui.headless.runs", (*NETWORK, "kazoo", *CHECKS, *DRILLS, *DESK)),
     "status": ("zktui.headless.status", ("zktui.maintenance.model.run", *CHECKS, "zktui.drills", *DESK)),
     "where": ("zktui.headless.where", (*CHECKS, *DRILLS)),

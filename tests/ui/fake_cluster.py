@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import TYPE_CHECKING, TypeVar
+
+from msgspec.structs import replace
 
 from zktui.core.deltas import Kind
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume

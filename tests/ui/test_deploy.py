@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+import dataclasses
 from pathlib import Path
 from typing import Any, cast
 
 import pytest
+from msgspec.structs import replace
 
 from tests.ui.fakes import World
 from tests.ui.pilots import main_screen, painted, screen_text, until
@@ -59,7 +60,7 @@ def over(session: Session, api: Api) -> Session:
     """A session on a StatefulSet world in which that of this name comes up by itself."""
     ports = workload.World().ports()
     fields: dict[str, Any] = {"cluster": ports.cluster, "members": ports.members, "clock": ports.clock}
-    return replace(session, objects=cast(Any, api), **fields)
+    return dataclasses.replace(session, objects=cast(Any, api), **fields)
 
 
 async def test_what_would_be_made_and_then_made(session: Session) -> None:
@@ -119,7 +120,7 @@ async def test_a_statefulset_of_something_else_is_left_alone(session: Session) -
             template = PodSpec(containers=(Container("db", "postgres:17"),))
             return Answer(statefulset(name, namespace=namespace, labels={}, template_labels={}, template=template), 0.0)
 
-    other = replace(over(session, Api()), cluster=cast(Any, Databases()))
+    other = dataclasses.replace(over(session, Api()), cluster=cast(Any, Databases()))
     prepared = await work(other).prepare()
     assert (prepared.may_begin, prepared.obstacles) == (
         False,
@@ -128,7 +129,7 @@ async def test_a_statefulset_of_something_else_is_left_alone(session: Session) -
 
 
 async def test_the_palette_opens_the_form_and_then_what_would_be_made(session: Session) -> None:
-    async with ZktuiApp(replace(session, objects=cast(Any, Api()))).run_test(size=(120, 36)) as pilot:
+    async with ZktuiApp(dataclasses.replace(session, objects=cast(Any, Api()))).run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         commands = {c.title: c for c in main_screen(pilot).commands()}
         commands["Deploy an ensemble"].callback()

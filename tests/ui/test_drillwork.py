@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+import dataclasses
 from pathlib import Path
 from typing import cast
 
 import pytest
+from msgspec.structs import replace
 from textual.app import App
 from textual.pilot import Pilot
 
@@ -161,7 +162,7 @@ async def test_a_storage_drill_with_and_without_its_pods(orphan: bool) -> None:
 
 async def test_from_the_palette_by_a_typed_name(session: Session) -> None:
     drills = FakeDrills()
-    session = replace(session, make_drills=lambda: cast(Drills, drills))
+    session = dataclasses.replace(session, make_drills=lambda: cast(Drills, drills))
 
     def screen(pilot: Pilot[None], of: type) -> bool:
         return isinstance(pilot.app.screen, of)
@@ -228,7 +229,7 @@ async def test_the_palette_offers_the_end_also_where_no_ensemble_is_left(
     drills = FakeDrills()
     drills.left = (cut_off(tmp_path),)
     monkeypatch.setattr("zktui.drills.undo.unfinished", lambda *_: drills.left)
-    session = replace(session, make_drills=lambda: cast(Drills, drills))
+    session = dataclasses.replace(session, make_drills=lambda: cast(Drills, drills))
     title = "Drill: finish the one of default/zk that was cut off"
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
         await painted(pilot)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import random
-from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar
 
 import pytest
+from msgspec.structs import replace
 from textual.binding import Binding, BindingType
 from textual.pilot import Pilot
 from textual.widget import Widget

@@ -1,10 +1,11 @@
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from textual import events
 from textual.pilot import Pilot
 
@@ -52,7 +53,7 @@ async def test_the_streams_begin_once_and_only_after_the_first_frame(world: Worl
 
 async def test_mistakes_in_the_configuration_file_are_told(session: Session) -> None:
     wrong = Config(warnings=("config.toml line 3: [red]", "config.toml line 7: oops"))
-    app = ZktuiApp(replace(session, config=wrong))
+    app = ZktuiApp(dataclasses.replace(session, config=wrong))
     async with app.run_test(size=WIDE, notifications=True) as pilot:
         await until(pilot, lambda: "config.toml line 3: [red]" in screen_text(pilot))
         assert "1 more: zktui status names them." in screen_text(pilot)
@@ -383,9 +384,9 @@ async def test_every_theme_paints(world: World, session: Session) -> None:
 
 
 def test_an_unknown_theme_is_a_usage_error_that_names_the_others(world: World, session: Session) -> None:
-    settings = replace(session.settings, theme="nope")
+    settings = dataclasses.replace(session.settings, theme="nope")
     with pytest.raises(UsageError, match="zktui-light"):
-        ZktuiApp(replace(session, settings=settings))
+        ZktuiApp(dataclasses.replace(session, settings=settings))
 
 
 # -- which ensemble

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Generator
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from tests.ui import wizard_states as states
 from tests.ui.fakes import World, node

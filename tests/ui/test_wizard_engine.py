@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import dataclasses
 import math
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
-from dataclasses import replace
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from tests.ui import fakes
 from tests.ui.wizard_driver import WIDE, Wizard
@@ -97,7 +99,7 @@ class Rehearsal(Wizard):
 async def rehearsal(folder: Path, seed: int = 1) -> AsyncGenerator[Rehearsal]:
     made = bench(folder, seed)
     store = Store(made.clock)
-    session = replace(
+    session = dataclasses.replace(
         fakes.World().session(folder),
         clock=made.clock,
         store=store,

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
+import dataclasses
 from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 from textual.pilot import Pilot
 
 from tests.ui.fakes import WALL, World
@@ -175,7 +176,7 @@ def workloads(session: Session, world: workload.World) -> Workloads:
         "clock": ports.clock,
         "objects": ports.objects,
     }
-    found = replace(session, **fields).workloads
+    found = dataclasses.replace(session, **fields).workloads
     assert found is not None
     return found
 
@@ -286,7 +287,7 @@ async def test_read_only_tells_and_does_nothing(world: World, tmp_path: Path) ->
 
 async def test_the_palette_opens_them_and_asks_for_amounts(session: Session) -> None:
     table = workload.World()
-    session = replace(session, objects=table.ports().objects)
+    session = dataclasses.replace(session, objects=table.ports().objects)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await painted(pilot)
         commands = {c.title: c for c in main_screen(pilot).commands()}

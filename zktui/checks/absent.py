@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import re
 
+from msgspec import Struct
+
 from zktui.checks.inventory import Inventory
 from zktui.checks.owners import names_last
 from zktui.checks.ways import leads_nowhere
-from zktui.core.frozen import frozen
 from zktui.core.quorum import members_of, without_pod
 from zktui.core.zookeeper import Ensemble, Server
 
 
-@frozen
-class Absent:
+class Absent(Struct, frozen=True):
     scaled_away: tuple[Server, ...] = ()
     """By their name a set of this ensemble makes them, or their Service leads to no pod: they serve nobody."""
     elsewhere: tuple[Server, ...] = ()

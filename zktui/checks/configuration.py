@@ -11,7 +11,6 @@ import enum
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
 
 from zktui.checks.hbase import SITE
 from zktui.checks.inventory import Inventory, Known
@@ -267,8 +266,7 @@ class _Shut(enum.Enum):
     """It has no port for words."""
 
 
-@dataclass(frozen=True)
-class _Said(Known[Settings]):
+class _Said(Known[Settings], frozen=True):
     """What a server says of itself."""
 
     shut: _Shut | None = None

@@ -6,7 +6,8 @@ import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Protocol
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Pod
 from zktui.core.store import natural
 from zktui.maintenance.model.run import GateName, Options, Plan, Standing
@@ -26,8 +27,7 @@ class Reviewing(Protocol):
         ...
 
 
-@frozen
-class Foresight:
+class Foresight(Struct, frozen=True):
     """Plans for the nodes that carry members, as they would be made now."""
 
     whole: Plan

@@ -6,7 +6,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.checks.hbase import SITE, zoo_cfg
 from zktui.checks.inventory import STANDALONE, Commands, Documents, Inside, Inventory, Known, known
@@ -18,7 +20,6 @@ from zktui.checks.whom import server_in
 from zktui.core.causes import with_causes
 from zktui.core.documents import Document, number, text, texts
 from zktui.core.documents import objects as objects_in
-from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.ports import Clock, Cluster, Executed, Executor, LogSource, Members, Objects, Rounds, Where, Words
 from zktui.core.processes import FROM_PROC, LISTING
@@ -55,8 +56,7 @@ AT_ONCE = 6
 """Commands in containers at one time, over all members: each is a process beside a server that has work to do."""
 
 
-@frozen
-class Ports:
+class Ports(Struct, frozen=True):
     """What gathering asks."""
 
     cluster: Cluster

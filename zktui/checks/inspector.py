@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection
-from dataclasses import replace
 from typing import Protocol
+
+from msgspec.structs import replace
 
 from zktui.checks.foresight import Reviewing, foresee
 from zktui.checks.gather import Ports, gather

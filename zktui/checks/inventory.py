@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from typing import Generic, TypeVar
+
+from msgspec import Struct
 
 from zktui.checks.foresight import Foresight
 from zktui.checks.places import Places
 from zktui.core.documents import Document, objects, text
-from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Executed, Refused, Reply
 from zktui.core.rounds import Round
@@ -22,9 +22,7 @@ T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
 
-# No slots: Python 3.11 sets an attribute on what is made by way of a subscript.
-@dataclass(frozen=True)
-class Known(Generic[T_co]):
+class Known(Struct, Generic[T_co], frozen=True):
     """A value, or why it is not known. `absent`: it is known not to exist."""
 
     value: T_co | None = None
@@ -52,13 +50,12 @@ Commands = Mapping[str, Known[Executed]]
 """By the name of what was asked for."""
 
 
-@frozen
-class Inside:
+class Inside(Struct, frozen=True):
     """What was read in one member's container, each a command's outcome by the name of what was asked for."""
 
-    commands: Commands = field(default_factory=dict[str, Known[Executed]])
-    places: Places = field(default_factory=Places)
-    printed: Known[tuple[str, ...]] = field(default_factory=Known[tuple[str, ...]])
+    commands: Commands = {}
+    places: Places = Places()
+    printed: Known[tuple[str, ...]] = Known()
     """The last lines of its log; asked for where no file says what it logs."""
 
     def output(self, name: str) -> Known[str]:
@@ -72,8 +69,7 @@ class Inside:
         return Known(ran.value.out.rstrip("\n"), "")
 
 
-@frozen
-class Inventory:
+class Inventory(Struct, frozen=True):
     """Facts of one ensemble for the rules. What was not asked for is unknown, with the reason "not asked"."""
 
     ensemble: Ensemble
@@ -82,38 +78,38 @@ class Inventory:
     pods: tuple[Pod, ...] = ()
     pods_unread: str = ""
     """Why it is not known which pods there are; empty where it is."""
-    reports: Mapping[str, MemberReport] = field(default_factory=dict[str, MemberReport])
+    reports: Mapping[str, MemberReport] = {}
     """By pod UID."""
     members: tuple[Member, ...] = ()
-    config: Known[EnsembleConfig] = field(default_factory=Known[EnsembleConfig])
-    inside: Mapping[str, Inside] = field(default_factory=dict[str, Inside])
+    config: Known[EnsembleConfig] = Known()
+    inside: Mapping[str, Inside] = {}
     """By pod name."""
-    words: Mapping[tuple[str, str], Known[str]] = field(default_factory=dict[tuple[str, str], Known[str]])
+    words: Mapping[tuple[str, str], Known[str]] = {}
     """(pod name, four-letter word) to its reply: conf, envi."""
-    statefulset: Known[Document] = field(default_factory=Known[Document])
+    statefulset: Known[Document] = Known()
     """What makes all the pods, where that is one StatefulSet."""
-    makers: Mapping[str, Known[Document]] = field(default_factory=dict[str, Known[Document]])
+    makers: Mapping[str, Known[Document]] = {}
     """What makes them elsewhere, by its name as kubectl has it: `deployment/zoo1`."""
-    pod_documents: Mapping[str, Document] = field(default_factory=dict[str, Document])
+    pod_documents: Mapping[str, Document] = {}
     """By pod name, as the server shows them."""
-    services: Known[Documents] = field(default_factory=Known[Documents])
+    services: Known[Documents] = Known()
     """Of the namespace."""
-    slices: Known[Documents] = field(default_factory=Known[Documents])
+    slices: Known[Documents] = Known()
     """EndpointSlices of the namespace."""
-    claims: Known[Documents] = field(default_factory=Known[Documents])
-    volumes: Known[Documents] = field(default_factory=Known[Documents])
-    classes: Known[Documents] = field(default_factory=Known[Documents])
-    configmaps: Known[Documents] = field(default_factory=Known[Documents])
-    revisions: Known[Documents] = field(default_factory=Known[Documents])
+    claims: Known[Documents] = Known()
+    volumes: Known[Documents] = Known()
+    classes: Known[Documents] = Known()
+    configmaps: Known[Documents] = Known()
+    revisions: Known[Documents] = Known()
     """ControllerRevisions that the StatefulSet owns, oldest first."""
-    budgets: Known[Documents] = field(default_factory=Known[Documents])
-    nodes: Known[Documents] = field(default_factory=Known[Documents])
-    synced: Mapping[str, Known[bool]] = field(default_factory=dict[str, Known[bool]])
+    budgets: Known[Documents] = Known()
+    nodes: Known[Documents] = Known()
+    synced: Mapping[str, Known[bool]] = {}
     """By pod name, whether a `sync` and a read through this member have succeeded."""
-    sanity: Known[Round] = field(default_factory=Known[Round])
+    sanity: Known[Round] = Known()
     """The round of writes and reads, where it was asked for: it alone writes."""
 
-    foresight: Known[Foresight] = field(default_factory=Known[Foresight])
+    foresight: Known[Foresight] = Known()
     """What the maintenance engine's own review says."""
 
     def document_of(self, crew: Ensemble) -> Known[Document]:

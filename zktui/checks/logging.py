@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.checks.inventory import Inventory, Known
 from zktui.checks.log4j2 import is_log4j2, log4j2

@@ -6,7 +6,8 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Mapping, Sequence
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.checks.hbase import SITE
 from zktui.checks.inventory import Commands, Inside, Known

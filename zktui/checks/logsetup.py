@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
 
 LEVELS = ("ALL", "TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF")
 """From the one that prints everything to the one that prints nothing."""
@@ -13,8 +13,7 @@ LEVELS = ("ALL", "TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF")
 _VARIABLE = re.compile(r"\$\{(?:sys:|env:)?(?P<key>[\w.]+)(?::-(?P<default>[^}]*))?\}")
 
 
-@frozen
-class Setup:
+class Setup(Struct, frozen=True):
     """What one member's logging is set to."""
 
     framework: str

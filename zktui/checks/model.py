@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Callable, Iterable
-from dataclasses import field
 from typing import TYPE_CHECKING
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
 
 if TYPE_CHECKING:
     from zktui.checks.inventory import Inventory
@@ -63,8 +62,7 @@ class Result(enum.StrEnum):
         return ("pass", "warn", "unknown", "fail").index(self.value)
 
 
-@frozen
-class Evidence:
+class Evidence(Struct, frozen=True):
     """What was seen of one member, or (member empty) of the ensemble as a whole."""
 
     member: str
@@ -73,8 +71,7 @@ class Evidence:
     """One line: the value that was found, and against what it was held."""
 
 
-@frozen
-class Check:
+class Check(Struct, frozen=True):
     code: str
     """Stable, for programs: `identity.myid`, `discovery.publish-not-ready`."""
     chapter: Chapter
@@ -104,8 +101,7 @@ Rule = Callable[["Inventory"], Iterable[Check]]
 """Judges one subject of one chapter. Pure."""
 
 
-@frozen
-class Skipped:
+class Skipped(Struct, frozen=True):
     """A check that was not made, and is therefore neither passed nor failed."""
 
     code: str
@@ -117,13 +113,12 @@ class Skipped:
     """False: it says nothing of an ensemble like this one."""
 
 
-@frozen
-class Report:
+class Report(Struct, frozen=True):
     """All checks of one ensemble, in the order of the chapters."""
 
     namespace: str
     name: str
-    checks: tuple[Check, ...] = field(default_factory=tuple)
+    checks: tuple[Check, ...] = ()
     skipped: tuple[Skipped, ...] = ()
     """Checks of these chapters that were not made; they count for nothing in `result`."""
 

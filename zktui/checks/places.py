@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
+from msgspec import Struct
+
 from zktui.checks.hbase import SITE
-from zktui.core.frozen import frozen
 from zktui.core.processes import processes_in, servers_of
 from zktui.core.zookeeper import Ensemble
 
@@ -23,8 +24,7 @@ _DYNAMIC = re.compile(r"^\s*dynamicConfigFile\s*=\s*(?P<path>/\S+)", re.MULTILIN
 _CONFIG_DIR_ENV = ("ZOOCFGDIR", "ZOO_CONF_DIR")
 
 
-@frozen
-class Places:
+class Places(Struct, frozen=True):
     """Absolute paths in the container; empty where nobody tells."""
 
     config_file: str = ""

@@ -11,8 +11,9 @@ import enum
 import re
 from collections.abc import Mapping
 
+from msgspec import Struct
+
 from zktui.core.documents import Document, mapping, number, text, texts
-from zktui.core.frozen import frozen
 
 _TUTORIAL = re.compile(r"\bzookeeper-ready\s+\d+$")
 """The tutorial's script, in its image's /usr/bin; it takes the port and nothing else."""
@@ -42,8 +43,7 @@ class Asks(enum.StrEnum):
     UNKNOWN = "what it tests is not known"
 
 
-@frozen
-class Probe:
+class Probe(Struct, frozen=True):
     asks: Asks
     command: str
     """In one line, as it stands in the specification; empty where there is none."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.checks.byhand import typed
 from zktui.checks.configuration import configuration

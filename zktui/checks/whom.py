@@ -6,8 +6,9 @@ from __future__ import annotations
 
 import re
 
+from msgspec import Struct
+
 from zktui.checks.inventory import Inside, Known
-from zktui.core.frozen import frozen
 from zktui.core.processes import Process, processes_in, servers_of
 
 _ID = re.compile(
@@ -17,8 +18,7 @@ _EACH = re.compile(r"(\d+)(?:\(([^)]*)\))?")
 _STATUS = re.compile(r"^(?P<key>Uid|Gid|Groups):[ \t]*(?P<values>[\d \t]*)$", re.MULTILINE)
 
 
-@frozen
-class Whom:
+class Whom(Struct, frozen=True):
     uid: str
     """As a number; empty where only the name is known."""
     user: str

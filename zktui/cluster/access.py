@@ -10,12 +10,13 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+from msgspec import Struct
+
 from zktui.cluster import tunnels
 from zktui.cluster.credentials import Credentials
 from zktui.cluster.kubeconfig import Chosen, choose, lasting
 from zktui.cluster.proxies import Proxy, proxy_for
 from zktui.cluster.tls import Material, context_of, material_of
-from zktui.core.frozen import frozen
 from zktui.core.ports import Place
 from zktui.core.shell import Reach
 from zktui.errors import UsageError, ZktuiError
@@ -31,8 +32,7 @@ READ_AGAIN = 300.0
 """Seconds after which a client certificate is read again: a gateway may cut off an old one without a 401."""
 
 
-@frozen
-class _Session:
+class _Session(Struct, frozen=True):
     """What requests go out with. A renewal makes a new one; connections are kept where TLS stays the same."""
 
     chosen: Chosen

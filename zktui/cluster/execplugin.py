@@ -15,7 +15,7 @@ import signal
 import subprocess
 import sys
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, cast
 
@@ -25,7 +25,6 @@ from zktui.cluster import wire
 from zktui.cluster.kubeconfig import Chosen
 from zktui.cluster.kubefile import Cluster, Exec
 from zktui.cluster.times import epoch
-from zktui.core.frozen import frozen
 from zktui.core.text import printable
 from zktui.errors import CredentialsRefused, UsageError
 from zktui.secrecy import remember, without_secrets
@@ -42,7 +41,7 @@ _ANY_CASE = {"kind": "kind", "apiversion": "apiVersion"}
 _SEQUENCE = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)?)")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Credential:
     token: str = field(default="", repr=False)
     certificate: str = ""

@@ -11,17 +11,17 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
+from msgspec import Struct
+
 from zktui.cluster import outcomes
 from zktui.cluster.transport import Transport
-from zktui.core.frozen import frozen
 from zktui.core.ports import Refused
 
 Listener = Callable[[float, str], None]
 """Called from the heartbeat's thread with when it was asked (monotonic seconds), and why it failed, or ""."""
 
 
-@frozen
-class Beat:
+class Beat(Struct, frozen=True):
     """Seconds between questions, and seconds for an answer. Silence is noticed after interval + 2 x timeout at most."""
 
     interval: float = 2.0

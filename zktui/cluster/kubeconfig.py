@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
@@ -13,7 +13,6 @@ import msgspec
 
 from zktui.cluster.hosts import is_host
 from zktui.cluster.kubefile import Cluster, Context, Exec, KubeFile, User, read
-from zktui.core.frozen import frozen
 from zktui.core.ports import Place
 from zktui.core.shell import Reach
 from zktui.errors import UsageError
@@ -24,7 +23,7 @@ SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 CORRECT = "Correct the kubeconfig, or choose another context with --context."
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Chosen:
     """One context of the merged configuration, or the service account of the pod that this runs in.
 

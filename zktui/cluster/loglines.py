@@ -7,9 +7,9 @@ the cursor's second on, since sinceTime knows whole seconds only, and what had b
 from __future__ import annotations
 
 from zktui.cluster.times import epoch
-from zktui.core.frozen import make_tuple
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
+from zktui.core.tuples import make_tuple
 
 
 class LogBlocks:

@@ -10,15 +10,16 @@ import random
 import threading
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
-from dataclasses import replace
 from itertools import chain
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.cluster import wire
 from zktui.cluster.handover import Outbox
 from zktui.cluster.loglines import LogBlocks, since_time
 from zktui.cluster.resources import PODS
 from zktui.cluster.transport import Query, Stream, StreamBroken, Transport
-from zktui.core.frozen import frozen
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
 from zktui.core.ports import LogBatch, Past, Refused, Unanswered
@@ -29,8 +30,7 @@ BATCHES = 8
 """Blocks that may wait for a slow reader; then the stream is left unread, and TCP holds the server back."""
 
 
-@frozen
-class LogRhythm:
+class LogRhythm(Struct, frozen=True):
     """Seconds."""
 
     silence: float = 60.0

@@ -9,10 +9,9 @@ from __future__ import annotations
 import ipaddress
 import os
 import re
-from dataclasses import field
+from dataclasses import dataclass, field
 from urllib.parse import SplitResult, unquote, urlsplit
 
-from zktui.core.frozen import frozen
 from zktui.errors import UsageError
 from zktui.secrecy import remember
 
@@ -25,7 +24,7 @@ class ProxyFailed(OSError):
     """The way ends at the proxy; the message names it and says how."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Proxy:
     scheme: str
     """http, https, socks5 or socks5h; the last two are one, as in Go: names are resolved there."""

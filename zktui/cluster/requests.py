@@ -6,10 +6,10 @@ import asyncio
 import ipaddress
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from typing import Any, TypeVar, cast
 
 import msgspec
+from msgspec.structs import replace
 
 from zktui.cluster import decoding, wire
 from zktui.cluster.kept import KeptLists, Listed

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from typing import Generic, TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.cluster import decoding, wire
 from zktui.cluster.transport import path_of
 from zktui.core import kube
-from zktui.core.frozen import frozen
 from zktui.core.overrides import SILENT, Rule, ruled
 from zktui.core.recogniser import server_of
 
@@ -18,8 +19,7 @@ F_co = TypeVar("F_co", covariant=True)
 Workload = TypeVar("Workload", kube.Pod, kube.StatefulSet)
 
 
-@frozen
-class Resource(Generic[W, F_co]):
+class Resource(Struct, Generic[W, F_co], frozen=True):
     """One resource of the API: its group's root, its plural, its type on the wire, and what it becomes."""
 
     root: str

@@ -7,18 +7,17 @@ import ssl
 import tempfile
 from collections.abc import Generator
 from contextlib import contextmanager, suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NoReturn
 
 from zktui.cluster import pem
 from zktui.cluster.execplugin import Credential
 from zktui.cluster.kubeconfig import Chosen
-from zktui.core.frozen import frozen
 from zktui.errors import CredentialsRefused, UsageError
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Material:
     """All that a context is made of: connections last as long as this stays the same."""
 

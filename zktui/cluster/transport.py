@@ -11,16 +11,16 @@ import contextlib
 import json
 import threading
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from typing import Any, TypeVar
 from urllib.parse import quote, urlencode
 
 import urllib3
+from msgspec import Struct
+from msgspec.structs import replace
 from urllib3 import exceptions as http
 
 from zktui.cluster import outcomes, wire
 from zktui.cluster.access import Access
-from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Clock, Refused, Reply, Unanswered
 from zktui.errors import ZktuiError
 from zktui.secrecy import without_secrets
@@ -42,8 +42,7 @@ PATIENCE = 25.0
 Query = Mapping[str, str | int | bool]
 
 
-@frozen
-class Timeouts:
+class Timeouts(Struct, frozen=True):
     """Seconds."""
 
     connect: float = 5.0

@@ -13,10 +13,11 @@ import time
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 
+from msgspec import Struct
+
 from zktui.cluster import heads, outcomes
 from zktui.cluster.access import Access
 from zktui.cluster.websocket import accept_of, new_key
-from zktui.core.frozen import frozen
 from zktui.core.ports import DialError
 from zktui.core.text import printable
 from zktui.errors import ZktuiError
@@ -26,8 +27,7 @@ IN_VAIN = 30.0
 _OF_PROTOCOL = re.compile(r"upgrad|protocol|websocket|spdy", re.IGNORECASE)
 
 
-@frozen
-class Way:
+class Way(Struct, frozen=True):
     """A protocol to ask for. `offered` are its versions, the first the best."""
 
     name: str
@@ -38,8 +38,7 @@ class Way:
         return self.name == "SPDY"
 
 
-@frozen
-class _No:
+class _No(Struct, frozen=True):
     """Why a way is closed."""
 
     way: Way

@@ -10,8 +10,9 @@ from __future__ import annotations
 import random
 import threading
 from collections.abc import AsyncGenerator
-from dataclasses import field
 from typing import Any
+
+from msgspec import Struct
 
 from zktui.cluster import outcomes, wire
 from zktui.cluster.access import RENEW_PAUSE
@@ -21,7 +22,6 @@ from zktui.cluster.heartbeat import Beat, Heartbeat
 from zktui.cluster.resources import Resource
 from zktui.cluster.transport import PATIENCE, Stream, StreamBroken, Transport
 from zktui.core.deltas import Alive, Batch, Delta, Fact, Kind, Lost, Reset
-from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Unanswered
 from zktui.core.tasks import contained
 
@@ -29,11 +29,10 @@ SHORT = 1.0
 """Seconds: a watch that ends sooner, having said nothing, counts as a failure, or it would spin."""
 
 
-@frozen
-class Rhythm:
+class Rhythm(Struct, frozen=True):
     """Seconds."""
 
-    beat: Beat = field(default_factory=Beat)
+    beat: Beat = Beat()
     watch: int = 290
     """timeoutSeconds: the server ends each watch after this, give or take a tenth."""
     silence: float = 90.0

@@ -1,1 +1,1 @@
-"""The ensemble's model and the rules on it: standard library only, no input or output."""
+"""The ensemble's model and its rules. It does no I/O, and depends on no library but msgspec."""

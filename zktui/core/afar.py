@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.joining import Joined, same_ensemble, united
 from zktui.core.quorum import Health, Quorum, judge, members_of
 from zktui.core.text import listed
@@ -13,8 +14,7 @@ from zktui.core.votes import left
 from zktui.core.zookeeper import Count, EnsembleConfig, Member, MemberReport, Server
 
 
-@frozen
-class Afar:
+class Afar(Struct, frozen=True):
     """One of them."""
 
     server: Server

@@ -5,7 +5,8 @@ from __future__ import annotations
 import enum
 from typing import Protocol
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Budget, Claim, Node, Pod, StatefulSet, Volume
 from zktui.core.zookeeper import EnsembleConfig, EnsembleKey, MemberReport
 
@@ -34,8 +35,7 @@ class Identified(Protocol):
 Fact = Node | Pod | StatefulSet | Budget | Claim | Volume
 
 
-@frozen
-class Reset:
+class Reset(Struct, frozen=True):
     """A full list: whatever is not in it is gone. Ends staleness."""
 
     kind: Kind
@@ -43,30 +43,26 @@ class Reset:
     seen_at: float
 
 
-@frozen
-class Upsert:
+class Upsert(Struct, frozen=True):
     kind: Kind
     item: Fact
     seen_at: float
 
 
-@frozen
-class Remove:
+class Remove(Struct, frozen=True):
     kind: Kind
     uid: str
     seen_at: float
 
 
-@frozen
-class Alive:
+class Alive(Struct, frozen=True):
     """A heartbeat: nothing changed, and the connection is known to live (a bookmark, or an answer)."""
 
     kind: Kind
     seen_at: float
 
 
-@frozen
-class Lost:
+class Lost(Struct, frozen=True):
     """The source does not speak any more. What it said is kept, and marked stale."""
 
     kind: Kind
@@ -78,8 +74,7 @@ class Lost:
     """Seconds for which it is worth waiting until it speaks."""
 
 
-@frozen
-class Polled:
+class Polled(Struct, frozen=True):
     """One round of asking members of one ensemble."""
 
     ensemble: EnsembleKey
@@ -87,8 +82,7 @@ class Polled:
     seen_at: float
 
 
-@frozen
-class Configured:
+class Configured(Struct, frozen=True):
     """The ensemble's running configuration, or why it could not be read (`config` None)."""
 
     ensemble: EnsembleKey

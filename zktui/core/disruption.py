@@ -9,7 +9,8 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Budget, Pod
 
 
@@ -25,8 +26,7 @@ class Allowance(enum.StrEnum):
     """500: more than one budget covers the pod."""
 
 
-@frozen
-class BudgetVerdict:
+class BudgetVerdict(Struct, frozen=True):
     allowance: Allowance
     why: str
     budget: Budget | None = None

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
 from itertools import compress, groupby, takewhile
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from zktui.core.hosts import full_name, names_nobody
 from zktui.core.kube import Pod, StatefulSet

@@ -7,11 +7,11 @@ immutable and known by its UID: a pod that comes back under its old name is anot
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
 from typing import NamedTuple
 
-from zktui.core.frozen import frozen
-from zktui.core.labels import Labels, Requirement, Selector, no_labels
+from msgspec import Struct
+
+from zktui.core.labels import NO_LABELS, Labels, Requirement, Selector
 from zktui.core.overrides import SILENT, Override
 
 HOSTNAME_TOPOLOGY = "kubernetes.io/hostname"
@@ -32,8 +32,7 @@ class PodKey(NamedTuple):
     uid: str
 
 
-@frozen
-class Owner:
+class Owner(Struct, frozen=True):
     """The controlling owner reference (`controller: true`)."""
 
     kind: str
@@ -42,8 +41,7 @@ class Owner:
     api_version: str = ""
 
 
-@frozen
-class Toleration:
+class Toleration(Struct, frozen=True):
     key: str = ""
     operator: str = "Equal"
     value: str = ""
@@ -60,15 +58,13 @@ class Toleration:
         return self.operator == "Exists" or (self.operator == "Equal" and self.value == taint.value)
 
 
-@frozen
-class Taint:
+class Taint(Struct, frozen=True):
     key: str
     effect: str
     value: str = ""
 
 
-@frozen
-class AffinityTerm:
+class AffinityTerm(Struct, frozen=True):
     """A required pod (anti-)affinity term. `namespaces` empty means the pod's own namespace."""
 
     topology_key: str
@@ -90,8 +86,7 @@ class AffinityTerm:
         return True if len(named) == len(self.namespace_selector.requirements) else None
 
 
-@frozen
-class SpreadConstraint:
+class SpreadConstraint(Struct, frozen=True):
     """A `topologySpreadConstraints` entry with whenUnsatisfiable DoNotSchedule."""
 
     max_skew: int
@@ -119,8 +114,7 @@ class HostPort(NamedTuple):
         return same and (self.port, self.protocol) == (other.port, other.protocol)
 
 
-@frozen
-class Container:
+class Container(Struct, frozen=True):
     name: str
     image: str = ""
     command: tuple[str, ...] = ()
@@ -134,13 +128,12 @@ class Container:
     """(volume name, mountPath). None: only those of all containers together are known."""
 
 
-@frozen
-class PodSpec:
+class PodSpec(Struct, frozen=True):
     """The part of a pod's specification that decides where it can run and what a drain does to its data."""
 
     containers: tuple[Container, ...] = ()
     tolerations: tuple[Toleration, ...] = ()
-    node_selector: Labels = field(default_factory=no_labels)
+    node_selector: Labels = NO_LABELS
     node_affinity: tuple[tuple[Requirement, ...], ...] | None = None
     """Terms of required node affinity: alternatives of requirements that hold together. None: no such rule."""
     anti_affinity: tuple[AffinityTerm, ...] = ()
@@ -172,8 +165,7 @@ class PodSpec:
         return self.mounts if found is None else found
 
 
-@frozen
-class Pod:
+class Pod(Struct, frozen=True):
     namespace: str
     name: str
     uid: str
@@ -192,7 +184,7 @@ class Pod:
     deleting_since: float | None = None
     """deletionTimestamp minus the grace period; not None means terminating, whatever the phase says."""
     deletion_grace: int = 0
-    labels: Labels = field(default_factory=no_labels)
+    labels: Labels = NO_LABELS
     owner: Owner | None = None
     ip: str = ""
     mirror: bool = False
@@ -201,7 +193,7 @@ class Pod:
     message: str = ""
     disruption_target: str = ""
     """Reason of a true DisruptionTarget condition; empty when there is none."""
-    spec: PodSpec = field(default_factory=PodSpec)
+    spec: PodSpec = PodSpec()
     override: Override = SILENT
 
     @property
@@ -244,30 +236,28 @@ class Pod:
         return self.reason or self.phase
 
 
-@frozen
-class Node:
+class Node(Struct, frozen=True):
     name: str
     uid: str
     resource_version: str = ""
     unschedulable: bool = False
     ready: bool | None = None
     """The Ready condition: True, False, or None when its status is Unknown or it has none."""
-    labels: Labels = field(default_factory=no_labels)
-    annotations: Labels = field(default_factory=no_labels)
+    labels: Labels = NO_LABELS
+    annotations: Labels = NO_LABELS
     taints: tuple[Taint, ...] = ()
     cpu: int = 0
     memory: int = 0
     pod_limit: int = 0
     """Allocatable CPU, memory and pods."""
-    more: Mapping[str, int] = field(default_factory=dict[str, int])
+    more: Mapping[str, int] = {}
     """Allocatable amount of every other resource, by its name."""
     created_at: float | None = None
     pressures: tuple[str, ...] = ()
     """Conditions other than Ready that are True, such as DiskPressure."""
 
 
-@frozen
-class Budget:
+class Budget(Struct, frozen=True):
     """A PodDisruptionBudget."""
 
     namespace: str
@@ -284,7 +274,7 @@ class Budget:
     current: int = 0
     desired: int = 0
     expected: int = 0
-    disrupted: Mapping[str, float] = field(default_factory=dict[str, float])
+    disrupted: Mapping[str, float] = {}
     """status.disruptedPods: pod name to the time at which its eviction was granted."""
     error: str = ""
     """Why the disruption controller can't tell what it allows: then it allows nothing."""
@@ -300,13 +290,12 @@ class Budget:
         return self.selector.matches(pod.labels)
 
 
-@frozen
-class StatefulSet:
+class StatefulSet(Struct, frozen=True):
     namespace: str
     name: str
     uid: str
     resource_version: str = ""
-    labels: Labels = field(default_factory=no_labels)
+    labels: Labels = NO_LABELS
     replicas: int = 0
     first_ordinal: int = 0
     ready_replicas: int = 0
@@ -323,8 +312,8 @@ class StatefulSet:
     min_ready_seconds: int = 0
     service: str = ""
     selector: Selector | None = None
-    template_labels: Labels = field(default_factory=no_labels)
-    template: PodSpec = field(default_factory=PodSpec)
+    template_labels: Labels = NO_LABELS
+    template: PodSpec = PodSpec()
     created_at: float | None = None
     override: Override = SILENT
 
@@ -344,8 +333,7 @@ class StatefulSet:
         )
 
 
-@frozen
-class Claim:
+class Claim(Struct, frozen=True):
     """A PersistentVolumeClaim."""
 
     namespace: str
@@ -357,8 +345,7 @@ class Claim:
     capacity: int = 0
 
 
-@frozen
-class Volume:
+class Volume(Struct, frozen=True):
     """A PersistentVolume; `node_affinity` as in PodSpec: None means it can be mounted on any node."""
 
     name: str
@@ -372,16 +359,14 @@ class Volume:
     """Namespace and name of the claim that it is bound to."""
 
 
-@frozen
-class AttachLimits:
+class AttachLimits(Struct, frozen=True):
     """A CSINode: how many volumes of each driver can be attached to the node at once, where the driver says so."""
 
     node: str
-    drivers: Mapping[str, int] = field(default_factory=dict[str, int])
+    drivers: Mapping[str, int] = {}
 
 
-@frozen
-class Lease:
+class Lease(Struct, frozen=True):
     """A coordination.k8s.io/v1 Lease. Times are seconds since the epoch."""
 
     namespace: str
@@ -393,7 +378,7 @@ class Lease:
     acquired_at: float | None = None
     renewed_at: float | None = None
     transitions: int = 0
-    annotations: Labels = field(default_factory=no_labels)
+    annotations: Labels = NO_LABELS
 
     def expired(self, now: float) -> bool:
         """True when nobody holds it at `now` (epoch seconds, by the reader's clock)."""

@@ -5,20 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
 
 Labels = Mapping[str, str]
 
 NO_LABELS: Labels = MappingProxyType({})
 
 
-def no_labels() -> Labels:
-    """The one empty mapping, for fields' defaults: it can't be changed and costs nothing."""
-    return NO_LABELS
-
-
-@frozen
-class Requirement:
+class Requirement(Struct, frozen=True):
     """One entry of `matchExpressions` (or of a node selector term).
 
     `operator` is Kubernetes' own word: In, NotIn, Exists, DoesNotExist, and for nodes also Gt and Lt.
@@ -55,8 +49,7 @@ def _compares(value: str | None, operator: str, values: tuple[str, ...]) -> bool
     return left > right if operator == "Gt" else left < right
 
 
-@frozen
-class Selector:
+class Selector(Struct, frozen=True):
     """A `LabelSelector`. An empty one matches every object; use None for "no selector", which matches nothing."""
 
     requirements: tuple[Requirement, ...] = ()

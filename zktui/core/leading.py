@@ -7,7 +7,8 @@ after that that it follows, or does not run, it can only be the one that is left
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core.kube import Pod
 from zktui.core.zookeeper import EVIDENCE_MAX_AGE, EnsembleConfig, MemberReport, Mode

@@ -6,9 +6,11 @@ from collections.abc import Iterator, Sequence
 from itertools import islice, repeat
 from typing import NamedTuple
 
+from msgspec import Struct
+
 from zktui.core.fifo import small_numbers
-from zktui.core.frozen import frozen, make_tuple
 from zktui.core.packed import PackedStrings
+from zktui.core.tuples import make_tuple
 
 
 class LogLine(NamedTuple):
@@ -23,8 +25,7 @@ class LogLine(NamedTuple):
     """A line that zktui put in: a pod was reborn, the stream was cut, lines were dropped."""
 
 
-@frozen
-class LogCursor:
+class LogCursor(Struct, frozen=True):
     """Where a stream stood: resume from `stamp`, dropping the `seen` lines that carry that very stamp."""
 
     stamp: str

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from pathlib import PurePosixPath
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
 
 SERVERS = ("QuorumPeerMain", "ZooKeeperServerMain", "ZooKeeperStarter", "HQuorumPeer")
 """Main classes: ZooKeeper's own, for an ensemble and for one server; of some releases of Pulsar; and HBase's."""
@@ -30,8 +30,7 @@ _LINE = re.compile(
 )
 
 
-@frozen
-class Process:
+class Process(Struct, frozen=True):
     user: str
     pid: int
     parent: int

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.kube import Pod
 from zktui.core.leading import with_leader
 from zktui.core.text import listed
@@ -24,8 +25,7 @@ class Health(enum.StrEnum):
     UNKNOWN = "unknown"
 
 
-@frozen
-class Weighed:
+class Weighed(Struct, frozen=True):
     """What groups and weights make of an ensemble."""
 
     fewest: int
@@ -36,8 +36,7 @@ class Weighed:
     """Servers of which any one may go now."""
 
 
-@frozen
-class Quorum:
+class Quorum(Struct, frozen=True):
     """The state of quorum at one moment, and what it rests on.
 
     `serving` counts voters whose own fresh answer says leader or follower. `voters` is 0 when the running
@@ -126,8 +125,7 @@ def count_of(member: Member, config: EnsembleConfig) -> Count:
     return Count(why=f"it counts {size} voters, and does not say which")
 
 
-@frozen
-class Parting:
+class Parting(Struct, frozen=True):
     """Whether a member may go, judged by those who stay."""
 
     margin: int

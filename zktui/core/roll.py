@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core.crews import crews_in
 from zktui.core.joining import Crew, Joined, join

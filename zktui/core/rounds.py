@@ -5,12 +5,12 @@ The tutorial's sanity test (`create /hello world` on one member, `get /hello` on
 
 from __future__ import annotations
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.zookeeper import Zxid
 
 
-@frozen
-class Trouble:
+class Trouble(Struct, frozen=True):
     """Why a step of a round has failed."""
 
     why: str
@@ -20,8 +20,7 @@ class Trouble:
     the way; that says nothing of the member."""
 
 
-@frozen
-class Write:
+class Write(Struct, frozen=True):
     """One znode that was to be created through one member."""
 
     member: str
@@ -34,8 +33,7 @@ class Write:
     trouble: Trouble | None = None
 
 
-@frozen
-class Read:
+class Read(Struct, frozen=True):
     """One member's look, after a `sync`, at what was written through another."""
 
     member: str
@@ -53,8 +51,7 @@ class Read:
     trouble: Trouble | None = None
 
 
-@frozen
-class Round:
+class Round(Struct, frozen=True):
     """Everything of one round, in the order of the members."""
 
     writes: tuple[Write, ...] = ()
@@ -66,8 +63,7 @@ class Round:
     """Seconds until such a session expires, once nothing is heard of it."""
 
 
-@frozen
-class Found:
+class Found(Struct, frozen=True):
     """A znode as one member has it, after a `sync` with its leader."""
 
     data: bytes

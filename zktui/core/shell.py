@@ -16,12 +16,12 @@ from collections.abc import Generator
 from contextlib import contextmanager
 from pathlib import Path
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.ports.cluster import Place
 
 
-@frozen
-class Reach:
+class Reach(Struct, frozen=True):
     """What a line needs to get to one cluster from a shell. Empty: nothing, a bare one leads there."""
 
     context: str = ""

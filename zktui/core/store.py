@@ -9,10 +9,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import replace
 from functools import lru_cache
 from itertools import compress
 from typing import cast
+
+from msgspec.structs import replace
 
 from zktui.core.afar import judge_afar
 from zktui.core.deltas import Alive, Batch, Configured, Delta, Fact, Kind, Lost, Polled, Remove, Reset, Upsert

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import replace
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
 
 TICK_TIME, INIT_LIMIT, SYNC_LIMIT = 3000, 10, 5
 
@@ -27,8 +27,7 @@ _SETTING = re.compile(
 _COMMENT = re.compile(r"^\s*#.*$", re.MULTILINE)
 
 
-@frozen
-class Timing:
+class Timing(Struct, frozen=True):
     """None is what nobody has told."""
 
     tick_time: int | None = None

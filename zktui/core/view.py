@@ -5,10 +5,11 @@ from __future__ import annotations
 import enum
 from collections.abc import Mapping
 
+from msgspec import Struct
+
 from zktui.core.afar import Afar
 from zktui.core.deltas import Kind
 from zktui.core.disruption import budgets_of
-from zktui.core.frozen import frozen
 from zktui.core.kube import Budget, Claim, Node, Pod, StatefulSet, Volume
 from zktui.core.quorum import Quorum, differences
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, EnsembleKey, Member
@@ -25,8 +26,7 @@ class SourceState(enum.StrEnum):
     """Lost for good: not permitted."""
 
 
-@frozen
-class Freshness:
+class Freshness(Struct, frozen=True):
     state: SourceState
     since: float
     """Monotonic seconds at which it entered this state."""
@@ -37,8 +37,7 @@ class Freshness:
     """Seconds since then for which its next word is worth waiting for."""
 
 
-@frozen
-class EnsembleView:
+class EnsembleView(Struct, frozen=True):
     ensemble: Ensemble
     members: tuple[Member, ...]
     """By ordinal; terminating pods included."""
@@ -68,8 +67,7 @@ class EnsembleView:
         return tuple(m for m in self.members if m.pod.node == node)
 
 
-@frozen
-class View:
+class View(Struct, frozen=True):
     """All facts at one revision. `at` is monotonic, `wall` seconds since the epoch, both when it was built."""
 
     revision: int

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.zookeeper import Count, Server, ServerRole
 
 
@@ -42,8 +43,7 @@ def fewest(count: Count) -> int:
     return -left(count, ())
 
 
-@frozen
-class _Group:
+class _Group(Struct, frozen=True):
     """Voters that decide together. Weights are the heaviest first."""
 
     here: tuple[int, ...]

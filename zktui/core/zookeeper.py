@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterable, Mapping
-from dataclasses import field, replace
 from typing import NamedTuple
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.hosts import names_pod
 from zktui.core.kube import Owner, Pod, PodKey, StatefulSet
 from zktui.core.makers import made_by
@@ -60,8 +61,7 @@ class Zxid(int):
         return f"{self.epoch:x}:{self.counter:08x}"
 
 
-@frozen
-class MemberDetail:
+class MemberDetail(Struct, frozen=True):
     """What `mntr` or the AdminServer adds when they are open. None means not told."""
 
     synced_followers: int | None = None
@@ -78,8 +78,7 @@ class MemberDetail:
     """How many voters this server counts."""
 
 
-@frozen
-class MemberReport:
+class MemberReport(Struct, frozen=True):
     """One answer, or the lack of one, of one pod's ZooKeeper server."""
 
     pod: PodKey
@@ -123,8 +122,7 @@ class MemberReport:
         return self.mode.serving and self.fresh(now)
 
 
-@frozen
-class MemberSessions:
+class MemberSessions(Struct, frozen=True):
     """What a member tells of its clients' sessions where `conf`, `cons` and `dump` are open. None means not told."""
 
     min_timeout: int | None = None
@@ -140,8 +138,7 @@ class ServerRole(enum.StrEnum):
     OBSERVER = "observer"
 
 
-@frozen
-class Server:
+class Server(Struct, frozen=True):
     """One `server.N=` line of the running configuration."""
 
     myid: int
@@ -158,8 +155,7 @@ class Server:
         return names_pod(self.host, pod) or any(names_pod(host, pod) for host in self.more_hosts)
 
 
-@frozen
-class Count:
+class Count(Struct, frozen=True):
     """The membership by which one server counts a quorum. Another member may count by another one: each has it from
     the file that it was started with, or from the leader that it followed first."""
 
@@ -195,16 +191,7 @@ class Seat(NamedTuple):
         return cls(pod.namespace, pod.name, pod.owner.uid if pod.owner is not None else "")
 
 
-def _no_ids() -> dict[str, int]:
-    return {}
-
-
-def _no_seats() -> dict[Seat, int]:
-    return {}
-
-
-@frozen
-class EnsembleConfig:
+class EnsembleConfig(Struct, frozen=True):
     """The ensemble's configuration as its members run it, never the replica count.
 
     `servers` are all that any member counts.
@@ -218,9 +205,9 @@ class EnsembleConfig:
     """By pod UID, which of them that member counts; who is missing was not asked. None: each counts all of them."""
     settling: bool = False
     """Members differ, as they do for a moment while they are reconfigured: not yet a disagreement."""
-    ids: Mapping[str, int] = field(default_factory=_no_ids)
+    ids: Mapping[str, int] = {}
     """By pod UID, which server runs there by its own answer."""
-    seats: Mapping[Seat, int] = field(default_factory=_no_seats)
+    seats: Mapping[Seat, int] = {}
     """Which server the last pod of each seat was by its own answer."""
     timing: Timing | None = None
     """Where several members have told, that of the slowest."""
@@ -293,8 +280,7 @@ class EnsembleKey(NamedTuple):
     uid: str
 
 
-@frozen
-class Ensemble:
+class Ensemble(Struct, frozen=True):
     """ZooKeeper servers that are one ensemble, whatever makes their pods.
 
     What one owner makes is a crew. Where there are several, `crews` has them, and the other fields tell of all of them
@@ -399,8 +385,7 @@ class Stat(NamedTuple):
     pzxid: int = 0
 
 
-@frozen
-class Children:
+class Children(Struct, frozen=True):
     """Names of a znode's children, sorted, with the parent's stat at the same moment."""
 
     path: str
@@ -418,8 +403,7 @@ Reports = Mapping[str, MemberReport]
 """Pod UID to that pod's newest report."""
 
 
-@frozen
-class Member:
+class Member(Struct, frozen=True):
     """A pod of an ensemble with what is known of its server."""
 
     pod: Pod

@@ -3,24 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import field
 from pathlib import Path
 
+from msgspec import Struct
+
 from zktui.core.documents import Document
-from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.ports import Clock, Cluster, Executor, Members, Objects, Rounds
 from zktui.core.processes import Process
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.model.run import Event, Gate, Standing
-from zktui.maintenance.record.lease import Sighting, Sightings
+from zktui.maintenance.record.lease import Sightings
 
 Tell = Callable[[Event], None]
 """Given each event of a drill once it stands in its journal."""
 
 
-@frozen
-class DrillPorts:
+class DrillPorts(Struct, frozen=True):
     """What drills ask, and change."""
 
     cluster: Cluster
@@ -29,12 +28,11 @@ class DrillPorts:
     executor: Executor
     rounds: Rounds
     clock: Clock
-    seen: Sightings = field(default_factory=dict[str, Sighting])
+    seen: Sightings = {}
     """Others' leases that were watched."""
 
 
-@frozen
-class ProcessReview:
+class ProcessReview(Struct, frozen=True):
     """Whether one member's server could be ended now."""
 
     ensemble: Ensemble
@@ -67,8 +65,7 @@ class ProcessReview:
         return self.member
 
 
-@frozen
-class ProcessOutcome:
+class ProcessOutcome(Struct, frozen=True):
     """What followed. Times are seconds since the server was told to end; None for what was not seen."""
 
     member: str
@@ -97,8 +94,7 @@ class ProcessOutcome:
         return self.rejoined is not None and not self.why
 
 
-@frozen
-class StorageReview:
+class StorageReview(Struct, frozen=True):
     """Whether the StatefulSet could be deleted and applied again now."""
 
     ensemble: Ensemble
@@ -120,8 +116,7 @@ class StorageReview:
         return self.ensemble.name
 
 
-@frozen
-class StorageOutcome:
+class StorageOutcome(Struct, frozen=True):
     """What followed. Times are seconds since the deletion was sent; None for what was not seen."""
 
     name: str

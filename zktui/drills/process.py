@@ -7,8 +7,9 @@ landing are asked: the kubelet starts the container again (restartPolicy Always)
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from zktui.core import shell
 from zktui.core.kube import Lease, Pod

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from zktui.checks.gather import STATEFULSETS
 from zktui.core.discovery import recognise

@@ -15,9 +15,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import cast
 
+from msgspec import Struct
+
 from zktui.core import shell
 from zktui.core.documents import Document, as_json, child, flag, mapping, text
-from zktui.core.frozen import frozen
 from zktui.core.ports import Place
 from zktui.core.shell import Reach
 from zktui.maintenance.model.refusals import CannotBegin
@@ -40,8 +41,7 @@ OF_THE_SERVER = (
 )
 
 
-@frozen
-class Undo:
+class Undo(Struct, frozen=True):
     """What it takes to bring a storage drill to its end."""
 
     folder: Path

@@ -9,8 +9,8 @@ import struct
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 
-from zktui.core.frozen import make_tuple
 from zktui.core.ports.znodes import Acl, Acls, Change, Check, Create, Delete, Mode, Value, Write
+from zktui.core.tuples import make_tuple
 from zktui.core.zookeeper import Stat
 from zktui.ensemble.frames import Refused
 

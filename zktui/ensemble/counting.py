@@ -14,10 +14,11 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.hosts import names_nobody
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Clock, Dialer, LogSource, Reply, Unanswered
@@ -58,8 +59,7 @@ _LIVE = "as of now"
 """Stands for the version of a membership that was told without one."""
 
 
-@frozen
-class Told:
+class Told(Struct, frozen=True):
     """What one server has told."""
 
     membership: EnsembleConfig | None = None

@@ -6,12 +6,12 @@ import json
 from collections.abc import Iterable
 from typing import cast
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.zookeeper import Server
 
 
-@frozen
-class Identity:
+class Identity(Struct, frozen=True):
     """What one start of a server has told of its id."""
 
     myid: int | None = None

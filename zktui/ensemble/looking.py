@@ -5,8 +5,9 @@ from __future__ import annotations
 import contextlib
 import errno
 import threading
-from dataclasses import replace
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from zktui.core.kube import PodKey
 from zktui.core.ports import Clock, DialError

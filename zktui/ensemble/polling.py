@@ -6,8 +6,10 @@ import asyncio
 import math
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import partial
+
+from msgspec.structs import replace
 
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ours import is_ours

@@ -11,9 +11,11 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from typing import Literal, NamedTuple, cast
+
+from msgspec.structs import replace
 
 from zktui.core.kube import PodKey
 from zktui.core.ports import Clock, Dialer

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import replace
 from typing import NamedTuple
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.hosts import names_nobody
 from zktui.core.kube import Pod
 from zktui.core.timing import UNTOLD, timing_in
@@ -37,8 +38,7 @@ def closed(text: str) -> str:
     return text.strip() if _CLOSED.match(text) else ""
 
 
-@frozen
-class ServerStatus:
+class ServerStatus(Struct, frozen=True):
     """What `srvr` says, or why it says nothing: UNKNOWN with an `error`, or LOOKING."""
 
     mode: Mode

@@ -7,7 +7,8 @@ a `conf` with server lines (its Administrator's Guide).
 from __future__ import annotations
 
 import re
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core.kube import Pod
 from zktui.core.listening import Listening, listening_in

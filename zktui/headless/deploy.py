@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import field, replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core import shell
-from zktui.core.frozen import frozen
 from zktui.core.text import count, printable
 from zktui.errors import (
     EXIT_BLOCKED,
@@ -37,15 +38,14 @@ from zktui.workload.manifest import Wanted, as_yaml
 from zktui.workload.reading import Snapshot
 
 
-@frozen
-class Request:
+class Request(Struct, frozen=True):
     wanted: Wanted
     """Its namespace is filled in by where the session looks."""
     diff: bool = False
     """Only show what would change."""
     force: bool = False
     """Take fields that other managers own."""
-    changing: Changing = field(default_factory=Changing)
+    changing: Changing = Changing()
 
     @property
     def json(self) -> bool:

@@ -6,7 +6,8 @@ from collections.abc import Awaitable, Callable
 from datetime import datetime
 from typing import Literal, TypeVar
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.text import printable
 from zktui.drills.desk import Drills
 from zktui.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
@@ -27,8 +28,7 @@ Output = Literal["text", "jsonl"]
 T = TypeVar("T")
 
 
-@frozen
-class ProcessRequest:
+class ProcessRequest(Struct, frozen=True):
     member: str
     yes: bool = False
     output: Output = "text"
@@ -140,8 +140,7 @@ def outcome_words(outcome: ProcessOutcome) -> str:
 # --- the StatefulSet deleted and applied again ------------------------------------------------------------------------
 
 
-@frozen
-class StorageRequest:
+class StorageRequest(Struct, frozen=True):
     name: str = ""
     orphan: bool = True
     accept_outage: bool = False

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Literal
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.text import count, printable
 from zktui.core.view import EnsembleView
 from zktui.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN, UsageError
@@ -23,8 +24,7 @@ if TYPE_CHECKING:
 Output = Literal["text", "json"]
 
 
-@frozen
-class IncidentRequest:
+class IncidentRequest(Struct, frozen=True):
     """What the command line asked for."""
 
     since: str = "1h"

@@ -7,8 +7,9 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from typing import Literal
 
+from msgspec import Struct
+
 from zktui import streams
-from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.logring import LogCursor, LogLine
 from zktui.core.ports import Past
@@ -43,8 +44,7 @@ MARGIN = 5.0
 Output = Literal["text", "json"]
 
 
-@frozen
-class LogsRequest:
+class LogsRequest(Struct, frozen=True):
     """What the command line asked for."""
 
     follow: bool = False
@@ -62,8 +62,7 @@ class LogsRequest:
     output: Output = "text"
 
 
-@frozen
-class _Span:
+class _Span(Struct, frozen=True):
     """What is wanted of the past."""
 
     since: str = ""

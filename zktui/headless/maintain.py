@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from dataclasses import replace
 from datetime import datetime
 from typing import Literal
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core import shell
-from zktui.core.frozen import frozen
 from zktui.core.text import printable
 from zktui.errors import (
     EXIT_BLOCKED,
@@ -51,8 +52,7 @@ QUIET = 10.0
 Output = Literal["text", "json", "jsonl"]
 
 
-@frozen
-class Request:
+class Request(Struct, frozen=True):
     """What the command line asked for. `hold` None: ask where there is a terminal, with --yes go on at once."""
 
     nodes: tuple[str, ...]

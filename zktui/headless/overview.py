@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from msgspec import Struct
+
 from zktui.core.deltas import Kind
-from zktui.core.frozen import frozen
 from zktui.core.kube import Node
 from zktui.core.ports import Place
 from zktui.drills.undo import Undo, elsewhere, unfinished
@@ -17,8 +18,7 @@ from zktui.maintenance.resume.unfinished import Lookout, describe, matters
 from zktui.session import Session
 
 
-@frozen
-class Overview:
+class Overview(Struct, frozen=True):
     place: Place
     runs: tuple[Unfinished, ...] = ()
     """By their leases in this cluster."""

@@ -6,8 +6,9 @@ import asyncio
 from datetime import datetime
 from typing import Literal
 
+from msgspec import Struct
+
 from zktui import streams
-from zktui.core.frozen import frozen
 from zktui.core.ports import Probe, ProbeGap, ProbeSummary
 from zktui.core.text import count, printable, span
 from zktui.errors import EXIT_BLOCKED, EXIT_DONE, UsageError, ZktuiError
@@ -26,8 +27,7 @@ Output = Literal["text", "jsonl"]
 Document = dict[str, JsonValue]
 
 
-@frozen
-class ProbeRequest:
+class ProbeRequest(Struct, frozen=True):
     """What the command line asked for. `seconds` None: until it is interrupted."""
 
     seconds: float | None = None

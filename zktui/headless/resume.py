@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import Literal
 
+from msgspec import Struct
+
 from zktui.core import shell
-from zktui.core.frozen import frozen
 from zktui.core.text import printable
 from zktui.errors import EXIT_DONE, EXIT_FAILED, Blocked, NotPermitted, UsageError
 from zktui.headless.console import interactive, read_line
@@ -23,8 +24,7 @@ LOOK_EVERY = 1.0
 """Seconds between two looks at a lease that is watched until it has expired."""
 
 
-@frozen
-class Taking:
+class Taking(Struct, frozen=True):
     """What the command line asked for. `typed` is the id given with --take-over; `run` may be empty if there is one."""
 
     run: str = ""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import signal
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import field
+
+from msgspec import Struct
 
 from zktui.core import shell
-from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused
 from zktui.core.text import count, printable
 from zktui.core.zookeeper import Ensemble
@@ -49,17 +49,16 @@ QUESTIONS = {
 }
 
 
-@frozen
-class Request:
+class Request(Struct, frozen=True):
     verb: str
     """status, history, undo, restart, pause, resume, set-resources."""
     name: str = ""
     revision: int | None = None
     """history: the one to show; undo: the one to go back to."""
     watch: bool = True
-    wish: Wish = field(default_factory=Wish)
+    wish: Wish = Wish()
     container: str = ""
-    changing: Changing = field(default_factory=Changing)
+    changing: Changing = Changing()
 
     @property
     def json(self) -> bool:

@@ -7,7 +7,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Literal
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.text import printable, span
 from zktui.errors import EXIT_DONE, EXIT_FAILED, UsageError
 from zktui.headless.output import say, say_json, table, warn
@@ -21,8 +22,7 @@ from zktui.maintenance.report.runs import PastRun, find_runs, list_runs
 Output = Literal["text", "json", "jsonl"]
 
 
-@frozen
-class RunsRequest:
+class RunsRequest(Struct, frozen=True):
     """What the command line asked for; `run` empty lists them."""
 
     run: str = ""

@@ -8,10 +8,11 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from datetime import datetime
 from typing import Literal, TypeVar
 
+from msgspec import Struct
+
 from zktui.core import shell
 from zktui.core.deltas import Kind
 from zktui.core.discovery import recognise
-from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Unanswered
 from zktui.core.text import listed, printable
 from zktui.core.zookeeper import Ensemble
@@ -50,8 +51,7 @@ ERRORS: dict[Code, type[ZktuiError]] = {
 """What stands in the way, by the error that it is; anything else is Blocked."""
 
 
-@frozen
-class Changing:
+class Changing(Struct, frozen=True):
     """Options of every verb that replaces members."""
 
     yes: bool = False

@@ -8,13 +8,14 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import CancelledError
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui import streams
 from zktui.core import shell
-from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.ports.trees import TreeError
 from zktui.core.ports.znodes import Access, Link, LinkLost, Why, ZnodeError
@@ -48,8 +49,7 @@ PATIENCE = 5.0
 _PROGRESS = 0.5
 
 
-@frozen
-class Request:
+class Request(Struct, frozen=True):
     """What every subcommand has."""
 
     state: Path

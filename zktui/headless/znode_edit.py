@@ -7,7 +7,8 @@ from collections.abc import Callable, Collection, Iterable
 from itertools import islice
 from typing import NamedTuple
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.ports.znodes import Link, ZnodeError
 from zktui.core.text import printable
 from zktui.errors import EXIT_BLOCKED, EXIT_DONE, Blocked
@@ -37,8 +38,7 @@ class Confirmation(NamedTuple):
     plan_only: bool = False
 
 
-@frozen
-class Presentation:
+class Presentation(Struct, frozen=True):
     """How one command shows its plan and its result."""
 
     summarize: Callable[[Plan, Outcome], str]

@@ -8,7 +8,8 @@ import queue
 import time
 from datetime import UTC, datetime
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.ordering import in_order
 from zktui.core.ports import Znode
 from zktui.core.ports.trees import TreeError
@@ -188,8 +189,7 @@ def _complete(pace: Pace) -> int:
     return EXIT_FORBIDDEN
 
 
-@frozen
-class _Event:
+class _Event(Struct, frozen=True):
     what: Happening
     path: str
     at: float

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.logring import LogLine
 
 EVIDENCE = 50
 """Lines kept behind one entry; `count` says of how many."""
 
 
-@frozen
-class Happening:
+class Happening(Struct, frozen=True):
     wall: float
     """When it began, in seconds since the epoch."""
     until: float

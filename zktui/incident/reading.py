@@ -6,8 +6,9 @@ import asyncio
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from msgspec import Struct
+
 from zktui.core.documents import Document
-from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, LogSource, Objects, Past, Refused
 from zktui.core.view import EnsembleView
 from zktui.incident.fromevents import EVENTS, HOME, from_events
@@ -27,8 +28,7 @@ RUNS = 50
 """Past maintenances that are looked through."""
 
 
-@frozen
-class Sources:
+class Sources(Struct, frozen=True):
     """Who is asked."""
 
     logs: LogSource

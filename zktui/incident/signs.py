@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.text import count, listed
 
 
-@frozen
-class Sign:
+class Sign(Struct, frozen=True):
     kind: str
     key: str
     """A piece of text that every such line has: most lines are passed over by it alone."""

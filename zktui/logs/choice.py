@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+
+from msgspec import Struct, field
 
 from zktui.core.logring import LogLine
 from zktui.logs.events import RANKS, Level, gravity
@@ -11,8 +12,7 @@ from zktui.logs.patterns import Needle
 from zktui.logs.polls import is_poll
 
 
-@dataclass(frozen=True)
-class Choice:
+class Choice(Struct, frozen=True):
     """An event is wanted whole or not at all: a stack trace stays with the message that it belongs to."""
 
     needle: Needle = field(default_factory=Needle)

@@ -1,1 +1,1 @@
-"""The maintenance engine: standard library and core only, no screen, no adapter."""
+"""The maintenance engine. It depends on `core` and msgspec only, never on the UI or an adapter."""

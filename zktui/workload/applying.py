@@ -8,12 +8,12 @@ from __future__ import annotations
 import asyncio
 import enum
 from collections.abc import Sequence
-from dataclasses import field
 from typing import cast
+
+from msgspec import Struct
 
 from zktui.core.documents import Document, mapping, text
 from zktui.core.documents import objects as objects_in
-from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Objects, Refused, Reply, Where
 from zktui.maintenance.model.run import JsonValue
 from zktui.workload.differences import Difference, differences
@@ -45,8 +45,7 @@ class Verdict(enum.StrEnum):
         return self in (Verdict.CREATE, Verdict.CONFIGURE, Verdict.UNCHANGED)
 
 
-@frozen
-class Conflict:
+class Conflict(Struct, frozen=True):
     """A field that another manager owns, and has set to another value than ours."""
 
     manager: str
@@ -64,8 +63,7 @@ class Conflict:
         return f"{self.field} is set otherwise by {'an earlier change of zktui' if self.ours else self.manager}"
 
 
-@frozen
-class Outcome:
+class Outcome(Struct, frozen=True):
     """What applying one object does (in a dry run: would do)."""
 
     title: str
@@ -80,7 +78,7 @@ class Outcome:
     forbidden: bool = False
     before: Document | None = None
     after: Document | None = None
-    rolls: bool = field(default=False)
+    rolls: bool = False
     """The template of a StatefulSet that has pods changes: its members are replaced."""
 
     @property

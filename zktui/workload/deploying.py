@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core.discovery import recognise
-from zktui.core.frozen import frozen
 from zktui.core.kube import StatefulSet
 from zktui.core.ports import Answer, Refused, why_not
 from zktui.core.text import count
@@ -21,8 +22,7 @@ from zktui.workload.rolling import MEMBER_TIMEOUT, STATEFULSETS, End, Rolling, T
 from zktui.workload.watching import hindrances, is_whole, until_whole
 
 
-@frozen
-class Deployment:
+class Deployment(Struct, frozen=True):
     """What a deployment would do, and what stands in its way."""
 
     wanted: Wanted
@@ -54,8 +54,7 @@ class Deployment:
         return self.wanted.name if self.obstacles else ""
 
 
-@frozen
-class Deployed:
+class Deployed(Struct, frozen=True):
     """How a deployment ended."""
 
     outcomes: tuple[Outcome, ...]

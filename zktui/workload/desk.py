@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core import shell
-from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Reply, why_not
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.model.refusals import READ_ONLY_REASON, CannotBegin, ReadOnlyError, WordMissing
@@ -23,8 +24,7 @@ from zktui.workload.rolling import MEMBER_TIMEOUT, STATEFULSETS, End, Rolling, S
 from zktui.workload.updating import Review, Update, Verb, is_open, would
 
 
-@frozen
-class Look:
+class Look(Struct, frozen=True):
     """How the members are, and what their template was before."""
 
     reading: Snapshot

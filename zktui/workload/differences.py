@@ -11,16 +11,16 @@ import json
 from collections.abc import Iterator, Sequence
 from typing import Any, cast
 
+from msgspec import Struct
+
 from zktui.core.documents import Document
-from zktui.core.frozen import frozen
 
 _KEYS = ("name", "containerPort", "port", "mountPath", "topologyKey", "key", "uid")
 _SERVER_S = frozenset({"managedFields", "resourceVersion", "generation", "uid", "creationTimestamp", "selfLink"})
 _ABSENT = object()
 
 
-@frozen
-class Difference:
+class Difference(Struct, frozen=True):
     """One field. `before` or `after` is None where it is not there; else a string as YAML would have it on one line."""
 
     path: str

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any, cast
 
 import yaml
+from msgspec import Struct
 
 from zktui.core import shell
 from zktui.core.documents import Document, objects, text, texts
-from zktui.core.frozen import frozen
 from zktui.core.heap import heap_of
 from zktui.core.quantities import amount, canonical
 
@@ -31,8 +31,7 @@ _IMAGE = re.compile(r"[A-Za-z0-9][\w.:/@-]*")
 _FLAG = {"servers": r"--servers=\d+", "heap": r"--heap=\S+"}
 
 
-@frozen
-class Wanted:
+class Wanted(Struct, frozen=True):
     """What a deployment is to be; empty or None leaves it as the manifest has it."""
 
     namespace: str

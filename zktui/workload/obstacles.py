@@ -5,7 +5,8 @@ from __future__ import annotations
 import enum
 from collections.abc import Callable, Iterator
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.ports import Refused, Unanswered, why_not
 from zktui.core.quorum import Health, needed
 from zktui.maintenance.model.refusals import CannotBegin, LeaseDenied
@@ -42,8 +43,7 @@ ACCEPTABLE = frozenset({Code.UNKNOWN, Code.QUORUM, Code.MEMBERS, Code.OUTAGE, Co
 """What the ensemble's name, typed, goes past."""
 
 
-@frozen
-class Obstacle:
+class Obstacle(Struct, frozen=True):
     """Why a change of the workload may not begin."""
 
     code: Code

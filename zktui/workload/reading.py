@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import field, replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core.availability import not_yet_available
-from zktui.core.frozen import frozen
 from zktui.core.kube import StatefulSet
 from zktui.core.ports import Answer, Clock, Cluster, Members, Objects, why_not
 from zktui.core.quorum import Health, Quorum, caught_up, judge, may_go, members_of
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, Member, MemberReport, Mode, ordinal
-from zktui.maintenance.record.lease import Sighting, Sightings
+from zktui.maintenance.record.lease import Sightings
 
 LOOKS, LOOK_AGAIN = 3, 0.5
 """How often an ensemble is asked before it counts as not whole, and the seconds between."""
 
 
-@frozen
-class Ports:
+class Ports(Struct, frozen=True):
     """What changing a workload needs."""
 
     cluster: Cluster
@@ -27,12 +27,11 @@ class Ports:
     clock: Clock
     who: str
     """Whom the lease names: `ann@laptop/1`."""
-    seen: Sightings = field(default_factory=dict[str, Sighting])
+    seen: Sightings = {}
     """Others' leases that were watched."""
 
 
-@frozen
-class Snapshot:
+class Snapshot(Struct, frozen=True):
     """`at` is monotonic, before the first question. `why` says what could not be read; the rest is then incomplete."""
 
     at: float

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+
+from msgspec import Struct
 
 from zktui.core.documents import Document, mapping, objects, text, texts
-from zktui.core.frozen import frozen
 from zktui.core.heap import heap_of
 from zktui.core.quantities import amount, canonical
 
@@ -17,12 +17,11 @@ class BadQuantity(ValueError):
     """What was given is no `cpu=…,memory=…` of quantities; the message is for people."""
 
 
-@frozen
-class Wish:
+class Wish(Struct, frozen=True):
     """What is to be set, by `cpu` and `memory`; what is not named stays as it is."""
 
-    requests: Mapping[str, str] = field(default_factory=dict[str, str])
-    limits: Mapping[str, str] = field(default_factory=dict[str, str])
+    requests: Mapping[str, str] = {}
+    limits: Mapping[str, str] = {}
 
     def __bool__(self) -> bool:
         return bool(self.requests or self.limits)

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from msgspec import Struct
+
 from zktui.core.documents import Document, mapping, number, objects, text
-from zktui.core.frozen import frozen
 from zktui.core.kube import StatefulSet
 from zktui.core.ports import Answer, Objects, Refused, Reply, Where
 from zktui.workload.differences import Difference, differences
@@ -14,8 +15,7 @@ REVISIONS = Where("/apis/apps/v1", "controllerrevisions")
 CAUSE = "kubernetes.io/change-cause"
 
 
-@frozen
-class Revision:
+class Revision(Struct, frozen=True):
     number: int
     name: str
     created: str

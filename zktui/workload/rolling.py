@@ -13,9 +13,10 @@ import enum
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
+from msgspec import Struct
+
 from zktui.core import shell
 from zktui.core.documents import Document, number, text
-from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Where, why_not
 from zktui.core.quorum import heard
 from zktui.core.text import count
@@ -62,8 +63,7 @@ class Status(enum.StrEnum):
     FAILED = "failed"
 
 
-@frozen
-class Told:
+class Told(Struct, frozen=True):
     """One line of what goes on. `member` empty: about the whole."""
 
     wall: float
@@ -71,8 +71,7 @@ class Told:
     member: str = ""
 
 
-@frozen
-class End:
+class End(Struct, frozen=True):
     """How it ended; figures are of the readings, about one each second."""
 
     status: Status

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterator, Sequence
-from dataclasses import field, replace
 from datetime import UTC, datetime
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core import shell
 from zktui.core.documents import Document, mapping, text
-from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Reply
 from zktui.core.zookeeper import Ensemble
 from zktui.workload.differences import differences
@@ -34,21 +35,19 @@ class Verb(enum.StrEnum):
     RESOURCES = "set-resources"
 
 
-@frozen
-class Update:
+class Update(Struct, frozen=True):
     """What is asked for."""
 
     verb: Verb
     revision: int | None = None
     """UNDO: the one to go back to; None: the one before the newest."""
-    wish: Wish = field(default_factory=Wish)
+    wish: Wish = Wish()
     """RESOURCES."""
     container: str = ""
     """RESOURCES; empty: ZooKeeper's."""
 
 
-@frozen
-class Review:
+class Review(Struct, frozen=True):
     """What a change would do, and what stands in its way."""
 
     ensemble: Ensemble

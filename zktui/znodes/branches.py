@@ -11,7 +11,8 @@ from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Collection, Iterator, Sequence
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.ordering import order_of
 from zktui.core.zookeeper import Stat
 
@@ -216,8 +217,7 @@ class Branch:
         return self._open.get(name)
 
 
-@frozen
-class Spot:
+class Spot(Struct, frozen=True):
     """What stands in a row: a znode, or with `note` what there is to say about a branch's children."""
 
     path: str

@@ -5,7 +5,8 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable, Iterator
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.znodes.acls import is_known_to_differ
 from zktui.znodes.paths import steps
 from zktui.znodes.records import Record
@@ -23,8 +24,7 @@ class Differs(enum.StrEnum):
     """One side could not be read, so nobody knows."""
 
 
-@frozen
-class Difference:
+class Difference(Struct, frozen=True):
     path: str
     what: tuple[Differs, ...]
     left: Record | None

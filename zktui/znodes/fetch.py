@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
-from zktui.core.frozen import make_tuple
 from zktui.core.ports.znodes import Acl, Acls, Link, Value, Why, ZnodeError
+from zktui.core.tuples import make_tuple
 from zktui.core.zookeeper import Stat
 
 REPLY_BUDGET = 4_000_000

@@ -11,7 +11,8 @@ import re
 import zlib
 from collections.abc import Callable
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.znodes.binary import java_rows, protobuf_rows
 
 MOST = 16 << 20
@@ -32,8 +33,7 @@ _MARKS = (
 _HBASE = re.compile(rb"\xff(.{4})", re.DOTALL)
 
 
-@frozen
-class Peeled:
+class Peeled(Struct, frozen=True):
     """A value without its layers."""
 
     layers: tuple[str, ...]

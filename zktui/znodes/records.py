@@ -11,7 +11,8 @@ import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TypeVar, cast
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.ports.znodes import Acl, Link
 from zktui.core.zookeeper import Stat
 from zktui.znodes.acls import OPEN, InvalidAcl, format_entry, is_masked, parse_acl
@@ -37,8 +38,7 @@ Fields = Mapping[str, object]
 T = TypeVar("T")
 
 
-@frozen
-class Record:
+class Record(Struct, frozen=True):
     """A znode apart from any server. Its path is relative to the top of the export, which is `/`."""
 
     path: str

@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import AnyStr, Generic, NamedTuple
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.errors import UsageError
 from zktui.timed_regex import compile_regex
 from zktui.znodes.fetch import ZnodeState
@@ -43,8 +44,7 @@ class SearchPattern(Generic[AnyStr]):
         return None if match is None else match.span()
 
 
-@frozen
-class Wanted:
+class Wanted(Struct, frozen=True):
     """All that is given has to fit."""
 
     name: str = ""

@@ -8,7 +8,8 @@ import re
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.ports import Znode
 from zktui.core.text import span
 from zktui.core.zookeeper import Stat, Zxid
@@ -37,8 +38,7 @@ class Form(enum.StrEnum):
         return order[(order.index(self) + 1) % len(order)]
 
 
-@frozen
-class Document:
+class Document(Struct, frozen=True):
     """Rows to show, and what they turned out to be."""
 
     form: Form

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.checks.inventories import check_of, ensemble, healthy
 from tests.unit.core.facts import report

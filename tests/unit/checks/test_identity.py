@@ -1,8 +1,7 @@
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.checks.inventories import DENIED, check_of, ensemble, healthy, ran, results, with_command
 from tests.unit.core.facts import config

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.checks.inventories import healthy
 from tests.unit.maintenance.plans import DRAIN, Edit, budgets, planned, pods, same, world

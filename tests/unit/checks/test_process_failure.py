@@ -4,11 +4,11 @@ import copy
 import json
 import shlex
 from collections.abc import Callable
-from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.checks.inventories import (
     DENIED,

@@ -1,6 +1,6 @@
 from __future__ import annotations
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from tests.unit.checks.inventories import healthy
 from zktui.checks.inventory import Inventory

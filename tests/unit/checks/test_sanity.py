@@ -1,8 +1,7 @@
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.checks.inventories import NAMES, check_of, healthy, results
 from zktui.checks.inventory import Inventory, Known

@@ -4,11 +4,11 @@ import asyncio
 import threading
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
-from dataclasses import replace
 from typing import Any, cast
 
 import pytest
 from aiohttp import web
+from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import (

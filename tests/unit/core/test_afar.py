@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from tests.unit.core.facts import report, statefulset
 from tests.unit.core.test_joining import pod

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from itertools import combinations, product
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.core.facts import pod, report
 from zktui.core.quorum import Health, differences, judge, may_go, members_of, odd_leader

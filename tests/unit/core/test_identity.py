@@ -5,9 +5,9 @@ from __future__ import annotations
 import ipaddress
 import random
 from collections.abc import Sequence
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.core.facts import config, pod, report
 from zktui.core.hosts import names_nobody, names_pod

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.core.facts import config, members, pod, report
 from zktui.core.quorum import Health, caught_up, judge, lag, members_of, most_spared, needed

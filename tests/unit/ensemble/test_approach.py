@@ -8,9 +8,9 @@ import socket
 import ssl
 import threading
 from collections.abc import AsyncGenerator, AsyncIterator, Generator
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.ensemble.adminservers import NOT_SERVING, VOTERS, Make, Ports, admin, stats

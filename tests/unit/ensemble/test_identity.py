@@ -6,11 +6,11 @@ import json
 import random
 import socket
 from collections.abc import AsyncIterator, Callable
-from dataclasses import replace
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.ensemble.servers import LoopbackDialer, RealClock, Scripted, make_ensemble, make_pod
 from tests.unit.ensemble.test_polling import closed, recorded, saying

@@ -7,7 +7,6 @@ import logging
 import threading
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -15,6 +14,7 @@ from unittest.mock import Mock
 import pytest
 from kazoo.client import KazooClient
 from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl  # pyright: ignore[reportUnknownVariableType] - untyped
+from msgspec.structs import replace
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, RealClock, ZooKeepers, left_behind, make_ensemble, make_pod

@@ -7,13 +7,13 @@ import errno
 import threading
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
-from dataclasses import replace
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
 from kazoo.client import KazooClient
 from kazoo.security import OPEN_ACL_UNSAFE, make_acl  # pyright: ignore[reportUnknownVariableType] - untyped
+from msgspec.structs import replace
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.ensemble.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.ensemble.servers import make_ensemble, make_pod
 from zktui.core.kube import Container, Pod, PodSpec

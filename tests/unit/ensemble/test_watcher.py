@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import replace
 from itertools import pairwise
+
+from msgspec.structs import replace
 
 from tests.unit.ensemble.servers import make_ensemble, make_pod
 from zktui.core.deltas import Batch, Configured, Kind, Lost, Polled

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from tests.ui.fake_cluster import FakeCluster
 from tests.ui.fakes import World
@@ -57,7 +58,7 @@ class Whole(FakeCluster):
 def session_of(world: World, folder: Path, *rules: Rule, refused: bool = False) -> Session:
     cluster = Whole(world)
     cluster.refused = refused
-    return replace(world.session(folder), cluster=cluster, config=Config(rules))
+    return dataclasses.replace(world.session(folder), cluster=cluster, config=Config(rules))
 
 
 def section(text: str, title: str) -> str:

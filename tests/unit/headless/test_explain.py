@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any, cast
+
+from msgspec.structs import replace
 
 from tests.unit.maintenance.plans import ALL, DRAIN, budgets, planned, world
 from zktui.headless import explain

@@ -6,10 +6,10 @@ import asyncio
 import json
 import os
 import signal
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from tests.ui.fakes import WALL, World
 from tests.ui.streams import until

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
-from dataclasses import replace
 from pathlib import Path
 from typing import Any, cast
 
 import pytest
+from msgspec.structs import replace
 
 from zktui.cli import main
 from zktui.core.kube import Node
@@ -56,7 +57,7 @@ LEASE = Unread("the lease default/zktui-maintenance", 'cannot get resource "leas
 SILENT = Unread("nodes", "no answer in 10 s")
 IN_PROD = Remembered(
     "20261123-210635-ab12",
-    replace(PLACE, context="prod", server="https://prod:6443"),
+    dataclasses.replace(PLACE, context="prod", server="https://prod:6443"),
     "ann@laptop/1",
     RunStatus.RUNNING,
     (),

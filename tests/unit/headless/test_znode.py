@@ -306,7 +306,7 @@ def test_nothing_is_loaded_that_only_a_cluster_needs() -> None:
     assert ended.stderr == f"zktui: no member serves (127.0.0.1:{port}: connection refused).\n"
     loaded = ended.stdout.split()
     assert loaded[0] == "1" and "kazoo.client" in loaded
-    useless = ("zktui.cluster", "zktui.ui", "kubernetes", "urllib3", "textual", "rich", "yaml", "msgspec", "aiohttp")
+    useless = ("zktui.cluster", "zktui.ui", "kubernetes", "urllib3", "textual", "rich", "yaml", "aiohttp")
     assert [name for name in loaded if f"{name}.".startswith(tuple(f"{each}." for each in useless))] == []
 
 

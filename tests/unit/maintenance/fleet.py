@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from tests.unit.maintenance.fakes import Bench, FakeCluster, FakeMembers, bench
 from zktui.core.kube import Container, Owner, Pod, PodKey, PodSpec

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from typing import Any, Protocol
+
+from msgspec.structs import replace
 
 from tests.unit.maintenance.promises import LEASE, Judge
 from tests.unit.maintenance.surveying import SILENCE, Look, Question

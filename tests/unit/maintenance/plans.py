@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Any
+
+from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules import read
 from tests.unit.maintenance.world import EPOCH, NAMESPACE, World

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import heapq
 import random
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
+
+from msgspec.structs import replace
 
 from tests.unit.maintenance.operators import Operator
 from tests.unit.maintenance.promises import Judge

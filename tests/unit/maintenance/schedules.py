@@ -8,8 +8,10 @@ from __future__ import annotations
 import heapq
 import random
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Self
+
+from msgspec.structs import replace
 
 from tests.unit.maintenance.crews import SHARE, settle, trouble
 from tests.unit.maintenance.grown import CountingJudge, grow, weigh

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import math
 import random
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
 
 from zktui.core.zookeeper import Count, EnsembleConfig, MemberDetail, Mode, Server, ServerRole, ordinal
 

@@ -6,8 +6,10 @@ The real one asks in three rounds, and each round in parallel: what it brings ho
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
+
+from msgspec.structs import replace
 
 from tests.unit.maintenance.servers import SimPod
 from tests.unit.maintenance.world import NAMESPACE, World

@@ -6,10 +6,10 @@ import asyncio
 import errno
 import os
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.fakes import Bench, bench
 from tests.unit.maintenance.world import NAMESPACE

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules import HOLDER, read
 from tests.unit.maintenance.test_machine import QUICK, Stage, in_step, once, stage

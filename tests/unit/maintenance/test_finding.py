@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import cast
+
+from msgspec.structs import replace
 
 from tests.unit.core.facts import pod, report, statefulset
 from tests.unit.core.test_joining import ZOOS, deployed, told

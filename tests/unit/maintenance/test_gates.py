@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules import HOLDER, read
 from tests.unit.maintenance.world import EPOCH, NAMESPACE, World

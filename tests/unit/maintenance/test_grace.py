@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.plans import DRAIN, planned, world
 from tests.unit.maintenance.test_unfinished import another_desk, done, killed, only, table_of

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 import random
-from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.test_record import spoil, state
 from zktui.core.kube import Owner, Pod, PodKey

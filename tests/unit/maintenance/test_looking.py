@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import cast
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.test_landing import DRIVER, SELECTOR, ZONE, node, pod
 from zktui.core.kube import AffinityTerm, AttachLimits, Claim, Pod, PodSpec, Volume

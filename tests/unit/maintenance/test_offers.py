@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.fakes import bench
 from tests.unit.maintenance.plans import DRAIN, budgets, codes, pods, world

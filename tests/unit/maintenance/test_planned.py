@@ -6,6 +6,7 @@ import random
 import shlex
 
 import pytest
+from msgspec.structs import replace
 
 from zktui.commands.maintain import request_of
 from zktui.flags import parser
@@ -41,6 +42,6 @@ def test_options_can_be_typed_again_as_the_report_names_them(seed: int) -> None:
     line = " ".join(typed(options_data(options)))
     request = request_of(parser(only=["maintain"]).parse_args(["maintain", "node-1", *shlex.split(line)]))
     assert (request.options, request.hold or Hold()) == (
-        Options(**{**{name: getattr(options, name) for name in Options.__slots__}, "hold": Hold()}),
+        replace(options, hold=Hold()),
         options.hold,
     )

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.core.facts import pod
 from tests.unit.maintenance.plans import ALL, DRAIN, Edit, budgets, codes, planned, pods, same, world

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules import HOLDER, read
 from tests.unit.maintenance.test_machine import QUICK, Stage, stage

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 import random
-from dataclasses import fields, replace
 from typing import Any
 
 import pytest
+from msgspec.structs import fields, replace
 
 from tests.unit.maintenance.relay import QUICK, Relay, played
 from zktui.core.kube import PodKey, StatefulSet

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.core.facts import budget, pod
 from tests.unit.core.test_joining import ZOOS, crews, deployed, told

@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 import os
 import re
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from zktui.maintenance.model.run import Event, JsonValue
 from zktui.maintenance.record.journal import FileJournal

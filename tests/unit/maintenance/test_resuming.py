@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import functools
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.relay import QUICK, Relay, played, relay
 from tests.unit.maintenance.schedules import Faults

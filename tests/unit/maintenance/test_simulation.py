@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from itertools import permutations
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.core.facts import pod, report
 from tests.unit.maintenance.plans import ALL, DRAIN, Edit, budgets, codes, planned, pods, world

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from tests.unit.core.facts import statefulset
 from tests.unit.core.test_joining import ZOOS, crews, deployed, told

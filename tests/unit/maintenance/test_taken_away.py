@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from tests.unit.maintenance.operators import Operator
 from tests.unit.maintenance.schedules import Schedule

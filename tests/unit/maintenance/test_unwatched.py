@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.test_report import T0, line, seen
 from zktui.maintenance.model.run import Event, JsonValue

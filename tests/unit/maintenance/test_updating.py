@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.core.facts import pod, statefulset
 from tests.unit.maintenance.test_gates import BLOCKED, LEASE, OK, WAITING, Case

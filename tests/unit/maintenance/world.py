@@ -9,8 +9,10 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
 
 from tests.unit.maintenance.controllers import EPOCH, Controllers, SimNode
 from tests.unit.maintenance.servers import SimPod

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Protocol
 
+from msgspec import Struct
 
-@dataclass(frozen=True)
-class Breakage:
+
+class Breakage(Struct, frozen=True):
     """One thing that can be broken, or made whole again, in a rehearsal; `target` may be empty."""
 
     name: str

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Protocol
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
 from zktui.core.ports.replies import Reply
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Place:
     """Where the program is connected to, for the banner and for messages."""
 
@@ -26,8 +27,7 @@ class Place:
     """All that the kubeconfig has."""
 
 
-@frozen
-class Evicted:
+class Evicted(Struct, frozen=True):
     """201: the server granted the eviction. The pod is gone only when it is absent or has another UID."""
 
     message: str = ""

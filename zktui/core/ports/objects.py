@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
+from msgspec import Struct
+
 from zktui.core.documents import Document
-from zktui.core.frozen import frozen
 from zktui.core.kube import PodKey
 from zktui.core.ports.replies import Reply
 
 
-@frozen
-class Executed:
+class Executed(Struct, frozen=True):
     """What a command in a container wrote, and how it ended."""
 
     out: str
@@ -33,8 +33,7 @@ class Executor(Protocol):
         ...
 
 
-@frozen
-class Where:
+class Where(Struct, frozen=True):
     """A collection of the API: `root` such as /api/v1 or /apis/apps/v1, and its plural."""
 
     root: str
@@ -74,8 +73,7 @@ class Objects(Protocol):
         ...
 
 
-@frozen
-class Notice:
+class Notice(Struct, frozen=True):
     """A Kubernetes Event to be written about an object, for anyone who asks `kubectl describe` for it."""
 
     api_version: str

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import field
 from typing import Protocol
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Pod
 from zktui.core.zookeeper import Ensemble
 
 
-@frozen
-class ProbeGap:
+class ProbeGap(Struct, frozen=True):
     """A stretch without an answer that one session of the probe has felt."""
 
     wall: float
@@ -29,8 +28,7 @@ class ProbeGap:
     """What the first operation that failed has said."""
 
 
-@frozen
-class ProbeSession:
+class ProbeSession(Struct, frozen=True):
     """One session of the probe."""
 
     namespace: str
@@ -51,15 +49,14 @@ class ProbeSession:
     """Why it may not write; empty when it may, or was not asked to."""
 
 
-@frozen
-class ProbeSummary:
+class ProbeSummary(Struct, frozen=True):
     """What client sessions felt: one session for each member, reading (and when asked writing) all the while."""
 
     operations: int = 0
     failures: int = 0
     longest_gap: float = 0.0
     """Seconds between two successful operations of the session that fared worst."""
-    by_member: Mapping[str, float] = field(default_factory=dict[str, float])
+    by_member: Mapping[str, float] = {}
     """Pod name to that session's longest gap in seconds."""
     sessions: tuple[ProbeSession, ...] = ()
     """By namespace and pod name."""

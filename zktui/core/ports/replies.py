@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
 
 T_co = TypeVar("T_co", covariant=True)
 
 
-# No slots: Python 3.11 sets an attribute on what is made by way of a subscript, such as Answer[Node](…).
-@dataclass(frozen=True)
-class Answer(Generic[T_co]):
+class Answer(Struct, Generic[T_co], frozen=True):
     """The server did it or told it. `at` is monotonic, taken before the request was sent."""
 
     value: T_co
@@ -21,8 +18,7 @@ class Answer(Generic[T_co]):
     warnings: tuple[str, ...] = ()
 
 
-@frozen
-class Cause:
+class Cause(Struct, frozen=True):
     """One entry of a Status's details.causes."""
 
     reason: str
@@ -30,8 +26,7 @@ class Cause:
     field: str = ""
 
 
-@frozen
-class Refused:
+class Refused(Struct, frozen=True):
     """The server answered with a Status that is not success; nothing was changed by this request.
 
     (One exception: an eviction refused by its UID precondition has still spent the budget, see docs/maintenance.md.)
@@ -57,8 +52,7 @@ class Refused:
         return self.code == 403
 
 
-@frozen
-class Unanswered:
+class Unanswered(Struct, frozen=True):
     """No answer: the request may or may not have been carried out (`sent`), or never left (`sent` False)."""
 
     why: str

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from typing import Protocol
 
+from msgspec import Struct
+
 from zktui.core.deltas import Batch, Kind
-from zktui.core.frozen import frozen
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
 
@@ -20,8 +21,7 @@ class Source(Protocol):
     def open(self) -> AsyncIterator[Batch]: ...
 
 
-@frozen
-class LogBatch:
+class LogBatch(Struct, frozen=True):
     """Lines of one pod in the order written, and where to resume. `ended` says why the stream is over, if it is."""
 
     lines: tuple[LogLine, ...]
@@ -33,8 +33,7 @@ class LogBatch:
     """It ended for want of a right."""
 
 
-@frozen
-class Past:
+class Past(Struct, frozen=True):
     """How much of a log that was written is wanted."""
 
     tail: int | None = None

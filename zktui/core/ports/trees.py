@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Pod
 from zktui.core.zookeeper import Children, Ensemble, Stat
 
 
-@frozen
-class Znode:
+class Znode(Struct, frozen=True):
     path: str
     data: bytes | None
     """None is null, as `zkCli.sh create /x` leaves it, and Kafka the parents of its own: other than empty."""

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import NamedTuple, Protocol, runtime_checkable
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Pod
 from zktui.core.ports.trees import TreeError
 from zktui.core.zookeeper import Ensemble, Stat
@@ -52,7 +53,7 @@ class LinkLost(TreeError):
         self.sent = sent
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Login:
     scheme: str
     """digest or sasl."""
@@ -60,7 +61,7 @@ class Login:
     password: str = field(repr=False)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Tls:
     """Names of PEM files; each may be empty."""
 
@@ -72,8 +73,7 @@ class Tls:
     """The key's."""
 
 
-@frozen
-class Access:
+class Access(Struct, frozen=True):
     """How a client makes itself known."""
 
     login: Login | None = None
@@ -127,8 +127,7 @@ class Mode(enum.IntEnum):
         return self in (Mode.TTL, Mode.TTL_SEQUENTIAL)
 
 
-@frozen
-class Create:
+class Create(Struct, frozen=True):
     path: str
     data: bytes | None
     acl: tuple[Acl, ...]
@@ -137,21 +136,18 @@ class Create:
     """Milliseconds."""
 
 
-@frozen
-class Write:
+class Write(Struct, frozen=True):
     path: str
     data: bytes | None
     version: int
 
 
-@frozen
-class Delete:
+class Delete(Struct, frozen=True):
     path: str
     version: int
 
 
-@frozen
-class Check:
+class Check(Struct, frozen=True):
     """Changes nothing: those beside it are made only if the znode has this version."""
 
     path: str

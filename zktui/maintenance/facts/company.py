@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import HOSTNAME_TOPOLOGY, AffinityTerm, Node, Pod, SpreadConstraint
 from zktui.maintenance.facts.nodefit import is_domain
 from zktui.maintenance.facts.terrain import Ask, Terrain
@@ -18,8 +19,7 @@ Domain = tuple[str, str]
 """A topology key, and the value that its nodes have in common."""
 
 
-@frozen
-class Spread:
+class Spread(Struct, frozen=True):
     rule: SpreadConstraint
     counts: Mapping[str, int]
     """Matching pods by domain."""
@@ -31,8 +31,7 @@ class Spread:
         return self.counts.get(domain, 0) + self.own - least > self.rule.max_skew
 
 
-@frozen
-class Company:
+class Company(Struct, frozen=True):
     pod: Pod
     kept_apart: Mapping[Domain, Pod]
     """Where a pod is that the pod's own anti-affinity is about; one of each domain."""

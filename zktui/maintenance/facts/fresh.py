@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, StatefulSet, Volume
 from zktui.core.labels import Selector
 from zktui.core.ports import Answer, Refused, Reply
@@ -26,9 +26,7 @@ T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
 
-# No slots: Python 3.11 sets an attribute on what is made by way of a subscript, such as Reading[Node]().
-@dataclass(frozen=True)
-class Reading(Generic[T_co]):
+class Reading(Struct, Generic[T_co], frozen=True):
     """One question's outcome. `value` None means unknown, and `why` says why; unless `absent`: known not to exist."""
 
     at: float = float("-inf")
@@ -66,8 +64,7 @@ Ask = tuple[str, Selector]
 """Pods by namespace and labels; an empty namespace stands for all of them."""
 
 
-@frozen
-class OwnerKey:
+class OwnerKey(Struct, frozen=True):
     """Names a controller whose existence was asked for."""
 
     namespace: str
@@ -75,46 +72,41 @@ class OwnerKey:
     name: str
 
 
-@frozen
-class Facts:
+class Facts(Struct, frozen=True):
     """Everything one decision rests on. A key that is missing from a mapping was not asked for."""
 
     at: float
     """Monotonic seconds at which the reading began."""
     wall: float
-    pods: Mapping[EnsembleKey, Reading[Pods]] = field(default_factory=dict[EnsembleKey, Reading[Pods]])
+    pods: Mapping[EnsembleKey, Reading[Pods]] = {}
     """By the selectors of what makes them."""
-    statefulsets: Mapping[str, Reading[tuple[StatefulSet, ...]]] = field(
-        default_factory=dict[str, Reading[tuple[StatefulSet, ...]]]
-    )
+    statefulsets: Mapping[str, Reading[tuple[StatefulSet, ...]]] = {}
     """By namespace."""
-    budgets: Mapping[str, Reading[tuple[Budget, ...]]] = field(default_factory=dict[str, Reading[tuple[Budget, ...]]])
+    budgets: Mapping[str, Reading[tuple[Budget, ...]]] = {}
     """By namespace."""
-    configs: Mapping[EnsembleKey, Reading[EnsembleConfig]] = field(
-        default_factory=dict[EnsembleKey, Reading[EnsembleConfig]]
-    )
-    reports: Mapping[str, MemberReport] = field(default_factory=dict[str, MemberReport])
+    configs: Mapping[EnsembleKey, Reading[EnsembleConfig]] = {}
+    reports: Mapping[str, MemberReport] = {}
     """By pod UID. The presumed leader was asked before the others (see `core.quorum.caught_up`)."""
     synced: frozenset[str] = frozenset()
     """UIDs of the pods through which a sync and a read succeeded."""
-    sessions: Mapping[str, MemberSessions] = field(default_factory=dict[str, MemberSessions])
+    sessions: Mapping[str, MemberSessions] = {}
     """By pod UID, what its member tells of its clients; asked for in review only."""
-    node: Mapping[str, Reading[Node]] = field(default_factory=dict[str, Reading[Node]])
+    node: Mapping[str, Reading[Node]] = {}
     """The nodes at work, by name."""
-    on_node: Mapping[str, Reading[Pods]] = field(default_factory=dict[str, Reading[Pods]])
+    on_node: Mapping[str, Reading[Pods]] = {}
     """All pods bound to a node, by its name: the nodes at work and those where a member might land."""
-    nodes: Reading[tuple[Node, ...]] = field(default_factory=Reading[tuple[Node, ...]])
-    claims: Mapping[str, Reading[tuple[Claim, ...]]] = field(default_factory=dict[str, Reading[tuple[Claim, ...]]])
+    nodes: Reading[tuple[Node, ...]] = Reading()
+    claims: Mapping[str, Reading[tuple[Claim, ...]]] = {}
     """By namespace."""
-    volumes: Reading[tuple[Volume, ...]] = field(default_factory=Reading[tuple[Volume, ...]])
-    labelled: Mapping[Ask, Reading[Pods]] = field(default_factory=dict[Ask, Reading[Pods]])
+    volumes: Reading[tuple[Volume, ...]] = Reading()
+    labelled: Mapping[Ask, Reading[Pods]] = {}
     """Pods that a rule about a member's next place is about, on whatever node."""
-    attach: Reading[tuple[AttachLimits, ...]] = field(default_factory=Reading[tuple[AttachLimits, ...]])
+    attach: Reading[tuple[AttachLimits, ...]] = Reading()
     """Asked for where a member's volume has to be attached."""
-    leases: Mapping[str, Reading[Lease]] = field(default_factory=dict[str, Reading[Lease]])
+    leases: Mapping[str, Reading[Lease]] = {}
     """The lease `zktui-maintenance` of a namespace."""
-    owners: Mapping[OwnerKey, Reading[bool]] = field(default_factory=dict[OwnerKey, Reading[bool]])
-    permissions: Mapping[str, Reading[bool]] = field(default_factory=dict[str, Reading[bool]])
+    owners: Mapping[OwnerKey, Reading[bool]] = {}
+    permissions: Mapping[str, Reading[bool]] = {}
     """`verb resource[/subresource] in namespace` to whether it is allowed; asked for in review only."""
 
     def members_pods(self, ensemble: Ensemble) -> Pods:

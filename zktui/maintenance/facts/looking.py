@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
 from itertools import chain, islice
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.kube import Pod
 from zktui.core.ports import Cluster
 from zktui.maintenance.facts.company import wanted_lists
@@ -26,8 +27,7 @@ BATCHES = 3
 """How often a gate asks for as many more: its evidence is good for 2 s."""
 
 
-@frozen
-class Rooms:
+class Rooms(Struct, frozen=True):
     """What is looked for."""
 
     cluster: Cluster

@@ -6,7 +6,8 @@ A ReplicaSet makes its next pod at once, under another name; a custom set under 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core import shell
 from zktui.core.kube import Pod, PodKey

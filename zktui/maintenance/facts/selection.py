@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core.disruption import Allowance, budgets_of, judge_eviction
-from zktui.core.frozen import frozen
 from zktui.core.kube import Pod, PodSpec
 from zktui.core.labels import Selector
 from zktui.core.overrides import SILENT
@@ -40,8 +41,7 @@ USUAL_DATA_DIRS = (
 )
 
 
-@frozen
-class Selected:
+class Selected(Struct, frozen=True):
     """A node's pods by what becomes of them."""
 
     members: tuple[tuple[Ensemble, Pod, PodVerdict], ...]

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Hashable, Iterable, Mapping
-from dataclasses import dataclass, replace
 from itertools import islice
 from typing import TypeVar
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.discovery import discover
-from zktui.core.frozen import frozen
 from zktui.core.kube import Budget, Pod, StatefulSet
 from zktui.core.leading import leads_unsaid, with_leader
 from zktui.core.ports import Answer, Clock, Cluster, Members, Reply
@@ -31,8 +32,7 @@ K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
 
 
-@frozen
-class Scope:
+class Scope(Struct, frozen=True):
     """What to read. The ensembles' pods, their budgets and their members' answers are always read."""
 
     ensembles: tuple[Ensemble, ...]
@@ -68,8 +68,7 @@ class Scope:
         return not (self.decide and self.exact)
 
 
-@dataclass(frozen=True)
-class _Begun:
+class _Begun(Struct, frozen=True):
     """Questions that the last reading let foresee, and that were put at once, beside the one whether it still holds.
 
     Far from the API server, one round trip after another takes longer than evidence lasts.

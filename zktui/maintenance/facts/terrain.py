@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import field
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Node, Pod, Taint, Volume
 from zktui.maintenance.facts.fresh import Ask, Facts
 
@@ -14,22 +14,21 @@ UNSCHEDULABLE = Taint("node.kubernetes.io/unschedulable", "NoSchedule")
 NOT_READ = "its pods were not looked at"
 
 
-@frozen
-class Terrain:
+class Terrain(Struct, frozen=True):
     nodes: Mapping[str, Node]
     pods: tuple[Pod, ...]
     """Bound pods that take up room; the ones on the drained node and the finished are left out."""
     known: frozenset[str]
     """Nodes whose pods were all read."""
-    unread: Mapping[str, str] = field(default_factory=dict[str, str])
+    unread: Mapping[str, str] = {}
     """Why not, where it was tried."""
     listed: tuple[Ask, ...] = ()
     """Of which all pods were read."""
-    unlisted: Mapping[Ask, str] = field(default_factory=dict[Ask, str])
+    unlisted: Mapping[Ask, str] = {}
     """Why not, where it was tried."""
-    volumes: Mapping[tuple[str, str], Volume | None] = field(default_factory=dict[tuple[str, str], "Volume | None"])
+    volumes: Mapping[tuple[str, str], Volume | None] = {}
     """(namespace, claim) to its volume; None when the claim is not bound yet and can be bound anywhere."""
-    held: Mapping[tuple[str, str], Volume] = field(default_factory=dict[tuple[str, str], Volume])
+    held: Mapping[tuple[str, str], Volume] = {}
     """The same by what the volumes say, for claims of namespaces that were not read."""
     limits: Mapping[str, Mapping[str, int]] | None = None
     """Node to CSI driver to the number of volumes that can be attached; None when that is not known."""

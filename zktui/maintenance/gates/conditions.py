@@ -7,10 +7,11 @@ they come from are in docs/maintenance.md; each function names its own.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field, replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core.disruption import Allowance, judge_eviction
-from zktui.core.frozen import frozen
 from zktui.core.kube import Lease, Pod, PodKey
 from zktui.core.quorum import Health, may_go, most_spared, needed, without_pod
 from zktui.core.text import count
@@ -37,8 +38,7 @@ RECENT = 60.0
 """Seconds after which a Ready member is no newcomer: readiness came up to 40 s before serving (docs/maintenance.md)."""
 
 
-@frozen
-class Moved:
+class Moved(Struct, frozen=True):
     """A member that this run has moved, as far as it has come."""
 
     name: str
@@ -49,8 +49,7 @@ class Moved:
     """UID."""
 
 
-@frozen
-class Asked:
+class Asked(Struct, frozen=True):
     """Who would go, and what the run knows beside the facts."""
 
     ensemble: Ensemble
@@ -63,7 +62,7 @@ class Asked:
     """By namespace, as the server last gave them to this run."""
     planned: PlannedMember | None = None
     moved: tuple[Moved, ...] = ()
-    good_since: Mapping[str, float] = field(default_factory=dict[str, float])
+    good_since: Mapping[str, float] = {}
     """Pod UID to since when, without a break, it was seen serving and caught up."""
     evicted: frozenset[str] = frozenset()
     """UIDs whose eviction this run has sent."""

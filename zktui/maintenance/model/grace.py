@@ -7,7 +7,7 @@ write for its full grace. For other pods it means what it means to kubectl.
 
 from __future__ import annotations
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from zktui.maintenance.model.run import Finding, Level, Needs, Options, PodVerdict, Verdict
 

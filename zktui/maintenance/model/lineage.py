@@ -5,15 +5,15 @@ Nobody tells who is in quorum with whom there: what is left is that never two of
 
 from __future__ import annotations
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Pod, PodKey
 from zktui.core.recogniser import server_of
 
 CODE = "unknown-zookeeper"
 
 
-@frozen
-class Lineage:
+class Lineage(Struct, frozen=True):
     """Of one such server: who makes pods like it, and which there were before it went."""
 
     owner: str = ""

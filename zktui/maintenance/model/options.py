@@ -6,9 +6,8 @@ Standard library alone: the command line is read before anything else is loaded.
 from __future__ import annotations
 
 import enum
-from dataclasses import field
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
 
 
 class HoldKind(enum.StrEnum):
@@ -20,16 +19,14 @@ class HoldKind(enum.StrEnum):
     """Leave the node cordoned, as kubectl drain does, and say so. Only for the last node of a plan."""
 
 
-@frozen
-class Hold:
+class Hold(Struct, frozen=True):
     """What happens once a node is drained and the operator may work on it."""
 
     kind: HoldKind = HoldKind.ASK
     seconds: float = 0.0
 
 
-@frozen
-class Options:
+class Options(Struct, frozen=True):
     """kubectl drain's options under their own names, and zktui's."""
 
     grace_period: int | None = None
@@ -50,7 +47,7 @@ class Options:
     voters, else 0."""
     dwell: float | None = None
     """Seconds a returned member must serve before the next may go; None means syncLimit x tickTime."""
-    hold: Hold = field(default_factory=Hold)
+    hold: Hold = Hold()
     cordon_ahead: bool = True
     """Cordon nodes still to be drained ahead, where there is room elsewhere, so that no member lands there."""
     keep_node: bool = False
@@ -78,8 +75,7 @@ class Kind(enum.Enum):
     HOLD = enum.auto()
 
 
-@frozen
-class Option:
+class Option(Struct, frozen=True):
     field: str
     """Its name in `Options`."""
     kind: Kind

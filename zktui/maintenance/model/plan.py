@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import enum
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import PodKey
 from zktui.core.zookeeper import EnsembleKey, Mode
 from zktui.maintenance.model.options import Options
@@ -39,8 +40,7 @@ POWERED_OFF = "powered off"
 """What must be typed before a node is declared out of service."""
 
 
-@frozen
-class Action:
+class Action(Struct, frozen=True):
     """The one thing that would open a gate or settle a finding, which the wizard offers on a key."""
 
     kind: ActionKind
@@ -68,8 +68,7 @@ class Needs(enum.StrEnum):
         return self in (Needs.OPTION, Needs.WORD)
 
 
-@frozen
-class Finding:
+class Finding(Struct, frozen=True):
     """Something a review says. `unblock` is what would change it: an option, a command, an act."""
 
     level: Level
@@ -94,8 +93,7 @@ class Verdict(enum.StrEnum):
     """Would be evicted, but a rule forbids it with these options."""
 
 
-@frozen
-class PodVerdict:
+class PodVerdict(Struct, frozen=True):
     """What a drain would do with one pod, by kubectl drain's own filters, with every finding kept."""
 
     pod: PodKey
@@ -103,8 +101,7 @@ class PodVerdict:
     findings: tuple[Finding, ...] = ()
 
 
-@frozen
-class Landing:
+class Landing(Struct, frozen=True):
     """Which nodes could take a member, while this plan's step runs; none means that it waits for the uncordon."""
 
     nodes: tuple[str, ...]
@@ -125,8 +122,7 @@ class Landing:
         return not self.nodes
 
 
-@frozen
-class PlannedMember:
+class PlannedMember(Struct, frozen=True):
     ensemble: EnsembleKey
     pod: PodKey
     mode: Mode
@@ -147,8 +143,7 @@ class PlannedMember:
     """Its gates as of the review: most of them will look otherwise when its turn comes."""
 
 
-@frozen
-class NodePlan:
+class NodePlan(Struct, frozen=True):
     name: str
     uid: str
     was_cordoned: bool
@@ -179,8 +174,7 @@ class PlanAct(enum.StrEnum):
     UNCORDON = "uncordon"
 
 
-@frozen
-class PlanStep:
+class PlanStep(Struct, frozen=True):
     """One step of the run as simulated. Figures are of the budget, and of the ensemble, of the pod that moves."""
 
     node: str
@@ -219,8 +213,7 @@ class PlanStep:
         return f"{self.serving}, {f'quorum, {self.spare} to spare' if self.spare >= 0 else 'no quorum'}"
 
 
-@frozen
-class Plan:
+class Plan(Struct, frozen=True):
     """Nodes in the order in which they will be drained."""
 
     ensembles: tuple[EnsembleKey, ...]
@@ -302,8 +295,7 @@ class Standing(enum.StrEnum):
     """Closed until somebody does something."""
 
 
-@frozen
-class Gate:
+class Gate(Struct, frozen=True):
     """One condition before one pod may go, with what it rests on."""
 
     name: GateName

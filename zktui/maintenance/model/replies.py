@@ -6,7 +6,8 @@ import enum
 import re
 from typing import Any
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.ports import Answer, Evicted, Refused, Reply
 
 _DENIED = re.compile(r"""admission webhook "([^"]+)" denied|ValidatingAdmissionPolicy '([^']+)' .*denied request""")
@@ -48,8 +49,7 @@ class Outcome(enum.StrEnum):
     NOT_SENT = "not-sent"
 
 
-@frozen
-class Judged:
+class Judged(Struct, frozen=True):
     outcome: Outcome
     words: str
     wait: float = 0.0

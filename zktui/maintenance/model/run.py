@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Mapping
-from dataclasses import field
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import PodKey
 from zktui.core.zookeeper import EnsembleKey
 from zktui.maintenance.model.lineage import Lineage
@@ -181,8 +181,7 @@ class PodStep(enum.StrEnum):
         return self.left or self in (PodStep.SKIPPED, PodStep.STAYS)
 
 
-@frozen
-class PodRun:
+class PodRun(Struct, frozen=True):
     pod: PodKey
     member: bool
     step: PodStep = PodStep.PENDING
@@ -205,8 +204,7 @@ class PodRun:
     """Only of a member whose successor has another name: what that is known by."""
 
 
-@frozen
-class NodeRun:
+class NodeRun(Struct, frozen=True):
     name: str
     uid: str
     step: NodeStep = NodeStep.PENDING
@@ -220,8 +218,7 @@ class NodeRun:
     note: str = ""
 
 
-@frozen
-class Run:
+class Run(Struct, frozen=True):
     """The whole state of a run: what the engine steps, what a reader paints."""
 
     id: str
@@ -286,8 +283,7 @@ class CommandKind(enum.StrEnum):
     """Carry out an Action that is on offer: OUT_OF_SERVICE, DISCARD_MEMBER."""
 
 
-@frozen
-class Command:
+class Command(Struct, frozen=True):
     """What the operator tells a run. `gate` and `typed` (the pod's name) only for OVERRIDE."""
 
     kind: CommandKind
@@ -301,8 +297,7 @@ class Command:
     """Only for NOTE; empty takes the note away."""
 
 
-@frozen
-class Unfinished:
+class Unfinished(Struct, frozen=True):
     """A run that is not over, or that ended and left something cordoned, as its Lease tells. Times are wall seconds."""
 
     run_id: str
@@ -338,8 +333,7 @@ class Unfinished:
     """Its journal is in our own state folder."""
 
 
-@frozen
-class Event:
+class Event(Struct, frozen=True):
     """One line of the journal. Appended before the effect that it announces is carried out."""
 
     seq: int
@@ -353,11 +347,10 @@ class Event:
     node: str = ""
     pod: str = ""
     uid: str = ""
-    data: Mapping[str, JsonValue] = field(default_factory=dict[str, JsonValue])
+    data: Mapping[str, JsonValue] = {}
 
 
-@frozen
-class BudgetSample:
+class BudgetSample(Struct, frozen=True):
     """A budget's figures as read at one moment of a run; `at` is monotonic, when it was asked for."""
 
     at: float

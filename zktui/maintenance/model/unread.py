@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from msgspec import Struct
+
 from zktui.core.deltas import Kind
-from zktui.core.frozen import frozen
 from zktui.core.ports import Answer, Refused, Reply
 from zktui.core.view import SourceState, View
 
 
-@frozen
-class Unread:
+class Unread(Struct, frozen=True):
     what: str
     """In words: `leases in default`, `nodes`."""
     why: str

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import permutations
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Pod
 from zktui.core.quorum import needed
 from zktui.core.store import natural
@@ -16,8 +17,7 @@ MOST_TRIED = 7
 """Nodes with members up to which every order is tried: 5,040 of them. With more, the rule of thumb stands alone."""
 
 
-@frozen
-class Order:
+class Order(Struct, frozen=True):
     names: tuple[str, ...]
     reasons: tuple[str, ...]
 

@@ -7,7 +7,9 @@ has to go again; nodes still to come cordoned ahead, where there is room elsewhe
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
 
 from zktui.core import shell
 from zktui.core.kube import Node

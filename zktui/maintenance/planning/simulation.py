@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core.disruption import Allowance, budgets_of, judge_eviction
-from zktui.core.frozen import frozen
 from zktui.core.kube import Budget, Pod
 from zktui.core.quorum import count_of
 from zktui.core.votes import fewest, left
@@ -18,8 +20,7 @@ from zktui.maintenance.facts.terrain import Terrain, terrain_of
 from zktui.maintenance.model.run import HoldKind, Landing, Options, PlanAct, PlanStep, Verdict
 
 
-@frozen
-class Move:
+class Move(Struct, frozen=True):
     """One member's move off one node."""
 
     ensemble: Ensemble
@@ -32,8 +33,7 @@ class Move:
     """disruptionsAllowed right before it; None where no single budget covers it."""
 
 
-@frozen
-class Visit:
+class Visit(Struct, frozen=True):
     """What happens on one node."""
 
     moves: tuple[Move, ...] = ()

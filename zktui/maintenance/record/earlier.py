@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.kube import PodKey
 from zktui.maintenance.model.jsonvalues import text_of
 from zktui.maintenance.model.run import Event
 
 
-@frozen
-class Earlier:
+class Earlier(Struct, frozen=True):
     """One pod whose eviction was sent. Wall seconds; None where it did not come to that."""
 
     pod: PodKey

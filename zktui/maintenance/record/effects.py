@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Budget, Claim, Lease, Node, PodKey, Taint
 from zktui.core.ports import Evicted, Reply
 from zktui.maintenance.facts.fresh import Facts
@@ -13,70 +13,60 @@ from zktui.maintenance.facts.survey import Scope
 from zktui.maintenance.model.run import Command, Event
 
 
-@frozen
-class Survey:
+class Survey(Struct, frozen=True):
     """Read; answered by Surveyed. Changes nothing."""
 
     scope: Scope
 
 
-@frozen
-class CordonNode:
+class CordonNode(Struct, frozen=True):
     """Cordon or uncordon the node as it was read, and change its annotations in the same request."""
 
     node: Node
     unschedulable: bool
-    annotations: Mapping[str, str | None] = field(default_factory=dict[str, str | None])
+    annotations: Mapping[str, str | None] = {}
 
 
-@frozen
-class EvictPod:
+class EvictPod(Struct, frozen=True):
     pod: PodKey
     grace: int | None = None
 
 
-@frozen
-class CreateLease:
+class CreateLease(Struct, frozen=True):
     lease: Lease
 
 
-@frozen
-class UpdateLease:
+class UpdateLease(Struct, frozen=True):
     """Take, renew or release, by the resourceVersion in `lease`."""
 
     lease: Lease
 
 
-@frozen
-class AnnotateNode:
+class AnnotateNode(Struct, frozen=True):
     """Set annotations of this very node, or remove them with None."""
 
     node: Node
     annotations: Mapping[str, str | None]
 
 
-@frozen
-class TaintNode:
+class TaintNode(Struct, frozen=True):
     """Put a taint on the node as it was read, or take it off, and change its annotations in the same request."""
 
     node: Node
     taint: Taint
     present: bool = True
-    annotations: Mapping[str, str | None] = field(default_factory=dict[str, str | None])
+    annotations: Mapping[str, str | None] = {}
 
 
-@frozen
-class CreateBudget:
+class CreateBudget(Struct, frozen=True):
     budget: Budget
 
 
-@frozen
-class DeleteClaim:
+class DeleteClaim(Struct, frozen=True):
     claim: Claim
 
 
-@frozen
-class DeletePod:
+class DeletePod(Struct, frozen=True):
     pod: PodKey
 
 
@@ -87,15 +77,13 @@ Change = CordonNode | AnnotateNode | EvictPod | CreateLease | UpdateLease | Mend
 """Sent once, never cancelled, answered by Replied; announced in the journal by the Record before it."""
 
 
-@frozen
-class Record:
+class Record(Struct, frozen=True):
     """Append to the journal. Number and wall time are given by whoever appends."""
 
     event: Event
 
 
-@frozen
-class Wake:
+class Wake(Struct, frozen=True):
     """Tell Woken at this monotonic time; replaces an earlier one."""
 
     at: float
@@ -104,38 +92,32 @@ class Wake:
 Effect = Survey | Change | Record | Wake
 
 
-@frozen
-class Begin:
+class Begin(Struct, frozen=True):
     """Start the run."""
 
 
-@frozen
-class Surveyed:
+class Surveyed(Struct, frozen=True):
     facts: Facts
 
 
-@frozen
-class Replied:
+class Replied(Struct, frozen=True):
     """The outcome of a change."""
 
     change: Change
     reply: Reply[Evicted] | Reply[Node] | Reply[Lease] | Reply[object]
 
 
-@frozen
-class Told:
+class Told(Struct, frozen=True):
     """The operator's word."""
 
     command: Command
 
 
-@frozen
-class Woken:
+class Woken(Struct, frozen=True):
     pass
 
 
-@frozen
-class Unrecorded:
+class Unrecorded(Struct, frozen=True):
     """The journal refused a line; what it announced was not carried out."""
 
     why: str

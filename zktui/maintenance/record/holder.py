@@ -7,7 +7,8 @@ up in the end. Who is killed leaves one that expires.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core import shell
 from zktui.core.kube import Lease

@@ -12,9 +12,10 @@ import json
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Protocol, cast
+
+from msgspec.structs import replace
 
 from zktui.core import shell
 from zktui.core.documents import as_json

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import fields, replace
 from typing import Any, get_type_hints
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.kube import Lease, PodKey
 from zktui.core.zookeeper import EnsembleKey
 from zktui.maintenance.model.lineage import Lineage
@@ -48,8 +49,7 @@ class NewerRecord(RecordError):
     """It was written by a newer zktui, which is left to go on with it."""
 
 
-@frozen
-class Record:
+class Record(Struct, frozen=True):
     """What `from_record` found. Times are seconds since the epoch."""
 
     run_id: str
@@ -158,16 +158,16 @@ def _options(options: Options) -> JsonValue:
     """Only what is not the default."""
     found: dict[str, JsonValue] = {}
     usual = Options()
-    for each in fields(Options):
-        value: JsonValue | Hold | frozenset[str] = getattr(options, each.name)
-        if value == getattr(usual, each.name):
+    for name in Options.__struct_fields__:
+        value: JsonValue | Hold | frozenset[str] = getattr(options, name)
+        if value == getattr(usual, name):
             continue
         if isinstance(value, Hold):
-            found[each.name] = [value.kind.value, value.seconds]
+            found[name] = [value.kind.value, value.seconds]
         elif isinstance(value, frozenset):
-            found[each.name] = [*sorted(value)]
+            found[name] = [*sorted(value)]
         else:
-            found[each.name] = value
+            found[name] = value
     return found
 
 

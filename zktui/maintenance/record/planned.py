@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping
-from dataclasses import fields
 
 from zktui.maintenance.model.options import BY_FIELD
 from zktui.maintenance.model.run import Finding, Hold, JsonValue, Options, Plan
@@ -43,14 +42,14 @@ def plan_data(state: State) -> dict[str, JsonValue]:
 def options_data(options: Options) -> dict[str, JsonValue]:
     """Those that are not the default, by their names in the model."""
     found: dict[str, JsonValue] = {}
-    for each in fields(Options):
-        value: JsonValue | Hold | frozenset[str] = getattr(options, each.name)
-        if value == getattr(Options(), each.name):
+    for name in Options.__struct_fields__:
+        value: JsonValue | Hold | frozenset[str] = getattr(options, name)
+        if value == getattr(Options(), name):
             continue
         if isinstance(value, Hold):
-            found[each.name] = f"{value.seconds:g} s" if value.kind.value == "seconds" else value.kind.value
+            found[name] = f"{value.seconds:g} s" if value.kind.value == "seconds" else value.kind.value
         else:
-            found[each.name] = [*sorted(value)] if isinstance(value, frozenset) else value
+            found[name] = [*sorted(value)] if isinstance(value, frozenset) else value
     return found
 
 

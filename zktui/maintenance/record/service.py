@@ -10,8 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from msgspec import Struct
+
 from zktui.core import shell
-from zktui.core.frozen import frozen
 from zktui.core.kube import Node, Taint
 from zktui.maintenance.model.run import Action, ActionKind, Finding, Level
 from zktui.maintenance.record.effects import TaintNode
@@ -22,8 +23,7 @@ MARK = "zktui/out-of-service"
 """On a node that zktui took out of service: the id of the run, or who it was outside of a run."""
 
 
-@frozen
-class OutOfService:
+class OutOfService(Struct, frozen=True):
     """A node that zktui took out of service, and that is so still."""
 
     node: str

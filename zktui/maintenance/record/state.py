@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.kube import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.facts.fresh import Facts
@@ -51,8 +53,7 @@ Intent = tuple[str, str]
 """A change that is about to be sent: (what, of what), such as ("evict", UID) or ("cordon", node)."""
 
 
-@frozen
-class Seen:
+class Seen(Struct, frozen=True):
     """What one reading showed of an ensemble's quorum."""
 
     health: str
@@ -62,8 +63,7 @@ class Seen:
     """Monotonic seconds between which the members were asked."""
 
 
-@frozen
-class Good:
+class Good(Struct, frozen=True):
     """A member that serves and has caught up, seen so without a break. Monotonic seconds."""
 
     since: float
@@ -73,7 +73,7 @@ class Good:
     """It was also Ready then."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Reason:
     """Something for which a run pauses once, or which it mentions once. Two are the same whatever their words say."""
 
@@ -83,8 +83,7 @@ class Reason:
     text: str = field(compare=False)
 
 
-@frozen
-class State:
+class State(Struct, frozen=True):
     """Everything a decision depends on beside its input. `run` is what readers see."""
 
     run: Run
@@ -96,9 +95,9 @@ class State:
     """What `facts` were asked for."""
     busy: Effect | None = None
     """The reading or the change that is under way; at most one."""
-    leases: Mapping[str, Lease] = field(default_factory=dict[str, Lease])
+    leases: Mapping[str, Lease] = {}
     """By namespace: ours, as the server last gave it."""
-    renewed: Mapping[str, float] = field(default_factory=dict[str, float])
+    renewed: Mapping[str, float] = {}
     """By namespace: when the last renewal was asked for."""
     intent: Intent | None = None
     """The change that is about to be sent: its Lease says so before."""
@@ -112,7 +111,7 @@ class State:
     """How many times the run was resumed, the first time included."""
     taken_up: str = ""
     """What is said in place of the plan when this run is a resumed one."""
-    takes: Mapping[str, str] = field(default_factory=dict[str, str])
+    takes: Mapping[str, str] = {}
     """Namespace to the resourceVersion of a Lease that may be taken from its holder, who was judged gone."""
     winding_up: bool = False
     """The run was resumed only to end it."""
@@ -122,21 +121,21 @@ class State:
     """Namespaces whose lease this run has had."""
     lease_at: float = float("-inf")
     """No lease is asked for before this moment: the last try was refused or lost."""
-    others_lease: Mapping[str, tuple[str, float]] = field(default_factory=dict[str, tuple[str, float]])
+    others_lease: Mapping[str, tuple[str, float]] = {}
     """Namespace to (resourceVersion, since when it is seen unchanged) of a lease that another holds."""
-    good: Mapping[str, Good] = field(default_factory=dict[str, Good])
+    good: Mapping[str, Good] = {}
     """By pod UID."""
-    steady: Mapping[str, tuple[float, float]] = field(default_factory=dict[str, tuple[float, float]])
+    steady: Mapping[str, tuple[float, float]] = {}
     """UID of a pod beside a ZooKeeper server of no known ensemble to since when, and until when, it was seen as it is:
     Ready, or gone."""
-    entered: Mapping[str, float] = field(default_factory=dict[str, float])
+    entered: Mapping[str, float] = {}
     """Pod UID, or node name, to when its present wait began: what Options.timeout counts from."""
     overrides: frozenset[tuple[str, GateName]] = frozenset()
     evicted: frozenset[str] = frozenset()
     """UIDs whose eviction has been sent."""
     elections: int = 0
     """Elections that the evictions of this program have cost."""
-    refused: Mapping[str, tuple[str, str]] = field(default_factory=dict[str, tuple[str, str]])
+    refused: Mapping[str, tuple[str, str]] = {}
     """Pod UID to (the server's words, the budget's resourceVersion when it said them)."""
     listed: bool = False
     """The pods of the node at work have been sorted after its cordon."""
@@ -161,12 +160,12 @@ class State:
     """No cordon or uncordon is sent before this moment: the last one was refused."""
     noticed: frozenset[Reason] = frozenset()
     """For what the run has paused once, or what it has mentioned."""
-    leaders: Mapping[EnsembleKey, PodKey] = field(default_factory=dict[EnsembleKey, PodKey])
-    figures: Mapping[str, tuple[int, int, int, int]] = field(default_factory=dict[str, tuple[int, int, int, int]])
+    leaders: Mapping[EnsembleKey, PodKey] = {}
+    figures: Mapping[str, tuple[int, int, int, int]] = {}
     """Budget UID to its figures when the journal told them last."""
-    configs: Mapping[EnsembleKey, EnsembleConfig] = field(default_factory=dict[EnsembleKey, EnsembleConfig])
+    configs: Mapping[EnsembleKey, EnsembleConfig] = {}
     """The running configurations as last read: for what is shown and reported, never for a decision."""
-    seen: Mapping[EnsembleKey, Seen] = field(default_factory=dict[EnsembleKey, Seen])
+    seen: Mapping[EnsembleKey, Seen] = {}
     uncordon_also: str = ""
     """A node outside this run that the operator told, by its typed name, to uncordon."""
     closing: RunStatus | None = None

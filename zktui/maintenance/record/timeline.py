@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core.disruption import budgets_of
 from zktui.core.zookeeper import Ensemble

@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.quorum import Health
 from zktui.core.votes import majority
 from zktui.maintenance.model.jsonvalues import number_of, pair_of, text_of
@@ -20,8 +21,7 @@ LEADERLESS = "without a leader"
 UNKNOWN = "not known"
 
 
-@frozen
-class QuorumSeen:
+class QuorumSeen(Struct, frozen=True):
     """Who served, from one reading to the next that showed something else."""
 
     wall: float
@@ -39,8 +39,7 @@ class QuorumSeen:
     """Those who served were a quorum, if one of them led."""
 
 
-@frozen
-class Election:
+class Election(Struct, frozen=True):
     wall: float
     ensemble: str
     leader: str
@@ -48,8 +47,7 @@ class Election:
     epoch: int | None
 
 
-@frozen
-class Outage:
+class Outage(Struct, frozen=True):
     """A stretch of readings that showed an ensemble below majority, without a leader, or not at all."""
 
     wall: float

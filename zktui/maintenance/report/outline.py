@@ -6,7 +6,8 @@ import enum
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.ports import ProbeSession
 from zktui.core.quorum import Health
 from zktui.core.text import count, span
@@ -40,16 +41,14 @@ class Look(enum.Enum):
     LEADER = enum.auto()
 
 
-@frozen
-class Cell:
+class Cell(Struct, frozen=True):
     """Raw: the cluster may have said it."""
 
     text: str
     look: Look = Look.PLAIN
 
 
-@frozen
-class Line:
+class Line(Struct, frozen=True):
     """Raw as well. `wall` is when it was, where that is known."""
 
     text: str
@@ -57,8 +56,7 @@ class Line:
     look: Look = Look.PLAIN
 
 
-@frozen
-class Section:
+class Section(Struct, frozen=True):
     title: str
     heads: tuple[str, ...] = ()
     """Of the columns; empty where the first one names what stands in the second."""

@@ -6,11 +6,12 @@ import json
 import os
 import stat
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import cast
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.maintenance.model.run import Event, JsonValue
 from zktui.maintenance.record.journal import from_json, is_written, journals, part_of
 from zktui.maintenance.report.as_json import to_jsonl
@@ -25,8 +26,7 @@ LARGEST = 64_000_000
 """Bytes of a journal that are read."""
 
 
-@frozen
-class PastRun:
+class PastRun(Struct, frozen=True):
     """One run as its journals tell it."""
 
     id: str

@@ -6,9 +6,10 @@ Times are wall seconds.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import field, replace
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.ports import ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.jsonvalues import number_of, objects_of, text_of, texts_of
 from zktui.maintenance.model.run import Event, JsonValue, RunStatus
@@ -29,8 +30,7 @@ WORDS = ("pause", "resume", "abort", "override", "note", "failed")
 """Kinds of events that are told as they are: what stopped the run, and what people said."""
 
 
-@frozen
-class Said:
+class Said(Struct, frozen=True):
     """One line of the journal."""
 
     wall: float
@@ -40,8 +40,7 @@ class Said:
     pod: str = ""
 
 
-@frozen
-class Move:
+class Move(Struct, frozen=True):
     """One pod that the run evicted, and what became of a member. Times are None where it did not come to that."""
 
     namespace: str
@@ -58,8 +57,7 @@ class Move:
     answers: tuple[str, ...] = ()
 
 
-@frozen
-class NodePart:
+class NodePart(Struct, frozen=True):
     """What was done with one node."""
 
     name: str
@@ -70,8 +68,7 @@ class NodePart:
     verified: float | None = None
 
 
-@frozen
-class BudgetPoint:
+class BudgetPoint(Struct, frozen=True):
     wall: float
     budget: str
     allowed: int
@@ -80,8 +77,7 @@ class BudgetPoint:
     expected: int
 
 
-@frozen
-class Report:
+class Report(Struct, frozen=True):
     run_id: str
     who: str
     status: str
@@ -99,7 +95,7 @@ class Report:
     unprobed: tuple[Unwatched, ...] = ()
     """When no session told what clients feel; empty where the run was not probed at all."""
     notes: tuple[str, ...] = ()
-    plan: Mapping[str, JsonValue] = field(default_factory=dict[str, JsonValue])
+    plan: Mapping[str, JsonValue] = {}
     """As planned.plan_data has put it."""
     nodes: tuple[NodePart, ...] = ()
     moves: tuple[Move, ...] = ()

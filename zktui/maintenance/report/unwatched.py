@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.text import count, span
 from zktui.maintenance.model.run import Event
 
 
-@frozen
-class Unwatched:
+class Unwatched(Struct, frozen=True):
     """Wall seconds, by the clock of the machine that wrote the journals."""
 
     began: float

@@ -11,7 +11,8 @@ import json
 from collections.abc import Sequence
 from pathlib import Path
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.ports import Place
 from zktui.core.shell import Reach
 from zktui.maintenance.model.run import Event, JsonValue, NodeRun, RunStatus
@@ -23,8 +24,7 @@ from zktui.maintenance.resume.resuming import is_ours
 OVER = ".over"
 
 
-@frozen
-class Remembered:
+class Remembered(Struct, frozen=True):
     """One such run."""
 
     run_id: str

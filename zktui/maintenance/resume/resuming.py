@@ -7,9 +7,10 @@ about to be sent has been, and may still arrive: such an eviction is in doubt, a
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import field, replace
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core.kube import Node
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts
@@ -25,8 +26,7 @@ IN_DOUBT = 60.0
 server gives up on a request after so long (kube-apiserver --request-timeout, one minute by default)."""
 
 
-@frozen
-class Circumstances:
+class Circumstances(Struct, frozen=True):
     """What a run is resumed with."""
 
     ensembles: tuple[Ensemble, ...]
@@ -37,11 +37,11 @@ class Circumstances:
     now: float
     fate: Callable[[str], Fate] = lambda _: Fate.UNKNOWN
     """By pod UID, from the run's own journal where that is here; nothing is known without it."""
-    takes: Mapping[str, str] = field(default_factory=dict[str, str])
+    takes: Mapping[str, str] = {}
     source: str = ""
     """Where the run is resumed from, in words for its journal."""
     winding_up: bool = False
-    earlier: Mapping[str, Earlier] = field(default_factory=dict[str, Earlier])
+    earlier: Mapping[str, Earlier] = {}
     """By UID, what earlier programs did with the pods that they evicted, from the run's journal where that is here."""
     same_clock: bool = False
     """The record was written on this machine: its times mean the same here."""

@@ -10,11 +10,12 @@ from __future__ import annotations
 import asyncio
 import shlex
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
 from pathlib import Path
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from zktui.core import shell
-from zktui.core.frozen import frozen
 from zktui.core.kube import Lease, Node
 from zktui.core.ports import Answer, Clock, Cluster, Place, Refused, Reply
 from zktui.core.zookeeper import EnsembleKey
@@ -52,8 +53,7 @@ REMEMBERED = 5
 """Runs, the newest ones, whose journals are looked through for namespaces and for states whose lease is gone."""
 
 
-@frozen
-class Found:
+class Found(Struct, frozen=True):
     """A run on its lease, and what of it is here."""
 
     lease: Lease
@@ -74,8 +74,7 @@ class Found:
     """There is no record because a newer zktui has written it."""
 
 
-@frozen
-class Sight:
+class Sight(Struct, frozen=True):
     """What one look has shown, and what it could not show."""
 
     found: tuple[Found, ...]

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core.ports import Answer, Clock, Cluster, Members, Refused, Reply, Unanswered
 from zktui.core.zookeeper import Ensemble

@@ -7,7 +7,8 @@ writes the run's state, so that the lease says what is about to be done before i
 from __future__ import annotations
 
 import json
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core.kube import Lease
 from zktui.core.ports import Answer, Refused, Reply

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core.kube import Lease
 from zktui.core.ports import Answer, Refused, Reply

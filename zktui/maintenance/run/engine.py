@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core.kube import Lease, Node
 from zktui.core.ports import Announcer, Clock, Cluster, Evicted, Members, Probe, ProbeSummary, Reply, Unanswered

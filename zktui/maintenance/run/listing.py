@@ -6,9 +6,9 @@ node for instance. What the review did not name is told before it goes.
 
 from __future__ import annotations
 
-from dataclasses import replace
+from msgspec import Struct
+from msgspec.structs import replace
 
-from zktui.core.frozen import frozen
 from zktui.core.kube import Pod
 from zktui.core.zookeeper import EnsembleKey
 from zktui.maintenance.facts.fresh import Facts, Pods
@@ -21,8 +21,7 @@ from zktui.maintenance.model.run import NodeRun, Options, PodRun, PodStep, PodVe
 from zktui.maintenance.record.state import State
 
 
-@frozen
-class Listing:
+class Listing(Struct, frozen=True):
     pods: tuple[PodRun, ...] = ()
     """Others first, members last."""
     news: tuple[str, ...] = ()

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core.kube import Node
 from zktui.core.ports import Answer, Refused, Reply, Unanswered

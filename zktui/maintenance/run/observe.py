@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from zktui.core.disruption import budgets_of
 from zktui.core.kube import Pod

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from zktui.core import shell
 from zktui.core.disruption import Allowance, budgets_of, judge_eviction

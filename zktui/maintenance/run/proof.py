@@ -9,8 +9,9 @@ import asyncio
 import contextlib
 import json
 from collections.abc import Callable, Iterable
-from dataclasses import asdict
 from typing import cast
+
+from msgspec import to_builtins
 
 from zktui.core.ports import Announcer, Answer, Clock, Notice, Probe, ProbeSummary, Refused
 from zktui.core.zookeeper import Ensemble
@@ -99,7 +100,7 @@ class Proof:
             await asyncio.wait(self._writing, timeout=PATIENCE)
         data: dict[str, JsonValue] = {"readings": self._readings, "widest": round(self._widest, 3)}
         if felt is not None:
-            data["probe"] = cast(JsonValue, json.loads(json.dumps(asdict(felt))))
+            data["probe"] = cast(JsonValue, json.loads(json.dumps(to_builtins(felt))))
         self._append(Event(0, 0.0, "proof", words(felt, resumed=self._resumed), data=data))
 
 

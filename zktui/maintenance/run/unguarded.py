@@ -7,10 +7,11 @@ clients by TLS only for instance, it must have been Ready for `DWELL`, and the o
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core.discovery import as_ensemble
-from zktui.core.frozen import frozen
 from zktui.core.kube import Pod, StatefulSet
 from zktui.core.zookeeper import Ensemble, Mode
 from zktui.maintenance.facts.fresh import Facts, Pods, Reading
@@ -163,8 +164,7 @@ def _put(turn: Turn, node: NodeRun, pod: PodRun, **fields: object) -> None:
     turn.set_named(node.name, pods=tuple(changed if p.pod == pod.pod else p for p in now.pods))
 
 
-@frozen
-class _Lacking:
+class _Lacking(Struct, frozen=True):
     """A pod that does not serve, and why not."""
 
     name: str

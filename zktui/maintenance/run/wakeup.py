@@ -6,13 +6,13 @@ import asyncio
 from collections.abc import Callable, Collection, Hashable
 from contextlib import AbstractAsyncContextManager
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.view import View
 from zktui.core.zookeeper import EnsembleKey
 
 
-@frozen
-class Watched:
+class Watched(Struct, frozen=True):
     """The store, as far as a run needs it."""
 
     changes: Callable[[], AbstractAsyncContextManager[asyncio.Event]]

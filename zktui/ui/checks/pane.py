@@ -6,6 +6,7 @@ from collections.abc import Collection
 from functools import partial
 from typing import ClassVar, Self
 
+from msgspec import Struct
 from textual import events, on
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
@@ -13,7 +14,6 @@ from textual.containers import Horizontal
 from textual.message import Message
 
 from zktui.checks.model import Chapter, Check, Skipped
-from zktui.core.frozen import frozen
 from zktui.core.text import span
 from zktui.core.view import EnsembleView
 from zktui.core.zookeeper import EnsembleKey
@@ -32,8 +32,7 @@ WIDE = 110
 """Columns from which list and detail stand side by side; below, one above the other."""
 
 
-@frozen
-class Running:
+class Running(Struct, frozen=True):
     """What is being looked at now."""
 
     key: EnsembleKey

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
+from msgspec import Struct
+
 from zktui.checks.model import Chapter, Check, Evidence, Report, Result, Skipped, next_step
 from zktui.core import shell
-from zktui.core.frozen import frozen
 from zktui.core.text import count, span
 from zktui.ui.kit import grid
 from zktui.ui.kit.columns import Column
@@ -41,8 +42,7 @@ JUST_NOW = 1.5
 """Seconds."""
 
 
-@frozen
-class Looked:
+class Looked(Struct, frozen=True):
     """What was found in one chapter, and when: seconds by the program's clock."""
 
     checks: tuple[Check, ...]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from textual.content import Content
 
-from zktui.core.frozen import frozen
 from zktui.core.quorum import Health, Quorum
 from zktui.ui.kit.oneline import GAP, Line, Part, laid_out
 from zktui.ui.kit.text import Piece, fit, printable, width
@@ -40,8 +39,7 @@ def rank(quorum: Quorum) -> int:
     return 2 * order.index(quorum.health) + bool(quorum.can_lose)
 
 
-@frozen
-class Healths(Line):
+class Healths(Line, frozen=True):
     """`ensembles` are labels and quorums, in their order; `shown` is the label of the one on the screen."""
 
     ensembles: tuple[tuple[str, Quorum], ...] = ()

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from msgspec import Struct
+
 from zktui.core.deltas import Kind
-from zktui.core.frozen import frozen
 from zktui.core.ports import Place
 from zktui.core.view import SourceState, View
 from zktui.settings import Settings
@@ -13,8 +14,7 @@ FIRST = (Kind.STATEFULSETS, Kind.PODS, Kind.NODES, Kind.BUDGETS)
 """Sources without which the first screen has nothing to show, the most telling first."""
 
 
-@frozen
-class Situation:
+class Situation(Struct, frozen=True):
     """A sentence in place of the panes, with the lines below it that say what to do."""
 
     headline: str

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 
+from msgspec import Struct
+
 from zktui.core.deltas import Kind
-from zktui.core.frozen import frozen
 from zktui.core.quorum import Health
 from zktui.core.text import listed
 from zktui.core.view import EnsembleView, SourceState, View
@@ -21,8 +22,7 @@ SERVER = (Kind.STATEFULSETS, Kind.PODS, Kind.NODES, Kind.BUDGETS, Kind.CLAIMS, K
 """What the API server tells."""
 
 
-@frozen
-class Trouble:
+class Trouble(Struct, frozen=True):
     """`about` are the subjects whose onsets say since when it is so: the latest of them."""
 
     what: str
@@ -33,8 +33,7 @@ class Trouble:
     """To be read to its end: a login's plugin tells there where to log in again."""
 
 
-@frozen
-class Helpers:
+class Helpers(Struct, frozen=True):
     """Runs that may have members out: the one under way here, and members that unfinished ones have moved."""
 
     run: Run | None = None

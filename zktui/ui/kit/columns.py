@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.ui.kit.text import Align
 
 
-@frozen
-class Column:
+class Column(Struct, frozen=True):
     """One column. It is `least` cells wide and grows with what it shows, up to `most`."""
 
     title: str
@@ -21,8 +21,7 @@ class Column:
     """Columns of the highest number go first when there is no room; 0 stays, and is cut if it must be."""
 
 
-@frozen
-class Placed:
+class Placed(Struct, frozen=True):
     """A column in view: its index among all columns, and its width in cells."""
 
     index: int

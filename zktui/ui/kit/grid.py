@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import ClassVar
 
+from msgspec import Struct
 from rich.segment import Segment
 from textual import events
 from textual.binding import Binding, BindingType
@@ -14,7 +15,6 @@ from textual.geometry import Region, Size
 from textual.message import Message
 from textual.strip import Strip
 
-from zktui.core.frozen import frozen
 from zktui.ui.kit.columns import Column, Placed, place
 from zktui.ui.kit.lines import LineView
 from zktui.ui.kit.text import Piece, Tone, fit, plain, printable, segments, width
@@ -28,7 +28,7 @@ MARGIN = 1
 """Cells after the last column, so that right-aligned figures do not touch the pane beside."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Cell:
     """What one column shows of one row; the texts may be raw. Equal cells look the same.
 
@@ -47,8 +47,7 @@ def cell(text: str, tone: Tone = Tone.PLAIN, rank: float | None = None) -> Cell:
     return Cell((Piece(text, tone),), rank)
 
 
-@frozen
-class Row:
+class Row(Struct, frozen=True):
     """One row, known by UID; a cell for each column."""
 
     uid: str

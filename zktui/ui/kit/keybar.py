@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
 from typing import cast
 
+from msgspec import Struct
+from msgspec.structs import replace
 from textual import events
 from textual.binding import ActiveBinding
 from textual.content import Content
@@ -13,7 +14,6 @@ from textual.screen import Screen
 from textual.signal import Signal
 from textual.widget import Widget
 
-from zktui.core.frozen import frozen
 from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece, content, width
 from zktui.ui.kit.theme import Tone
@@ -44,8 +44,7 @@ SPARED = ("Sort",)
 """Keys that give way before any other: a click on a heading sorts too."""
 
 
-@frozen
-class Key:
+class Key(Struct, frozen=True):
     """One action with the keys that start it."""
 
     keys: str

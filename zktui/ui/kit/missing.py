@@ -6,7 +6,8 @@ import enum
 from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.kube import Pod
 from zktui.core.quorum import without_pod
 from zktui.core.text import count, listed
@@ -26,8 +27,7 @@ class Help(enum.Enum):
     LOGS = ("2", "logs")
 
 
-@frozen
-class Missing:
+class Missing(Struct, frozen=True):
     """A member that does not serve. `one` and `many` say why, of it alone and of several."""
 
     name: str

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
+from msgspec import Struct
+from msgspec.structs import replace
 from textual.content import Content
 from textual.widget import Widget
 
-from zktui.core.frozen import frozen
 from zktui.ui.kit.text import Piece, content, fit, printable, width
 
 
-@frozen
-class Part:
+class Part(Struct, frozen=True):
     """Pieces that are shown together or not at all. Parts of the highest priority go first when there is no room.
 
     One that may be `cut` loses the end of its longest piece before anything is painted beyond the edge.
@@ -34,8 +33,7 @@ class Part:
         return replace(self, pieces=(*self.pieces[:at], shortened, *self.pieces[at + 1 :]))
 
 
-@frozen
-class Line:
+class Line(Struct, frozen=True):
     """One line: parts from the left edge, and parts that end at the right one."""
 
     left: tuple[Part, ...] = ()

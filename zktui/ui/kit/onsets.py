@@ -5,7 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Hashable
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.quorum import Health
 from zktui.core.text import clock
 from zktui.core.view import SourceState, View
@@ -17,8 +18,7 @@ COUNTS = ("counts",)
 """With an ensemble's key: its members count different voters."""
 
 
-@frozen
-class Onset:
+class Onset(Struct, frozen=True):
     """When a subject was last well, or was first seen."""
 
     at: float

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from msgspec import Struct
 from textual.content import Content
 from textual.geometry import Size
 from textual.strip import Strip
 from textual.visual import Visual
 
-from zktui.core.frozen import frozen
 from zktui.ui.kit.lines import LineView
 from zktui.ui.kit.text import Piece, content
 
@@ -17,8 +17,7 @@ EMPTY = Content("")
 Text = str | Piece | Sequence[str | Piece]
 
 
-@frozen
-class Row:
+class Row(Struct, frozen=True):
     """One row: `head` keeps its width, `body` wraps beside it. `focus` asks to be kept in view."""
 
     head: Content

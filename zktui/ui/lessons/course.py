@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import Literal, NamedTuple
 
+from msgspec import Struct
+
 from zktui.checks.model import Chapter
-from zktui.core.frozen import frozen
 from zktui.core.quorum import Health
 from zktui.core.view import EnsembleView
 from zktui.core.zookeeper import Mode
@@ -31,8 +32,7 @@ class Seen(NamedTuple):
     """A maintenance ended well during this lesson."""
 
 
-@frozen
-class Step:
+class Step(Struct, frozen=True):
     """`do` has its keys in backticks. With a `cause`, the key ! does that to the cluster first."""
 
     do: str

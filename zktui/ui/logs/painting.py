@@ -5,10 +5,10 @@ from __future__ import annotations
 import enum
 from collections.abc import Mapping
 
+from msgspec import Struct
 from rich.segment import Segment
 from rich.style import Style as RichStyle
 
-from zktui.core.frozen import frozen
 from zktui.core.logring import LogLine
 from zktui.logs.events import Level, read
 from zktui.logs.moments import Clock
@@ -49,8 +49,7 @@ class Stamps(enum.Enum):
         return fit(shown[11:23], 12) + " "
 
 
-@frozen
-class Look:
+class Look(Struct, frozen=True):
     """How lines are shown at the moment."""
 
     stamps: Stamps

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from typing import ClassVar
 
+from msgspec import Struct
+from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Static
 
-from zktui.core.frozen import frozen
 from zktui.maintenance.model.options import BY_FIELD, Hold, HoldKind, Options
 from zktui.maintenance.model.selectors import parse_selector
 from zktui.ui.kit import grid
@@ -28,8 +28,7 @@ COLUMNS = (Column("OPTION", 28), Column("VALUE", 16, 44))
 MOST_DIGITS = 6
 
 
-@frozen
-class Choice:
+class Choice(Struct, frozen=True):
     """How one option is changed: the options that follow and precede, and, where seconds or words can be typed, how."""
 
     field: str

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import field, replace
 from functools import partial
 from typing import ClassVar
 
+from msgspec import Struct
+from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Vertical
 
-from zktui.core.frozen import frozen
 from zktui.core.text import count, listed
 from zktui.maintenance.model.lineage import word_of
 from zktui.maintenance.model.refusals import CannotBegin
@@ -34,11 +34,10 @@ from zktui.ui.wizard.options import OptionsScreen
 from zktui.ui.wizard.standing import Answer, Light
 
 
-@frozen
-class Wanted:
+class Wanted(Struct, frozen=True):
     """What is kept from one review to the next."""
 
-    options: Options = field(default_factory=Options)
+    options: Options = Options()
     note: str = ""
     """Why, for anyone who looks at the run."""
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 import enum
 from collections.abc import Sequence
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.quorum import Health, Quorum
 from zktui.core.text import listed
 from zktui.core.zookeeper import EnsembleKey
@@ -23,8 +24,7 @@ class Light(enum.StrEnum):
     IDLE = "idle"
 
 
-@frozen
-class Answer:
+class Answer(Struct, frozen=True):
     light: Light
     sign: str
     word: str
@@ -34,8 +34,7 @@ class Answer:
 LOST = ("more may", "be lost")
 
 
-@frozen
-class Safety:
+class Safety(Struct, frozen=True):
     """How many more voters may be lost, and whether that is as it should be; two short lines say what it counts."""
 
     light: Light

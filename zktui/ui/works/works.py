@@ -7,7 +7,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from zktui.core.frozen import frozen
+from msgspec import Struct
+
 from zktui.core.tasks import begin
 from zktui.ui.kit.page import Row
 
@@ -15,8 +16,7 @@ Tell = Callable[[float, str], None]
 """Seconds since the epoch, and what is told then; the words may be raw."""
 
 
-@frozen
-class Prepared:
+class Prepared(Struct, frozen=True):
     """What was read before the question."""
 
     rows: tuple[Row, ...]
@@ -31,8 +31,7 @@ class Prepared:
     """Nothing was ever to be done: it is there to be read."""
 
 
-@frozen
-class Ending:
+class Ending(Struct, frozen=True):
     done: bool
     text: str
 
