@@ -9,7 +9,7 @@ from importlib import metadata
 
 from zktui import __version__
 
-LIBRARIES = ("textual", "rich", "kazoo", "urllib3", "msgspec")
+LIBRARIES = ("textual", "rich", "kubernetes", "kazoo", "urllib3", "msgspec")
 
 
 def versions() -> str:

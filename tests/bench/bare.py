@@ -17,7 +17,7 @@ def main() -> None:
     following = ""
     while True:
         url = access.server + PAGES + (f"&continue={following}" if following else "")
-        found = NEXT.search(access.pool.request("GET", url, headers=headers, retries=False).data)
+        found = NEXT.search(access.client.pool_manager.request("GET", url, headers=headers, retries=False).data)
         if found is None:
             return
         following = found[1].decode()

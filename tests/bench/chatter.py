@@ -44,7 +44,9 @@ class Handler(BaseHTTPRequestHandler):
             headers = dict(access.headers()) | {key: self.headers.get(key, "*/*") for key in ("Accept", "Content-Type")}
             body = self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
             target = access.server + self.path
-            reply = access.pool.request(self.command, target, body=body, headers=headers, preload_content=False)
+            reply = access.client.pool_manager.request(
+                self.command, target, body=body, headers=headers, preload_content=False
+            )
             code, kind, chunks = reply.status, reply.headers.get("Content-Type", ""), reply.stream()
         self.send_response(code)
         self.send_header("Content-Type", kind)

@@ -28,6 +28,7 @@ ORDER = (
     "test_requests",
     "test_logs",
     "test_znodes",
+    "test_release",
     "test_large",
 )
 

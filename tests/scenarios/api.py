@@ -51,7 +51,7 @@ class Api:
         """One request, never repeated."""
         headers = {**dict(self._access.headers()), "Accept": "application/json", "Content-Type": kind}
         sent = None if body is None else json.dumps(body).encode()
-        answer = self._access.pool.request(
+        answer = self._access.client.pool_manager.request(
             method, self._access.server + path, body=sent, headers=headers, retries=False, timeout=DEADLINE
         )
         lower = {name.lower(): value for name, value in answer.headers.items()}
@@ -75,7 +75,7 @@ class Api:
         """Events of a list since a resourceVersion, for so long at most."""
         query = f"{path}?watch=true&resourceVersion={version}&timeoutSeconds={seconds}"
         headers = {**dict(self._access.headers()), "Accept": "application/json"}
-        answer = self._access.pool.request(
+        answer = self._access.client.pool_manager.request(
             "GET",
             self._access.server + query,
             headers=headers,

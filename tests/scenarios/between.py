@@ -144,8 +144,9 @@ class Between:
     def _dial(self) -> socket.socket:
         to = urlsplit(self._access.server)
         plain = socket.create_connection((to.hostname or "", to.port or (443 if to.scheme == "https" else 80)))
-        tls = self._access.tls
-        return tls.wrap_socket(plain, server_hostname=self._access.server_name) if tls is not None else plain
+        options = self._access.client.pool_manager.connection_pool_kw
+        tls, name = options["ssl_context"], options.get("server_hostname", to.hostname)
+        return tls.wrap_socket(plain, server_hostname=name) if tls is not None else plain
 
     def fate_of(self, line: str) -> str:
         """What becomes of this request."""

@@ -146,8 +146,9 @@ class Distance:
 
     async def _dial(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         to = urlsplit(self._access.server)
-        tls: ssl.SSLContext | None = self._access.tls if self.slow else None
-        name = (self._access.server_name or to.hostname) if tls is not None else None
+        options = self._access.client.pool_manager.connection_pool_kw
+        tls: ssl.SSLContext | None = options["ssl_context"] if self.slow else None
+        name = options.get("server_hostname", to.hostname) if tls is not None else None
         return await asyncio.open_connection(to.hostname, to.port, ssl=tls, server_hostname=name)
 
 

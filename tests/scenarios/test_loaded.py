@@ -12,10 +12,11 @@ SCREEN = ("textual", "rich")
 CHECKS = ("zktui.checks",)
 DRILLS = ("zktui.drills.desk", "zktui.drills.process", "zktui.drills.swapping")
 DESK = ("zktui.maintenance.desk", "zktui.maintenance.run.engine", "zktui.maintenance.planning.planner")
-NETWORK = ("zktui.cluster", "zktui.ensemble", "urllib3", "yaml")
+NETWORK = ("zktui.cluster", "zktui.ensemble", "kubernetes", "urllib3", "yaml")
 PARSER_ONLY = ("asyncio", "msgspec", "zktui.wiring", "zktui.core", "zktui.maintenance", *NETWORK)
-CLIENT = ("kubernetes", "pydantic", "requests")
-NEVER = ("aiohttp", "zktui.demo", "zktui.workload", *CLIENT, *SCREEN)
+UNUSED_CLIENT_PARTS = ("kubernetes.config", "kubernetes.client.api", "kubernetes.client.models", "pydantic", "requests")
+DEMO = ("aiohttp", "cryptography", "jsonpatch", "zktui.demo")
+NEVER = ("zktui.workload", *DEMO, *UNUSED_CLIENT_PARTS, *SCREEN)
 
 COMMANDS = {
     "--version": ("zktui.flags", PARSER_ONLY),

@@ -2,27 +2,20 @@
 
 from __future__ import annotations
 
-import socket
-import ssl
 import threading
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
-from urllib.parse import urlsplit
 
 from msgspec import Struct
 
-from zktui.cluster import tunnels
 from zktui.cluster.credentials import Credentials
 from zktui.cluster.kubeconfig import Chosen, choose, lasting
 from zktui.cluster.proxies import Proxy, proxy_for
+from zktui.cluster.rest_client import RestClient
 from zktui.cluster.tls import Material, context_of, material_of
 from zktui.core.ports import Place
 from zktui.core.shell import Reach
 from zktui.errors import UsageError, ZktuiError
-
-if TYPE_CHECKING:
-    import urllib3
 
 RENEW_BEFORE = 60.0
 """Seconds before its end at which a login is renewed, beside the requests that still use it."""
@@ -38,8 +31,8 @@ class _Session(Struct, frozen=True):
     chosen: Chosen
     credentials: Credentials
     material: Material | None
-    tls: ssl.SSLContext | None
-    pool: urllib3.PoolManager
+    client: RestClient
+    upgrade_client: RestClient
     ends_at: float
     renew_at: float
     """Seconds since the epoch, as credentials tell their end."""
@@ -89,29 +82,19 @@ class Access:
         return self.place.server
 
     @property
-    def pool(self) -> urllib3.PoolManager:
-        """Connections with the present credentials. A renewed certificate makes a new pool: don't keep it."""
-        return self._current().pool
+    def client(self) -> RestClient:
+        """The client for the current credentials. Do not keep it: a renewed certificate replaces it."""
+        return self._current().client
 
     @property
-    def tls(self) -> ssl.SSLContext | None:
-        """None for a server spoken to in the clear."""
-        return self._current().tls
-
-    @property
-    def server_name(self) -> str:
-        """The name that the server's certificate must bear."""
-        return self._chosen.cluster.tls_server_name or urlsplit(self.server).hostname or ""
+    def upgrade_client(self) -> RestClient:
+        """Like `client`, for exec and port-forward handshakes."""
+        return self._current().upgrade_client
 
     @property
     def proxy(self) -> Proxy | None:
         """The one on the way, if any. Raises UsageError for one that can't be used."""
         return proxy_for(self.server, self._chosen.cluster.proxy_url)
-
-    def connect(self, deadline: float) -> socket.socket:
-        """A socket that leads to the API server, still without its TLS. Raises OSError."""
-        name = self._chosen.cluster.tls_server_name
-        return tunnels.connect(*tunnels.address_of(urlsplit(self.server)), self.proxy, self.tls, name, deadline)
 
     @property
     def trouble(self) -> str:
@@ -145,7 +128,7 @@ class Access:
 
     def close(self) -> None:
         if self._session is not None:
-            self._session.pool.clear()
+            self._session.client.close()
 
     def _first(self) -> _Session:
         with self._renewal:
@@ -194,8 +177,8 @@ class Access:
             self._failure = error
             self._failed_at = time.monotonic()
             raise
-        if last is not None and last.pool is not self._session.pool:
-            last.pool.clear()  # what is in use ends by itself
+        if last is not None and last.client is not self._session.client:
+            last.client.close()
         return self._session
 
     def _read_again(self) -> Chosen:
@@ -230,23 +213,9 @@ class Access:
             renew_at = min(renew_at, time.time() + READ_AGAIN)
         last = self._session
         if last is not None and (last.material, last.chosen.cluster) == (material, chosen.cluster):
-            return _Session(chosen, credentials, material, last.tls, last.pool, ends_at, renew_at)
+            return _Session(chosen, credentials, material, last.client, last.upgrade_client, ends_at, renew_at)
         tls = context_of(material, chosen.user_entry, chosen.cluster_entry) if material is not None else None
-        return _Session(chosen, credentials, material, tls, self._pool_with(chosen, tls), ends_at, renew_at)
-
-    def _pool_with(self, chosen: Chosen, tls: ssl.SSLContext | None) -> urllib3.PoolManager:
-        import urllib3  # noqa: PLC0415 - costs start-up time
-
-        from zktui.cluster.pools import pool_manager  # noqa: PLC0415
-
-        arguments: dict[str, Any] = {"maxsize": 32, "retries": False, "socket_options": tunnels.options()}
-        if tls is not None:
-            arguments["ssl_context"] = tls
-            if chosen.cluster.insecure_skip_tls_verify:
-                # The kubeconfig asks for it: a warning at each request would stand on the screen.
-                urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
-                arguments["cert_reqs"] = ssl.CERT_NONE
-                arguments["assert_hostname"] = False
-            if name := chosen.cluster.tls_server_name:
-                arguments["server_hostname"] = name
-        return pool_manager(self.proxy, arguments)
+        server_name = chosen.cluster.tls_server_name
+        client = RestClient(self.server, tls, server_name, self.proxy)
+        upgrade_client = RestClient(self.server, tls, server_name, self.proxy, upgrade=True)
+        return _Session(chosen, credentials, material, client, upgrade_client, ends_at, renew_at)

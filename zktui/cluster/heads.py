@@ -1,4 +1,4 @@
-"""The heads of HTTP/1.1 by hand, for connections that stop speaking HTTP after them: tunnels and upgrades."""
+"""HTTP/1.1 request and response headers for a proxy's CONNECT, after which the connection stops speaking HTTP."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ def request(first: str, fields: Iterable[tuple[str, str]]) -> bytes:
     return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1", "replace")
 
 
-def read(sock: socket.socket, deadline: float) -> tuple[int, str, dict[str, str], bytes]:
-    """Status, reason, fields by lower-case name, and what has come behind the head already.
+def read_status(sock: socket.socket, deadline: float) -> tuple[int, str]:
+    """Read a response's headers, and return its status and reason.
 
     Raises BrokenHead, ConnectionResetError, TimeoutError.
     """
     data = bytearray()
-    while (end := data.find(b"\r\n\r\n")) < 0:
+    while b"\r\n\r\n" not in data:
         if len(data) > LARGEST or not b"HTTP/".startswith(data[:5]):
             raise BrokenHead
         sock.settimeout(left(deadline))
@@ -43,10 +43,9 @@ def read(sock: socket.socket, deadline: float) -> tuple[int, str, dict[str, str]
         if not more:
             raise ConnectionResetError
         data += more
-    first, *lines = data[:end].decode("latin-1").split("\r\n")
+    first = data.partition(b"\r\n")[0].decode("latin-1")
     _, _, rest = first.partition(" ")
     code, _, reason = rest.partition(" ")
     if not (first.startswith("HTTP/") and len(code) == 3 and code.isascii() and code.isdigit()):
         raise BrokenHead
-    fields = {name.strip().lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
-    return int(code), reason, fields, bytes(data[end + 4 :])
+    return int(code), reason

@@ -9,7 +9,8 @@ from typing import TypeVar
 import msgspec
 
 from zktui.cluster import wire
-from zktui.cluster.transport import JSON_PATCH, PAGE, Patience, Query, Transport, path_of
+from zktui.cluster.rest_client import JSON_PATCH
+from zktui.cluster.transport import PAGE, Patience, Query, Transport, path_of
 from zktui.core.documents import Document, text
 from zktui.core.ports import Answer, Reply, Where
 from zktui.core.threads import Threads

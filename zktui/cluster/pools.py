@@ -1,6 +1,7 @@
-"""urllib3's connections by way of any proxy.
+"""urllib3 connection pools that reach the server through any proxy that kubectl supports.
 
-urllib3 itself speaks SOCKS by a library of its own, and within an https proxy gives no socket that a pump could serve.
+urllib3's own proxy support needs another library for SOCKS, and through an HTTPS proxy it provides no real socket for
+the port-forward pump.
 """
 
 from __future__ import annotations
@@ -8,74 +9,90 @@ from __future__ import annotations
 import socket
 import ssl
 import time
-from typing import Any
+from typing import Any, cast
 
 import urllib3
-from urllib3 import exceptions
 from urllib3.connection import HTTPConnection, HTTPSConnection
 from urllib3.connectionpool import HTTPConnectionPool, HTTPSConnectionPool
+from urllib3.exceptions import NewConnectionError
 
 from zktui.cluster import tunnels
+from zktui.cluster.handshake import UpgradeConnection
+from zktui.cluster.heads import left
 from zktui.cluster.proxies import Proxy, authority
 
-_PATIENCE = 60.0
-"""Seconds to connect where nobody set any."""
+ConnectionClasses = tuple[type[HTTPConnection], type[HTTPSConnection]]
 
 
-def pool_manager(proxy: Proxy | None, arguments: dict[str, Any]) -> urllib3.PoolManager:
-    """`arguments` are urllib3's own; its ssl_context and server_hostname are an https proxy's too."""
-    manager = urllib3.PoolManager(**arguments)
-    if proxy is None:
-        return manager
-    trust: ssl.SSLContext | None = arguments.get("ssl_context")
-    name = str(arguments.get("server_hostname") or "")
+class _PoolManager(urllib3.PoolManager):
+    """Ignores redirects by default. With `retries=False` alone, a malformed Location header raises ValueError."""
 
-    class Tunnelled(HTTPSConnection):
-        def _new_conn(self) -> socket.socket:
-            return _opened(self, proxy, trust, name)
+    def urlopen(self, method: str, url: str, redirect: bool = False, **kw: Any) -> urllib3.BaseHTTPResponse:
+        return super().urlopen(method, url, redirect, **kw)
 
-    class Plain(HTTPConnection):
-        """To a server without TLS: kubectl hands an HTTP proxy each request, and tunnels through SOCKS only."""
 
-        def _new_conn(self) -> socket.socket:
-            return _opened(self, proxy, trust, name)
+def pool_manager(proxy: Proxy | None, options: dict[str, Any], *, upgrade: bool = False) -> urllib3.PoolManager:
+    """`options` are urllib3's. As with kubectl, their ssl_context and server_hostname also apply to an HTTPS proxy.
 
-        def putrequest(self, method: str, url: str, *rest: Any, **options: Any) -> None:
-            if proxy.socks:
-                return super().putrequest(method, url, *rest, **options)
-            super().putrequest(method, f"http://{authority(self.host, self.port)}{url}", *rest, **options)
-            if account := tunnels.authorization(proxy):
-                self.putheader("Proxy-Authorization", account)
-            return None
-
-        def getresponse(self) -> urllib3.HTTPResponse:
-            response = super().getresponse()
-            if response.status == 407 and not proxy.socks:
-                where = authority(self.host, self.port)
-                raise exceptions.NewConnectionError(self, "407") from tunnels.refusal(proxy, 407, "", where)
-            return response
-
-    class TunnelledPool(HTTPSConnectionPool):
-        ConnectionCls: Any = Tunnelled
+    With `upgrade`, every connection is an `UpgradeConnection`. Every request must have a timeout.
+    """
+    classes: ConnectionClasses = HTTPConnection, HTTPSConnection
+    if proxy is not None:
+        classes = _proxy_classes(proxy, options["ssl_context"], options.get("server_hostname", ""), upgrade=upgrade)
+    plain, secure = (type(each.__name__, (UpgradeConnection, each), {}) if upgrade else each for each in classes)
 
     class PlainPool(HTTPConnectionPool):
-        ConnectionCls: Any = Plain
+        ConnectionCls: Any = plain
 
-    pools: dict[str, Any] = {"http": PlainPool, "https": TunnelledPool}
-    manager.pool_classes_by_scheme = pools
+    class SecurePool(HTTPSConnectionPool):
+        ConnectionCls: Any = secure
+
+    manager = _PoolManager(**options)
+    pool_classes: dict[str, Any] = {"http": PlainPool, "https": SecurePool}
+    manager.pool_classes_by_scheme = pool_classes
     return manager
 
 
-def _opened(connection: HTTPConnection, proxy: Proxy, trust: ssl.SSLContext | None, name: str) -> socket.socket:
-    """As urllib3's own `_new_conn`, with its errors: they tell that not a byte of the request was sent."""
-    seconds = connection.timeout if isinstance(connection.timeout, int | float) else _PATIENCE
-    deadline = time.monotonic() + seconds
-    try:
-        if isinstance(connection, HTTPSConnection) or proxy.socks:
-            sock = tunnels.connect(connection.host, connection.port, proxy, trust, name, deadline)
-        else:
-            sock = tunnels.reach(proxy, trust, name, deadline)
-    except OSError as error:
-        raise exceptions.NewConnectionError(connection, str(error)) from error
-    sock.settimeout(seconds)
-    return sock
+def _proxy_classes(proxy: Proxy, tls: ssl.SSLContext | None, server_name: str, *, upgrade: bool) -> ConnectionClasses:
+    def open_socket(connection: HTTPConnection, *, tunnel: bool) -> socket.socket:
+        """Raises NewConnectionError, which shows that no part of the request was sent."""
+        deadline = time.monotonic() + cast("float", connection.timeout)
+        try:
+            if tunnel:
+                connection.sock = tunnels.connect(connection.host, connection.port, proxy, tls, server_name, deadline)
+            else:
+                connection.sock = tunnels.reach(proxy, tls, server_name, deadline)
+            connection.sock.settimeout(left(deadline))
+        except OSError as error:
+            raise NewConnectionError(connection, str(error)) from error
+        return connection.sock
+
+    class SecureTunnel(HTTPSConnection):
+        def connect(self) -> None:
+            context = cast("ssl.SSLContext", tls)
+            self.sock = context.wrap_socket(open_socket(self, tunnel=True), server_hostname=server_name or self.host)
+            self.is_verified = context.verify_mode == ssl.CERT_REQUIRED
+
+    class PlainTunnel(HTTPConnection):
+        def connect(self) -> None:
+            open_socket(self, tunnel=True)
+
+    class Forwarded(HTTPConnection):
+        """Hands each request to an HTTP proxy, as kubectl does for a server without TLS."""
+
+        def connect(self) -> None:
+            open_socket(self, tunnel=False)
+
+        def putrequest(self, method: str, url: str, *args: Any, **kwargs: Any) -> None:
+            super().putrequest(method, f"http://{authority(self.host, self.port)}{url}", *args, **kwargs)
+            if authorization := tunnels.authorization(proxy):
+                self.putheader("Proxy-Authorization", authorization)
+
+        def getresponse(self) -> urllib3.HTTPResponse:
+            response = super().getresponse()
+            if response.status == 407:
+                target = authority(self.host, self.port)
+                raise NewConnectionError(self, "407") from tunnels.refusal(proxy, 407, "", target)
+            return response
+
+    return PlainTunnel if proxy.socks or upgrade else Forwarded, SecureTunnel

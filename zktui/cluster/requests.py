@@ -26,8 +26,9 @@ from zktui.cluster.resources import (
     obeying,
     on_node,
 )
+from zktui.cluster.rest_client import JSON_PATCH
 from zktui.cluster.taints import taint_patch
-from zktui.cluster.transport import JSON_PATCH, MERGE_PATCH, Patience, Transport, path_of
+from zktui.cluster.transport import MERGE_PATCH, Patience, Transport, path_of
 from zktui.core.deltas import Fact, Kind
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
 from zktui.core.overrides import Rule

@@ -50,6 +50,7 @@ def context_of(material: Material, user: str = "", cluster: str = "") -> ssl.SSL
     from urllib3.util.ssl_ import create_urllib3_context  # noqa: PLC0415
 
     context = create_urllib3_context()
+    context.set_alpn_protocols(["http/1.1"])
     # Python 3.13 demands extensions that many a cluster's own CA lacks; kubectl (Go) does not.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     # Go trusts whatever the kubeconfig names, an intermediate CA too; OpenSSL would go on to look for its root.

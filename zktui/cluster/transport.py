@@ -1,6 +1,6 @@
 """HTTP to the API server: single calls with an outcome that is a value, paged lists, and streams that can be closed.
 
-All of it blocks and is called from threads. urllib3's own retries are off: a change is sent exactly once. A read is
+All of it blocks and is called from threads. The client's own retries are off: a change is sent exactly once. A read is
 repeated after a 401 with renewed credentials, on a fresh connection when a kept one proved dead, and, where its asker
 has patience, for as long as a busy server asks for that.
 """
@@ -8,7 +8,6 @@ has patience, for as long as a busy server asks for that.
 from __future__ import annotations
 
 import contextlib
-import json
 import threading
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
@@ -21,6 +20,7 @@ from urllib3 import exceptions as http
 
 from zktui.cluster import outcomes, wire
 from zktui.cluster.access import Access
+from zktui.cluster.rest_client import Timeout
 from zktui.core.ports import Answer, Clock, Refused, Reply, Unanswered
 from zktui.errors import ZktuiError
 from zktui.secrecy import without_secrets
@@ -29,7 +29,6 @@ T = TypeVar("T")
 W = TypeVar("W", bound=wire.Object)
 JSON = "application/json"
 MERGE_PATCH = "application/merge-patch+json"
-JSON_PATCH = "application/json-patch+json"
 PAGE = 500
 """Objects in a page of a list, as kubectl and client-go ask for."""
 RELISTS = 3
@@ -135,12 +134,12 @@ class Transport:
     def get(
         self, path: str, decode: Callable[[bytes], T], query: Query | None = None, patience: Patience | None = None
     ) -> Reply[T]:
-        limits = urllib3.Timeout(connect=self.timeouts.connect, read=self.timeouts.read)
-        return self._ask(path, decode, query, limits, patience)
+        timeout = self.timeouts.connect, self.timeouts.read
+        return self._ask(path, decode, query, timeout, patience)
 
     def probe(self, path: str, timeout: float) -> Refused | Unanswered | None:
         """None when the server answered well within `timeout` seconds."""
-        reply = self._ask(path, bytes, None, urllib3.Timeout(connect=timeout, read=timeout))
+        reply = self._ask(path, bytes, None, (timeout, timeout))
         return None if isinstance(reply, Answer) else reply
 
     def change(
@@ -153,12 +152,10 @@ class Transport:
         query: Query | None = None,
     ) -> Reply[T]:
         """Send a change, exactly once. A reply that can't be read is Unanswered: something was done."""
-        limits = urllib3.Timeout(connect=self.timeouts.connect, read=self.timeouts.change)
+        timeout = self.timeouts.connect, self.timeouts.change
         at = self.clock.now()
         try:
-            response = self._send(
-                method, path, query, limits, body=json.dumps(body).encode(), content_type=content_type
-            )
+            response = self._send(method, path, query, timeout, body=body, content_type=content_type)
             data = response.data
         except (http.HTTPError, OSError) as error:
             return outcomes.unanswered(error, at, self.access.server)
@@ -226,9 +223,9 @@ class Transport:
         log's head comes with its first line.
         """
         at = self.clock.now()
-        limits = urllib3.Timeout(connect=self.timeouts.connect, read=silence if opening is None else opening)
+        timeout = self.timeouts.connect, silence if opening is None else opening
         try:
-            response = self._twice("GET", path, query, limits)
+            response = self._twice("GET", path, query, timeout)
             if response.status == 200:
                 _allow_silence(response, silence)
                 return Stream(response, self.access.server)
@@ -245,18 +242,18 @@ class Transport:
         path: str,
         decode: Callable[[bytes], T],
         query: Query | None,
-        limits: urllib3.Timeout,
+        timeout: Timeout,
         patience: Patience | None = None,
     ) -> Reply[T]:
-        while not isinstance(reply := self._once(path, decode, query, limits), Answer):
+        while not isinstance(reply := self._once(path, decode, query, timeout), Answer):
             if patience is None or not patience.outlasts(reply):
                 break
         return reply
 
-    def _once(self, path: str, decode: Callable[[bytes], T], query: Query | None, limits: urllib3.Timeout) -> Reply[T]:
+    def _once(self, path: str, decode: Callable[[bytes], T], query: Query | None, timeout: Timeout) -> Reply[T]:
         at = self.clock.now()
         try:
-            response = self._twice("GET", path, query, limits)
+            response = self._twice("GET", path, query, timeout)
             data = response.data
             response.release_conn()
         except (http.HTTPError, OSError) as error:
@@ -265,15 +262,15 @@ class Transport:
             return Unanswered(str(error), at, sent=False)
         return self._judge(response, data, decode, at, change=False)
 
-    def _twice(self, method: str, path: str, query: Query | None, limits: urllib3.Timeout) -> urllib3.BaseHTTPResponse:
+    def _twice(self, method: str, path: str, query: Query | None, timeout: Timeout) -> urllib3.BaseHTTPResponse:
         """A read may be repeated: once when a kept connection was dead, once when the credentials had expired."""
         try:
-            response = self._send(method, path, query, limits)
+            response = self._send(method, path, query, timeout)
         except http.ProtocolError:
-            response = self._send(method, path, query, limits)
+            response = self._send(method, path, query, timeout)
         if response.status == 401 and self.access.renew():
             response.drain_conn()
-            response = self._send(method, path, query, limits)
+            response = self._send(method, path, query, timeout)
         return response
 
     def _send(
@@ -281,29 +278,20 @@ class Transport:
         method: str,
         path: str,
         query: Query | None,
-        limits: urllib3.Timeout,
+        timeout: Timeout,
         *,
-        body: bytes | None = None,
+        body: object = None,
         content_type: str = "",
     ) -> urllib3.BaseHTTPResponse:
         headers = urllib3.HTTPHeaderDict({"Accept": JSON, "User-Agent": "zktui"})
         for name, value in self.access.headers():
             headers.add(name, value)
-        if body is not None:
+        if content_type:
             headers["Content-Type"] = content_type
         elif query is not None and "limit" in query:
             headers["Accept-Encoding"] = "gzip"  # lists shrink tenfold; the server leaves small replies plain
         url = self.access.server + path + ("?" + urlencode(_spelled(query)) if query else "")
-        return self.access.pool.request(
-            method,
-            url,
-            body=body,
-            headers=headers,
-            timeout=limits,
-            preload_content=False,
-            retries=False,
-            redirect=False,
-        )
+        return self.access.client.request(method, url, headers, timeout, body)
 
     def _judge(
         self, response: urllib3.BaseHTTPResponse, data: bytes, decode: Callable[[bytes], T], at: float, *, change: bool

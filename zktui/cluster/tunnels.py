@@ -1,4 +1,4 @@
-"""Sockets to a server, straight or by way of a proxy. What comes out is a plain connected socket in every case."""
+"""Connections through HTTP, HTTPS and SOCKS5 proxies. Each kind yields a plain connected socket."""
 
 from __future__ import annotations
 
@@ -6,11 +6,10 @@ import base64
 import ipaddress
 import socket
 import ssl
-from urllib.parse import SplitResult
 
 from zktui.cluster import heads
 from zktui.cluster.heads import left
-from zktui.cluster.proxies import PORTS, Proxy, ProxyFailed, authority
+from zktui.cluster.proxies import Proxy, ProxyFailed, authority
 from zktui.core.text import printable
 
 _SOCKS_REFUSALS = {
@@ -23,21 +22,14 @@ _SOCKS_REFUSALS = {
 }
 
 
-def address_of(target: SplitResult) -> tuple[str, int]:
-    """Host and port of a URL."""
-    return target.hostname or "", target.port or PORTS[target.scheme]
-
-
 def connect(
-    host: str, port: int, proxy: Proxy | None, trust: ssl.SSLContext | None, server_name: str, deadline: float
+    host: str, port: int, proxy: Proxy, trust: ssl.SSLContext | None, server_name: str, deadline: float
 ) -> socket.socket:
     """A blocking socket that leads there.
 
     `trust` judges an https proxy, and `server_name` is the name it must bear if any is given: kubectl takes the
     cluster's settings for both. Raises OSError; ProxyFailed where the proxy is what fails.
     """
-    if proxy is None:
-        return _tcp(host, port, deadline)
     sock = reach(proxy, trust, server_name, deadline)
     try:
         if proxy.socks:
@@ -121,7 +113,7 @@ def _tunnel(sock: socket.socket, proxy: Proxy, where: str, deadline: float) -> N
     if account := authorization(proxy):
         fields.append(("Proxy-Authorization", account))
     sock.sendall(heads.request(f"CONNECT {where} HTTP/1.1", fields))
-    status, reason, _, _ = heads.read(sock, deadline)
+    status, reason = heads.read_status(sock, deadline)
     if status != 200:
         raise refusal(proxy, status, reason, where)
 

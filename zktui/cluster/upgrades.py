@@ -11,11 +11,12 @@ import re
 import socket
 import time
 from collections.abc import Sequence
-from urllib.parse import urlsplit
 
 from msgspec import Struct
+from urllib3 import BaseHTTPResponse, HTTPHeaderDict
+from urllib3.exceptions import HTTPError
 
-from zktui.cluster import heads, outcomes
+from zktui.cluster import handshake, heads, outcomes
 from zktui.cluster.access import Access
 from zktui.cluster.websocket import accept_of, new_key
 from zktui.core.ports import DialError
@@ -24,6 +25,7 @@ from zktui.errors import ZktuiError
 
 IN_VAIN = 30.0
 """Seconds for which only one protocol is tried where all were refused: a broken pod is asked for each second."""
+MAX_ERROR_BODY = 65536
 _OF_PROTOCOL = re.compile(r"upgrad|protocol|websocket|spdy", re.IGNORECASE)
 
 
@@ -109,35 +111,21 @@ class Upgrades:
         return found
 
     def _ask(self, way: Way, path: str, deadline: float) -> tuple[socket.socket, bytes] | _No:
-        access, sock = self._access, None
+        access, key = self._access, new_key()
+        method = "POST" if way.spdy else "GET"
         try:
-            key, target = new_key(), urlsplit(access.server)
-            question = _question(way, target.path + path, target.netloc, key, access.headers())
-            sock = access.connect(deadline)
-            if (context := access.tls) is not None:
-                sock.settimeout(heads.left(deadline))
-                sock = context.wrap_socket(sock, server_hostname=access.server_name)
-            sock.sendall(question)
-            try:
-                status, _, fields, rest = heads.read(sock, deadline)
-            except (ConnectionError, heads.BrokenHead):
-                sock.close()
-                return _No(way, 0, "it closes the connection", access.server)
-            if status == 101 and _agreed(way, fields, key):
-                return sock, rest
-            no = _refusal(way, status, fields, b"" if status == 101 else _body(sock, fields, rest, deadline))
-            sock.close()
-            return no
-        except BaseException as error:
-            if sock is not None:
-                sock.close()
-            if isinstance(error, DialError):
-                raise
-            if isinstance(error, ZktuiError):
-                raise DialError(str(error)) from error
-            if isinstance(error, OSError):
-                raise DialError(outcomes.explain(outcomes.chain_of(error), access.server)) from error
-            raise
+            client, headers = access.upgrade_client, _request_headers(way, key, access.headers())
+            response = client.request(method, access.server + path, headers, heads.left(deadline))
+        except handshake.NoResponse:
+            return _No(way, 0, "it closes the connection", access.server)
+        except (HTTPError, OSError) as error:
+            raise DialError(outcomes.explain(outcomes.chain_of(error), access.server)) from error
+        except ZktuiError as error:
+            raise DialError(str(error)) from error
+        with contextlib.closing(response):
+            if response.status == 101 and _agreed(way, response.headers, key):
+                return handshake.take_socket(response)
+            return _refusal(way, response.status, response.headers, _read_error_body(response))
 
     def _error(self, refusals: Sequence[_No]) -> DialError:
         if all(no.status == 401 for no in refusals):  # it is the login, whoever says so
@@ -162,28 +150,25 @@ def _told(refusals: Sequence[_No]) -> str:
     )
 
 
-def _question(way: Way, path: str, host: str, key: str, who: Sequence[tuple[str, str]]) -> bytes:
-    own = [("Host", host), ("User-Agent", "zktui"), ("Connection", "Upgrade")]
+def _request_headers(way: Way, key: str, identity: Sequence[tuple[str, str]]) -> HTTPHeaderDict:
+    own = [("User-Agent", "zktui"), ("Connection", "Upgrade")]
     if way.spdy:
         own += [("Upgrade", "SPDY/3.1"), ("Content-Length", "0")]
         own += [("X-Stream-Protocol-Version", version) for version in way.offered]
     else:
         own += [("Upgrade", "websocket"), ("Sec-WebSocket-Version", "13"), ("Sec-WebSocket-Key", key)]
         own += [("Sec-WebSocket-Protocol", ", ".join(way.offered))]
-    try:
-        return heads.request(f"{'POST' if way.spdy else 'GET'} {path} HTTP/1.1", [*own, *who])
-    except ValueError:
-        raise DialError("a credential holds a line break") from None
+    return HTTPHeaderDict([*own, *identity])
 
 
-def _agreed(way: Way, fields: dict[str, str], key: str) -> bool:
+def _agreed(way: Way, fields: HTTPHeaderDict, key: str) -> bool:
     if way.spdy:
         return fields.get("upgrade", "").lower() == "spdy/3.1"
     chosen = fields.get("sec-websocket-protocol", way.offered[0])
     return fields.get("sec-websocket-accept") == accept_of(key) and chosen in way.offered
 
 
-def _refusal(way: Way, status: int, fields: dict[str, str], body: bytes) -> _No:
+def _refusal(way: Way, status: int, fields: HTTPHeaderDict, body: bytes) -> _No:
     """An API server says no with a Status; anything else comes from somebody before or behind it."""
     said = outcomes.message_of(body)
     if (status, said) == (400, "Upgrade request required"):  # we did ask for one
@@ -198,34 +183,13 @@ def _refusal(way: Way, status: int, fields: dict[str, str], body: bytes) -> _No:
     return _No(way, status, plain[:200], hop)
 
 
-def _body(sock: socket.socket, fields: dict[str, str], body: bytes, deadline: float) -> bytes:
-    """Of a refusal, as far as it comes in time."""
-    length = fields.get("content-length", "")
-    chunked = "chunked" in fields.get("transfer-encoding", "").lower()
-    if length.isdecimal() and len(length) < 10:
-        wanted = min(int(length), heads.LARGEST)
-    else:
-        wanted = heads.LARGEST if chunked or fields.get("connection", "").lower() == "close" else 0
-    with contextlib.suppress(OSError):
-        while len(body) < wanted and not (chunked and body.endswith(b"0\r\n\r\n")):
-            sock.settimeout(heads.left(deadline))
-            more = sock.recv(heads.LARGEST)
-            if not more:
-                break
+def _read_error_body(response: BaseHTTPResponse) -> bytes:
+    """Return as much of a refusal's body as arrives before the deadline."""
+    closes = response.headers.get("Connection", "").lower() == "close"
+    if response.length_remaining is None and not response.chunked and not closes:
+        return b""  # nothing marks its end, and the next protocol needs the time
+    body = b""
+    with contextlib.suppress(HTTPError, OSError):
+        while len(body) < MAX_ERROR_BODY and (more := response.read1(MAX_ERROR_BODY, decode_content=False)):
             body += more
-    return _joined(body) if chunked else body
-
-
-def _joined(rest: bytes) -> bytes:
-    """The chunks of a body, up to the first that is none."""
-    found = b""
-    while rest:
-        size, _, rest = rest.partition(b"\r\n")
-        try:
-            length = int(size.partition(b";")[0], 16)
-        except ValueError:
-            break
-        if length <= 0:
-            break
-        found, rest = found + rest[:length], rest[length + 2 :]
-    return found
+    return body

@@ -1,6 +1,6 @@
-"""RFC 6455 as far as ports and commands need it: the handshake's key, and frames in both directions.
+"""WebSocket (RFC 6455) for exec and port-forward: the handshake's key, and frames in both directions.
 
-Framing is done here because the pump reads and writes without blocking, which the client's own library does not.
+Framing comes from websocket-client, as in the official client. Its socket class is not used, because it blocks.
 """
 
 from __future__ import annotations
@@ -8,10 +8,14 @@ from __future__ import annotations
 import base64
 import hashlib
 import os
+from typing import cast
+
+from websocket import ABNF, WebSocketException, frame_buffer
 
 _GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 _LARGEST_FRAME = 16 * 2**20
-CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0x0, 0x1, 0x2, 0x8, 0x9, 0xA
+CONTINUATION, TEXT, BINARY = ABNF.OPCODE_CONT, ABNF.OPCODE_TEXT, ABNF.OPCODE_BINARY
+CLOSE, PING, PONG = ABNF.OPCODE_CLOSE, ABNF.OPCODE_PING, ABNF.OPCODE_PONG
 
 
 class BrokenFrame(Exception):
@@ -21,52 +25,51 @@ class BrokenFrame(Exception):
 class FrameReader:
     """Splits what a server sends into frames."""
 
-    def __init__(self, data: bytes = b"") -> None:
-        self._data = bytearray(data)
+    def __init__(self) -> None:
+        self._data = data = bytearray()
+        self._error = ""
+
+        def take(size: int) -> bytes:
+            if len(data) < size:
+                raise BlockingIOError  # the parser resumes at this point
+            taken = bytes(data[:size])
+            del data[:size]
+            return taken
+
+        self._parser = frame_buffer(take, skip_utf8_validation=True)
 
     def feed(self, data: bytes) -> list[tuple[int, bool, bytes]]:
-        """The frames now complete, each as (opcode, whether it ends its message, payload). Raises BrokenFrame."""
-        self._data += data
-        found: list[tuple[int, bool, bytes]] = []
-        while (frame := self._next()) is not None:
-            found.append(frame)
-        return found
+        """Return the frames that are now complete, each as (opcode, whether it ends its message, payload).
 
-    def _next(self) -> tuple[int, bool, bytes] | None:
-        data = self._data
-        if len(data) < 2:
+        Raises BrokenFrame, but only after returning the frames before the invalid one: a command's exit status must not
+        be lost because a gateway follows it with an invalid close code.
+        """
+        self._data += data
+        frames: list[tuple[int, bool, bytes]] = []
+        try:
+            while not self._error and (parsed := self._next()) is not None:
+                frames.append((parsed.opcode, bool(parsed.fin), cast("bytes", parsed.data)))
+        except (BrokenFrame, WebSocketException) as error:
+            self._error = str(error)
+        if self._error and not frames:
+            raise BrokenFrame(self._error)
+        return frames
+
+    def _next(self) -> ABNF | None:
+        try:
+            parsed = self._parser.recv_frame()
+        except BlockingIOError:
+            if (size := self._parser.length or 0) > _LARGEST_FRAME:
+                raise BrokenFrame(f"a frame of {size} bytes") from None
             return None
-        size, start = data[1] & 0x7F, 2
-        if data[1] & 0x80 or data[0] & 0x70:
-            raise BrokenFrame("a server's frames are neither masked nor extended")
-        if size >= 126:
-            start = 4 if size == 126 else 10
-            if len(data) < start:
-                return None
-            size = int.from_bytes(data[2:start], "big")
-        if size > _LARGEST_FRAME:
-            raise BrokenFrame(f"a frame of {size} bytes")
-        end = start + size
-        if len(data) < end:
-            return None
-        frame = data[0] & 0x0F, bool(data[0] & 0x80), bytes(data[start:end])
-        del data[:end]
-        return frame
+        if parsed.mask_value:
+            raise BrokenFrame("a server must not mask its frames")
+        return parsed
 
 
 def frame(opcode: int, payload: bytes) -> bytes:
-    """One whole message to the server. A client has to mask (RFC 6455, 5.3)."""
-    size = len(payload)
-    if size < 126:
-        head = bytes((0x80 | opcode, 0x80 | size))
-    elif size < 65536:
-        head = bytes((0x80 | opcode, 0xFE)) + size.to_bytes(2, "big")
-    else:
-        head = bytes((0x80 | opcode, 0xFF)) + size.to_bytes(8, "big")
-    key = os.urandom(4)
-    mask = (key * (size // 4 + 1))[:size]
-    masked = int.from_bytes(payload, "big") ^ int.from_bytes(mask, "big")
-    return head + key + masked.to_bytes(size, "big")
+    """Return one whole message for the server, masked as RFC 6455 requires of a client."""
+    return ABNF.create_frame(payload, opcode).format()
 
 
 def new_key() -> str:

@@ -7,6 +7,7 @@ import contextlib
 import ssl
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 import pytest
 import yaml
@@ -69,9 +70,9 @@ def handshake(client: Access, server: Certificate) -> str:
     """Why the two don't agree, as OpenSSL puts it; empty when they do."""
     serving = server.server_context()
     up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
-    assert client.tls is not None
+    context = client.client.pool_manager.connection_pool_kw["ssl_context"]
     ends = [
-        client.tls.wrap_bio(down, up, server_hostname=client.server_name),
+        context.wrap_bio(down, up, server_hostname=urlsplit(client.server).hostname),
         serving.wrap_bio(up, down, server_side=True),
     ]
     try:

@@ -15,7 +15,7 @@ from tests.deadline import DEADLINE
 from tests.unit.cluster.apiserver import ApiServer, refusal, stall
 from tests.unit.cluster.conftest import SECURE
 from zktui.cluster.connect import Connection
-from zktui.cluster.websocket import BINARY, FrameReader
+from zktui.cluster.websocket import BINARY, BrokenFrame, FrameReader
 from zktui.core.kube import PodKey
 from zktui.core.ports import DialError
 from zktui.core.ports.ways import Confirming, Holding, WayLost
@@ -255,3 +255,17 @@ def test_frames_come_in_any_pieces() -> None:
     reader = FrameReader()
     found = [frame for byte in whole for frame in reader.feed(bytes((byte,)))]
     assert found == [(BINARY, True, b"abc"), (BINARY, True, b"z" * 256)]
+
+
+@pytest.mark.parametrize(
+    "invalid",
+    [b"\x88\x02\x03\xee", b"\x82\x81maskx", b"\xc2\x00", b"\x83\x00", b"\x82\x7f" + (2**40).to_bytes(8, "big")],
+    ids=["close code 1006", "masked", "reserved bit", "unknown opcode", "1 TB"],
+)
+def test_frames_before_an_invalid_frame_are_delivered(invalid: bytes) -> None:
+    with pytest.raises(BrokenFrame):
+        FrameReader().feed(invalid)
+    reader = FrameReader()
+    assert reader.feed(b"\x82\x03abc" + invalid) == [(BINARY, True, b"abc")]
+    with pytest.raises(BrokenFrame):
+        reader.feed(b"\x82\x03abc")

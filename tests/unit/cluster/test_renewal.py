@@ -294,11 +294,11 @@ def test_a_renewed_certificate_makes_new_connections(
 
     gives(tmp_path, **certificate(), expirationTimestamp=in_an_hour())
     connection = begin(server.kubeconfig(tmp_path, changing(tmp_path)))
-    before = connection._access.pool
+    before = connection._access.client
     gives(tmp_path, **certificate())
-    assert connection._access.pool is before
+    assert connection._access.client is before
     clock.ahead = 3600
-    assert connection._access.pool is not before
+    assert connection._access.client is not before
 
 
 def test_a_certificate_whose_file_is_renewed(
@@ -312,11 +312,11 @@ def test_a_certificate_whose_file_is_renewed(
 
     write()
     connection = begin(server.kubeconfig(tmp_path, "{client-certificate: both.pem, client-key: both.pem}"))
-    before = connection._access.pool
-    assert connection._access.pool is before, "connections last as long as the certificate"
+    before = connection._access.client
+    assert connection._access.client is before, "connections last as long as the certificate"
     write()
     end = time.monotonic() + DEADLINE
-    while connection._access.pool is before:
+    while connection._access.client is before:
         assert time.monotonic() < end
 
 

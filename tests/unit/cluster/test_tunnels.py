@@ -238,8 +238,8 @@ def _tunnelled(sock: socket.socket, proxy: Any, host: str, port: int, deadline: 
     tunnels._tunnel(sock, proxy, f"{host}:{port}", deadline)
 
 
-def test_a_head_comes_in_any_pieces_and_has_a_limit() -> None:
+def test_the_status_of_a_connect_response_is_read() -> None:
     near, far = socket.socketpair()
     with near, far:
-        near.sendall(b"HTTP/1.1 101 Switching Protocols\r\nA: b:c\r\n\r\nrest")
-        assert heads.read(far, time.monotonic() + DEADLINE) == (101, "Switching Protocols", {"a": "b:c"}, b"rest")
+        near.sendall(b"HTTP/1.1 200 Connection established\r\nA: b:c\r\n\r\n")
+        assert heads.read_status(far, time.monotonic() + DEADLINE) == (200, "Connection established")

@@ -32,7 +32,6 @@ from zktui.cluster import upgrades
 from zktui.cluster.channels import Numbered
 from zktui.cluster.connect import Connection
 from zktui.cluster.streams import Streams, Tunnelled
-from zktui.cluster.upgrades import _joined
 from zktui.cluster.websocket import BrokenFrame
 from zktui.core.ports import Answer, DialError, Refused
 from zktui.demo.apiserver.portforward import TUNNEL, serve_portforward
@@ -199,14 +198,15 @@ def test_a_server_that_restarts_changes_no_protocol(server: ApiServer, open_to: 
         return await cut(request)
 
     server.on("GET", PORT, last_words)
-    reach = connection._access.connect
+    client = connection._access.upgrade_client
+    send = client.request
 
-    def connect(deadline: float) -> socket.socket:
+    def request(*args: Any) -> Any:
         if not server.port:
             raise ConnectionRefusedError
-        return reach(deadline)
+        return send(*args)
 
-    connection._access.connect = connect  # type: ignore[method-assign]
+    client.request = request
     port = server.port
     for _ in range(2):
         server.port = port
@@ -379,14 +379,6 @@ def test_any_bytes_end_in_channels_or_a_broken_frame() -> None:
                     assert all(isinstance(payload, bytes) for _, payload in channels.feed(part))
             except BrokenFrame:
                 continue
-
-
-def test_chunks_end_where_there_are_none() -> None:
-    assert _joined(b"3\r\nabc\r\n2;x=y\r\nde\r\n0\r\n\r\n") == b"abcde"
-    chance = random.Random(17)
-    for _ in range(2000):
-        text = b"".join(chance.choices([b"1", b"f", b"-", b"\r\n", b";", b"abc", b"_"], k=chance.randrange(20)))
-        assert len(_joined(text)) <= len(text)
 
 
 def test_headers_that_swell_are_refused() -> None:
