@@ -55,7 +55,7 @@ class RestClient:
             socket_options=tunnels.options(),
         )
         self._client: Any = RESTClientObject(configuration)
-        # Configuration accepts client keys only as files, and has no way to trust an intermediate CA as kubectl does.
+        # Configuration accepts client keys only as files, and cannot set verification flags to match kubectl.
         options = {**self._client.pool_manager.connection_pool_kw, "ssl_context": tls}
         self.pool_manager = self._client.pool_manager = pools.pool_manager(proxy, options, upgrade=upgrade)
 
