@@ -70,4 +70,4 @@ def test_a_kubeconfig_is_read_or_refused(seed, tmp_path):
 def test_a_certificate_is_found_beside_one_that_is_cut_anywhere():
     whole, other = (Certificate.self_signed("127.0.0.1").certificate.encode() for _ in range(2))
     for at in range(1, len(other) - 1):
-        assert pem.certificates(other[:at] + b"\n" + whole + other[at:]) == [whole]
+        assert pem.certificates(other[:at] + b"\n" + whole + other[at:]) == pem.certificates(whole) != []

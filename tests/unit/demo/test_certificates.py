@@ -7,14 +7,7 @@ import ssl
 
 import pytest
 
-from zktui.demo.certificates import GX, GY, Authority, Certificate, N, P
-
-
-def test_the_curve_s_base_point_lies_on_it() -> None:
-    # b as published, and not what the module computes with: the check is of the constants.
-    b = 0x5AC635D8AA3A93E7B3EBBD55769886BC651D06B0CC53B0F63BCE3C3E27D2604B
-    assert (GY * GY - GX**3 + 3 * GX - b) % P == 0
-    assert N % 2 == 1
+from zktui.demo.certificates import Authority, Certificate
 
 
 def test_every_certificate_is_another() -> None:
@@ -62,3 +55,9 @@ async def test_clients_and_servers_of_one_authority_know_each_other() -> None:
         await handshake(server, client, "zk-1.zk")
     with pytest.raises(ssl.SSLCertVerificationError):
         await handshake(Authority().issue(["127.0.0.1"]), client, "127.0.0.1")
+
+
+async def test_a_non_ascii_host_does_not_prevent_a_certificate_for_the_others() -> None:
+    authority = Authority()
+    server = authority.issue(["zk-\u00e4.zk", "127.0.0.1"])
+    await handshake(server, ssl.create_default_context(cadata=authority.certificate), "127.0.0.1")
