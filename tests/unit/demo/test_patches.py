@@ -53,14 +53,40 @@ def test_json_patch(operation: dict[str, Any], path: tuple[Any, ...], value: Any
         {"op": "dance", "path": "/spec"},
         {"path": "/spec"},
         {"op": "add", "path": "spec", "value": 1},
+        {"op": "add", "path": None, "value": 1},
+        {"op": "copy", "path": "/spec/copy", "from": None},
+        {"op": "move", "path": "/spec/containers/0/spec", "from": "/spec"},
+        {"op": "remove", "path": ""},
+        {"op": "remove", "path": "/spec/containers/-"},
+        {"op": "replace", "path": "/spec/containers/-", "value": {}},
+        {"op": "test", "path": "/spec/containers/-", "value": {}},
+        {"op": "test", "path": "/metadata/name/0", "value": "z"},
+        None,
     ],
 )
-def test_json_patch_that_fails_changes_nothing(operation: dict[str, Any]) -> None:
+def test_json_patch_that_fails_changes_nothing(operation: dict[str, Any] | None) -> None:
     held = pod()
     with pytest.raises(ApiError) as caught:
         apply_patch(POD, held, JSON_PATCH, [{"op": "remove", "path": "/metadata/finalizers"}, operation])
     assert caught.value.code == 422
     assert held == pod()
+
+
+@pytest.mark.parametrize(
+    "operation",
+    [1, "add", [], {"op": 1, "path": "/spec"}, {"op": "remove", "path": 1}, {"op": "move", "path": "/a", "from": 1}],
+)
+def test_json_patch_with_a_wrong_type_is_a_bad_request(operation: Any) -> None:
+    with pytest.raises(ApiError) as caught:
+        apply_patch(POD, pod(), JSON_PATCH, [operation])
+    assert caught.value.code == 400
+
+
+@pytest.mark.parametrize(("stored", "tested"), [(True, 1), (0, False)])
+def test_json_patch_distinguishes_booleans_from_numbers(stored: int, tested: int) -> None:
+    with pytest.raises(ApiError) as caught:
+        apply_patch(POD, {"value": stored}, JSON_PATCH, [{"op": "test", "path": "/value", "value": tested}])
+    assert caught.value.code == 422
 
 
 def test_merge_patch_replaces_lists() -> None:

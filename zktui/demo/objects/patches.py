@@ -5,6 +5,8 @@ from __future__ import annotations
 import copy
 from typing import Any, cast
 
+import jsonpatch
+
 from zktui.demo.objects import errors
 from zktui.demo.objects.reading import Object, children
 from zktui.demo.objects.resources import Resource
@@ -21,7 +23,7 @@ def apply_patch(info: Resource, obj: Object, media_type: str, body: Any) -> Obje
     """A patched copy of ``obj``; 400 or 422 for a patch that can't be applied, 415 for an unknown type."""
     target = copy.deepcopy(obj)
     if media_type == JSON_PATCH:
-        if not isinstance(body, list):
+        if not isinstance(body, list) or not all(map(_is_decodable, cast("list[Any]", body))):
             raise errors.bad_request("error decoding patch: json: cannot unmarshal object into a list of operations")
         return json_patch(target, cast("list[Any]", body))
     if media_type not in TYPES:
@@ -106,76 +108,24 @@ def _merge_list(held: list[Any], patch: list[Any], kind: Type | None) -> list[An
 # -- JSON patch ----------------------------------------------------------------------------------------
 
 
+def _is_decodable(operation: Any) -> bool:
+    """Return whether the API server's decoder accepts the operation's types. Like Go, it accepts null anywhere."""
+    if not isinstance(operation, dict):
+        return operation is None
+    return all(isinstance(cast("Object", operation).get(field), str | None) for field in ("op", "path", "from"))
+
+
 def json_patch(target: Object, operations: list[Any]) -> Object:
-    """Apply the operations in order; the first that fails fails the patch (422, as Kubernetes answers)."""
-    document: Any = target
-    for operation in operations:
-        try:
-            document = _operate(document, operation)
-        except (KeyError, IndexError, ValueError, TypeError) as why:
-            words = "the server rejected our request due to an error in our request"
-            raise errors.ApiError(422, "Invalid", words, {}) from why
-    if not isinstance(document, dict):
-        raise errors.bad_request("error decoding patch: what it makes of the object is no object")
-    return cast("Object", document)
+    """Apply the operations to `target` in place. The first one that fails raises a 422, as in Kubernetes.
 
-
-def _steps(path: str) -> list[str]:
-    if path and not path.startswith("/"):
-        raise ValueError(f"path {path!r} does not start with /")
-    return [step.replace("~1", "/").replace("~0", "~") for step in path.split("/")[1:]]
-
-
-def _look(document: Any, steps: list[str]) -> Any:
-    found = document
-    for step in steps:
-        found = found[_place(found, step)]
-    return found
-
-
-def _place(parent: Any, step: str) -> int | str:
-    return int(step) if isinstance(parent, list) else step
-
-
-def _operate(document: Any, operation: Object) -> Any:
-    name, steps = operation["op"], _steps(operation["path"])
-    if name == "test":
-        if _look(document, steps) != operation.get("value"):
-            raise ValueError(f"testing path {operation['path']} value failed")
-        return document
-    if name in ("move", "copy"):
-        source = _steps(operation["from"])
-        value = copy.deepcopy(_look(document, source))
-        if name == "move":
-            _remove(document, source)
-        return _add(document, steps, value)
-    if name == "remove":
-        _remove(document, steps)
-        return document
-    if name == "replace" and steps:
-        _look(document, steps)
-        parent: Any = _look(document, steps[:-1])
-        parent[_place(parent, steps[-1])] = copy.deepcopy(operation["value"])
-        return document
-    if name in ("add", "replace"):
-        return _add(document, steps, copy.deepcopy(operation["value"]))
-    raise ValueError(f"unexpected kind: {name}")
-
-
-def _remove(document: Any, steps: list[str]) -> None:
-    parent: Any = _look(document, steps[:-1])
-    del parent[_place(parent, steps[-1])]
-
-
-def _add(document: Any, steps: list[str], value: Any) -> Any:
-    if not steps:
-        return value
-    parent: Any = _look(document, steps[:-1])
-    if not isinstance(parent, list):
-        parent[steps[-1]] = value
-        return document
-    place = len(cast("list[Any]", parent)) if steps[-1] == "-" else int(steps[-1])
-    if place > len(cast("list[Any]", parent)):
-        raise IndexError(f"index {place} is out of bounds")
-    cast("list[Any]", parent).insert(place, value)
-    return document
+    This follows RFC 6902 where Kubernetes is more lenient: it rejects negative indexes, an operation without its
+    value, and a missing key in `replace`, `copy` or a `test` for null.
+    """
+    try:
+        patched: Any = jsonpatch.apply_patch(target, operations, in_place=True)  # pyright: ignore[reportUnknownMemberType]
+    except (jsonpatch.JsonPatchException, jsonpatch.JsonPointerException, TypeError) as error:
+        message = "the server rejected our request due to an error in our request"
+        raise errors.ApiError(422, "Invalid", message, {}) from error
+    if not isinstance(patched, dict):
+        raise errors.bad_request("error decoding patch: the result is not an object")
+    return cast("Object", patched)
