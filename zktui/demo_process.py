@@ -52,7 +52,7 @@ class Demo:
         return str((await self._ask(body))["done"])
 
     async def _ask(self, body: dict[str, Any] | None) -> dict[str, Any]:
-        from zktui.demo.control import NotARehearsal, ask  # noqa: PLC0415  # only who breaks something pays for it
+        from zktui.demo.control_client import NotARehearsal, ask  # noqa: PLC0415  # loaded on first use
 
         try:
             return await asyncio.to_thread(ask, self._kubeconfig, body)

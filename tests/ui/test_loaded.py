@@ -20,6 +20,7 @@ LATER = (
     *("kubernetes", "kazoo", "aiohttp", "yaml", "zktui.drills", "zktui.workload", "zktui.demo", "zktui.headless"),
     *("zktui.checks.inventory", "zktui.checks.inspector", "zktui.maintenance.desk", "zktui.maintenance.run.engine"),
     *("zktui.maintenance.planning.planner", "zktui.ui.wizard", "zktui.ui.works.screen", "zktui.ui.runs.screen"),
+    *("cryptography", "jsonpatch"),
 )
 
 
@@ -30,6 +31,12 @@ def test_the_first_screen_loads_what_it_shows() -> None:
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
     assert "zktui.ui.shell.main" in loaded
     assert [name for name in loaded if f"{name}.".startswith(tuple(f"{each}." for each in LATER))] == []
+
+
+def test_the_demo_control_client_does_not_load_the_server_libraries() -> None:
+    code = "import sys, zktui.demo_process, zktui.demo.control_client; print(*sys.modules)"
+    loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
+    assert {"aiohttp", "cryptography", "jsonpatch"}.intersection(loaded) == set()
 
 
 async def test_the_first_screen_makes_nothing_that_acts_or_checks(tmp_path: Path) -> None:

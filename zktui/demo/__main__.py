@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from zktui.demo.cluster import CONTAINMENTS, DemoCluster, NotContained
-from zktui.demo.control import NotARehearsal, ask
+from zktui.demo.control_client import NotARehearsal, ask
 from zktui.demo.node import zookeeper
 from zktui.demo.node.network import NoAddress
 from zktui.demo.node.zookeeper import MissingSoftware

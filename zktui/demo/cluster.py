@@ -15,7 +15,7 @@ import yaml
 from zktui.demo import control, kubeconfig_file
 from zktui.demo.apiserver.discovery import VERSION
 from zktui.demo.apiserver.server import ApiServer
-from zktui.demo.control import CONTEXT
+from zktui.demo.control_client import CONTEXT
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.claims import CLASS, PROVISIONER, ClaimController
 from zktui.demo.controllers.custom_sets import CustomSetController

@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import yaml
 
-from zktui.demo.control import CONTEXT
+from zktui.demo.control_client import CONTEXT
 from zktui.demo.objects.reading import Object
 from zktui.demo.state_folder import NotWritable
 

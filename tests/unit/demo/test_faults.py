@@ -18,8 +18,9 @@ import yaml
 
 from tests.deadline import DEADLINE
 from zktui.demo import __main__ as program
-from zktui.demo import control
-from zktui.demo.apiserver.server import CONTROL, ApiServer
+from zktui.demo import control, control_client
+from zktui.demo.apiserver.server import ApiServer
+from zktui.demo.control_client import CONTROL
 from zktui.demo.controllers.lost_nodes import OUT_OF_SERVICE, LostNodeController
 from zktui.demo.controllers.nodes import LEASE_NAMESPACE, LEASES
 from zktui.demo.faults import Faults
@@ -244,21 +245,21 @@ async def test_asked_by_its_kubeconfig(
     faults: Faults, kubeconfig: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert faults.present()["broken"]["api"] == ""
-    found = await asyncio.to_thread(control.ask, kubeconfig)
+    found = await asyncio.to_thread(control_client.ask, kubeconfig)
     assert found["nodes"][0] == "node-1"
-    with pytest.raises(control.NotARehearsal, match="nonsense is no fault"):
-        await asyncio.to_thread(control.ask, kubeconfig, {"break": "nonsense"})
+    with pytest.raises(control_client.NotARehearsal, match="nonsense is no fault"):
+        await asyncio.to_thread(control_client.ask, kubeconfig, {"break": "nonsense"})
     other = tmp_path / "other"
     other.write_text(json.dumps({"clusters": [], "users": []}))
-    with pytest.raises(control.NotARehearsal, match="other is no rehearsal cluster's kubeconfig; say with"):
-        control.ask(other)
-    with pytest.raises(control.NotARehearsal, match="gone can't be read: No such file or directory; say with"):
-        control.ask(tmp_path / "gone")
+    with pytest.raises(control_client.NotARehearsal, match="other is no rehearsal cluster's kubeconfig; say with"):
+        control_client.ask(other)
+    with pytest.raises(control_client.NotARehearsal, match="gone can't be read: No such file or directory; say with"):
+        control_client.ask(tmp_path / "gone")
     ended = yaml.safe_load(await asyncio.to_thread(kubeconfig.read_text))
     ended["clusters"][0]["cluster"]["server"] = "https://127.0.0.1:1"
     other.write_text(json.dumps(ended))
-    with pytest.raises(control.NotARehearsal, match="does not answer: Connection refused; it may have ended"):
-        control.ask(other)
+    with pytest.raises(control_client.NotARehearsal, match="does not answer: Connection refused; it may have ended"):
+        control_client.ask(other)
     assert os.environ.get("KUBECONFIG") != str(other)
     monkeypatch.setenv("KUBECONFIG", f"{kubeconfig}{os.pathsep}{other}")
     assert await asyncio.to_thread(program.main, ["--break", "list"]) == 0, "the first of several files"

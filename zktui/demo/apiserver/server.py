@@ -28,6 +28,7 @@ from zktui.demo.apiserver.reviews import ANONYMOUS, USER, Authorizer, refusal
 from zktui.demo.apiserver.tables import included, partial_metadata, table
 from zktui.demo.apiserver.watch import Watch
 from zktui.demo.certificates import Certificate
+from zktui.demo.control_client import CONTROL
 from zktui.demo.node.runtime import PodRuntime
 from zktui.demo.objects import errors, patches
 from zktui.demo.objects.errors import ApiError
@@ -40,10 +41,6 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 STREAMS = {"log": serve_logs, "exec": serve_exec, "portforward": serve_portforward}
 MAX_BODY = 3 * 1024 * 1024
 """Bytes in a request, as etcd and the real server limit them."""
-
-
-CONTROL = "/rehearsal"
-"""What breaks the rehearsal's parts is asked here; no such path is Kubernetes'."""
 
 PUBLIC = ("/readyz", "/livez", "/healthz", "/version")
 
