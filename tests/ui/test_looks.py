@@ -73,6 +73,15 @@ async def test_columns_and_keys_of_the_users_own(configured):
         assert not pilot.app.focused.cursor_blink
 
 
+async def test_a_key_can_be_an_alias_for_the_comma(configured):
+    app = ZktuiApp(configured('[keys]\nx = ","'))
+    app.bind("comma", "help")
+    async with app.run_test(size=WIDE) as pilot:
+        await painted(pilot)
+        await pilot.press("x")
+        assert type(app.screen).__name__ == "HelpScreen"
+
+
 async def test_in_production_a_change_takes_the_contexts_name_and_stopping_does_not(configured):
     answers = []
     app = ZktuiApp(configured('[[context]]\nname = "prod-*"\nconfirm = true\nbanner = "red"'))

@@ -14,6 +14,7 @@ from tests.ui.streams import until
 from zktui.session import Session
 from zktui.ui.app import ZktuiApp
 from zktui.ui.kit.terminal import Terminal
+from zktui.ui.kit.textual_internals import filter_update
 
 RED, GREEN = Style(color="red"), Style(color="green")
 
@@ -36,7 +37,7 @@ def partly(*strips: Strip, y: int = 0, spans: list[tuple[int, int]] | None = Non
 
 
 def written(terminal: Terminal, update: ChopsUpdate | LayoutUpdate) -> str:
-    reduced = terminal.reduce(update)
+    reduced = filter_update(update, terminal)
     return reduced.render_segments(Console(color_system="truecolor")) if reduced is not None else ""
 
 
@@ -80,7 +81,7 @@ def test_what_was_overwritten_in_part_is_written_again() -> None:
 def test_what_is_not_displayed_after_all_is_not_taken_for_written() -> None:
     """Textual drops an update that comes while it batches several."""
     terminal = Terminal()
-    terminal.reduce(partly(line(("zk-0", RED))))
+    filter_update(partly(line(("zk-0", RED))), terminal)
     assert "zk-0" in written(terminal, partly(line(("zk-0", RED))))
 
 

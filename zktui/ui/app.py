@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext
 from typing import ClassVar, cast
 
 from rich.console import RenderableType
 from textual import events
-from textual._compositor import CompositorUpdate
-from textual._styles_cache import StylesCache
 from textual.actions import ActionParseResult
 from textual.app import SystemCommand
 from textual.binding import Binding, BindingType
@@ -35,6 +33,7 @@ from zktui.ui.kit.page import row
 from zktui.ui.kit.painting import Painter
 from zktui.ui.kit.terminal import Terminal
 from zktui.ui.kit.text import Piece
+from zktui.ui.kit.textual_internals import clear_styles_cache
 from zktui.ui.kit.theme import SIXTEEN, THEMES, Tone
 from zktui.ui.shell.leave import LeaveScreen, Leaving
 from zktui.ui.shell.looks import first_theme, remember_theme
@@ -81,7 +80,7 @@ class ZktuiApp(Keyboard):
         """The screen ends to be opened again on another context or namespace."""
         self._alarm = Alarm(self.bell)
         self._main: MainScreen | None = None
-        self._terminal = Terminal()
+        self.output_filter = self._terminal = Terminal()
         for theme in THEMES:
             self.register_theme(theme)
         self.theme = self._first_theme = first_theme(session, self.available_themes)
@@ -114,7 +113,7 @@ class ZktuiApp(Keyboard):
 
     def on_ready(self) -> None:
         self.app_resume_signal.subscribe(self, self._resumed)  # pyright: ignore[reportUnknownMemberType]  # App[Unknown]
-        self.screen_change_signal.subscribe(self, _forget_closed_screens)  # pyright: ignore[reportUnknownMemberType]
+        self.screen_change_signal.subscribe(self, _release_closed_screens)  # pyright: ignore[reportUnknownMemberType]
         self.theme_changed_signal.subscribe(self, self._theme_chosen)
         if (theme := self.session.config.screen.theme) and theme not in self.available_themes:
             self.notify(f"config.toml: there is no theme {theme!a}. : lists them.", severity="warning", markup=False)
@@ -127,22 +126,13 @@ class ZktuiApp(Keyboard):
         if too_small(event.size) and not covered:
             self.push_screen(TooSmallScreen(self.session))
 
-    def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
-        if isinstance(renderable, CompositorUpdate):
-            renderable = cast("RenderableType | None", self._terminal.reduce(renderable))
-        super()._display(screen, renderable)  # pyright: ignore[reportUnknownMemberType]  # Screen[Unknown]
+    def hides_background_screens(self) -> bool:
+        """Return whether the top screen is opaque.
 
-    @property
-    def _background_screens(self) -> list[Screen[object]]:
-        """Screens that show through the one on top: below an opaque one there is none.
-
-        Textual counts the one right below in any case, and draws the whole of the top screen again whenever something
-        changes there: while logs run below it, some 100 kB a second for a terminal behind ssh.
+        Textual would redraw all of it for each change in the screen below: about 100 kB/s while logs scroll there.
         """
-        stack = self._screen_stack
-        if stack and stack[-1].styles.background.a == 1:
-            return []
-        return super()._background_screens  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]  # open
+        stack = self.screen_stack
+        return bool(stack) and stack[-1].styles.background.a == 1
 
     # -- unexpected errors
 
@@ -161,15 +151,15 @@ class ZktuiApp(Keyboard):
         with self._containing("watch for an alarm"):
             self._alarm.watch(engine.run if engine is not None else None, view)
 
-    def _handle_exception(self, error: Exception) -> None:
+    def intercept_error(self, error: Exception) -> bool:
         if isinstance(error, WorkerFailed) and self._on_fault is not None:
             worker = cast("Worker[object]", get_current_worker())
             if isinstance(worker.node, Contained) and isinstance(error.error, Exception):
                 worker.node.failed(worker.name, error.error)
-                return
+                return True
         if self._on_fault is not None:
             self._on_fault(error.error if isinstance(error, WorkerFailed) else error)
-        super()._handle_exception(error)
+        return False
 
     async def run_action(
         self,
@@ -185,12 +175,9 @@ class ZktuiApp(Keyboard):
             return await super().run_action(action, default_namespace, namespaces)
         return True
 
-    def _fatal_error(self) -> None:
-        # Textual draws a traceback over the terminal, with the values of all variables. Who started the app tells.
-        self._close_messages_no_wait()
-
-    def panic(self, *renderables: RenderableType) -> None:  # noqa: ARG002  # as above, for errors that draw themselves
-        self._close_messages_no_wait()
+    def panic(self, *renderables: RenderableType) -> None:  # noqa: ARG002  # overrides
+        """Exit without printing the error, which may contain secrets. The caller of `run` reports it."""
+        super().panic()
 
     # -- keys and commands
 
@@ -301,10 +288,8 @@ class ZktuiApp(Keyboard):
         self.deliver_screenshot()
 
 
-def _forget_closed_screens(_: object) -> None:
-    """Textual caches a method by its instance, and so keeps the painted lines of the last thousand widgets."""
-    with suppress(AttributeError):  # a later Textual may not
-        StylesCache.get_inner_outer.cache_clear()
+def _release_closed_screens(_screen: object) -> None:
+    clear_styles_cache()
 
 
 def _is_hasty(event: events.Key) -> bool:

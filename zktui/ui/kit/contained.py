@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import ClassVar, ParamSpec, Protocol, cast, runtime_checkable
 
 from textual import events
 from textual.message import Message
-from textual.message_pump import MessagePump
 from textual.screen import Screen
 from textual.widget import Widget
 from textual.widgets import Static
@@ -16,6 +15,7 @@ from textual.worker import Worker, WorkerState
 
 from zktui.ui.kit.keybar import KeyBar
 from zktui.ui.kit.text import Piece, content
+from zktui.ui.kit.textual_internals import HookedMessagePump
 from zktui.ui.kit.theme import Tone
 
 P = ParamSpec("P")
@@ -38,7 +38,7 @@ class FaultNote(Static):
     """
 
 
-class Contained(MessagePump):
+class Contained(HookedMessagePump):
     """Mixed into a pane or a screen, before Textual's own class.
 
     Errors of its handlers and workers stay in it by themselves. What else works for it runs within `containing`:
@@ -111,12 +111,10 @@ class Contained(MessagePump):
         """There is a note on a fault."""
         return bool(self._faults)
 
-    async def _dispatch_message(self, message: Message) -> None:
+    def dispatch_context(self, message: Message) -> AbstractContextManager[None]:
         if isinstance(self, Screen) and isinstance(message, events.Callback):
-            await super()._dispatch_message(message)  # the compositor's, among others
-            return
-        with self.containing(type(message).__name__):
-            await super()._dispatch_message(message)
+            return nullcontext()  # these include the compositor's callbacks
+        return self.containing(type(message).__name__)
 
     @property
     def _fault_pane(self) -> Contained | None:

@@ -15,6 +15,7 @@ from pathlib import Path
 from textual.app import App
 
 from zktui.settings import is_served
+from zktui.ui.kit.textual_internals import discard_output
 
 
 def command() -> list[str]:
@@ -42,7 +43,7 @@ async def in_editor(app: App[object], text: str, name: str) -> str:
     with tempfile.TemporaryDirectory(prefix="zktui-") as folder:
         file = Path(folder) / (name.lstrip(".")[-100:] or "value")
         await asyncio.to_thread(file.write_text, text, "utf-8", "surrogateescape", newline="")
-        with _lent(app):
+        with _release_terminal(app):
             process = await asyncio.create_subprocess_exec(*command(), str(file))
             await process.wait()
         data = await asyncio.to_thread(file.read_bytes)
@@ -50,19 +51,12 @@ async def in_editor(app: App[object], text: str, name: str) -> str:
 
 
 @contextmanager
-def _lent(app: App[object]) -> Generator[None]:
-    """The terminal belongs to another program. The app goes on, runs included, and what it would paint is dropped."""
-    driver = app._driver  # pyright: ignore[reportPrivateUsage]  # Textual has no other way to what it writes with
-    before = signal.getsignal(signal.SIGINT)
-    with app.suspend():
-        signal.signal(signal.SIGINT, _nothing)  # Ctrl-C is the editor's
-        vars(driver)["write"] = _nothing
+def _release_terminal(app: App[object]) -> Generator[None]:
+    """Hand the terminal to another program. The app and its runs continue, but its output is dropped."""
+    previous_handler = signal.getsignal(signal.SIGINT)
+    with app.suspend(), discard_output(app):
+        signal.signal(signal.SIGINT, lambda _number, _frame: None)  # unlike SIG_IGN, the editor does not inherit this
         try:
             yield
         finally:
-            del vars(driver)["write"]
-            signal.signal(signal.SIGINT, before or signal.SIG_DFL)
-
-
-def _nothing(*_: object) -> None:
-    """Neither written nor obeyed."""
+            signal.signal(signal.SIGINT, previous_handler or signal.SIG_DFL)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from textual import on
 from textual.dom import DOMNode
+from textual.messages import Prune
 
 from zktui.ui.kit.contained import Contained
 
@@ -28,8 +30,8 @@ class Fed(Contained):
         """Call `end` when the widget begins to be taken down, while it still has its children."""
         self._ends = (*self._ends, end)
 
-    # Textual calls the handlers of every base class; Widget has one under the public name.
-    def _on_prune(self) -> None:
+    @on(Prune)
+    def _stop_updates(self) -> None:
         assert isinstance(self, DOMNode)
         self.leaving = True
         self.workers.cancel_node(self)  # pyright: ignore[reportUnknownMemberType]  # Worker's result is left open

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from textual import events
-from textual.app import App
-from textual.keys import _character_to_key  # pyright: ignore[reportPrivateUsage]  # its names of keys
+from textual.binding import Binding
 from textual.widgets import Input
 
 from zktui.ui.kit.lines import LineView
+from zktui.ui.kit.textual_internals import HookedApp, type_into
 
 
-class Keyboard(App[None]):
+class Keyboard(HookedApp):
     """The program's keys.
 
     Textual hands a key to the widget that has the focus, and carries it out only when it comes back from there. Of what
@@ -29,7 +29,7 @@ class Keyboard(App[None]):
         meant = self.aliases.get(event.key) or self.aliases.get(event.character or "")
         if meant is None or (self.focused is not None and self.focused.check_consume_key("a", "a")):
             return event
-        return events.Key(_character_to_key(meant), meant) if len(meant) == 1 else events.Key(meant, None)
+        return events.Key(_key_name(meant), meant) if len(meant) == 1 else events.Key(meant, None)
 
     async def on_event(self, event: events.Event) -> None:
         if self.aliases and isinstance(event, events.Key) and not event.is_forwarded:
@@ -37,21 +37,27 @@ class Keyboard(App[None]):
         self._typed = event if isinstance(event, events.Key) and not event.is_forwarded else None
         await super().on_event(event)
 
-    async def _check_bindings(self, key: str, priority: bool = False) -> bool:
-        if await super()._check_bindings(key, priority):
-            return True
+    async def intercept_key(self, key: str) -> bool:
         event, self._typed = self._typed, None
-        if not priority or event is None:
+        if event is None:
             return False
         focused = self.focused
         if isinstance(focused, Input) and event.is_printable:
-            await focused._on_key(event)  # pyright: ignore[reportPrivateUsage]  # what its own loop would call
+            await type_into(focused, event)
             return True
         if not isinstance(focused, Input | LineView) or (key == "escape" and self.screen.selections):
             return False  # the screen takes back its selection
-        return await super()._check_bindings(key)
+        return await self.run_binding(key)
 
     def copy_to_clipboard(self, text: str) -> None:
         """Nothing selected is nothing to copy: what the clipboard holds stays."""
         if text:
             super().copy_to_clipboard(text)
+
+
+def _key_name(character: str) -> str:
+    """Return Textual's name for the key that types a non-whitespace character, such as "slash" for "/"."""
+    if character == ",":  # separates keys in a binding
+        return "comma"
+    (binding,) = Binding.make_bindings([Binding(character, "")])
+    return binding.key

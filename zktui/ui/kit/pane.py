@@ -15,6 +15,7 @@ from textual.widgets import Input
 from zktui.ui.kit.contained import Contained
 from zktui.ui.kit.grid import Grid
 from zktui.ui.kit.text import Piece, content
+from zktui.ui.kit.textual_internals import get_border_title, set_border_title_without_refresh
 
 
 class Pane(Contained, Vertical):
@@ -44,9 +45,9 @@ class Pane(Contained, Vertical):
 
         Setting Textual's `border_title` paints the whole widget, and with it all that stands in it.
         """
-        if title.is_same(self._border_title or Content()):
+        if title.is_same(get_border_title(self) or Content()):
             return
-        self._border_title = title
+        set_border_title_without_refresh(self, title)
         edge = self.content_offset
         self.refresh(Region(-edge.x, -edge.y, self.outer_size.width, 1))
 

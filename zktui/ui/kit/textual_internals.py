@@ -1,0 +1,202 @@
+"""Adapters for the private parts of Textual that zktui needs. No other module may use one.
+
+Each adapter states why no public API serves. Check them against Textual's source before raising its version cap in
+pyproject.toml.
+"""
+
+# pyright: reportPrivateUsage=false
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from typing import NamedTuple, Protocol, cast
+
+from rich.console import Console, RenderableType
+from textual import events
+from textual._compositor import ChopsUpdate, CompositorUpdate, LayoutUpdate
+from textual._styles_cache import StylesCache
+from textual.app import App
+from textual.content import Content
+from textual.message import Message
+from textual.message_pump import MessagePump
+from textual.screen import Screen
+from textual.strip import Strip
+from textual.widget import Widget
+from textual.widgets import Input
+
+
+class PlacedStrip(NamedTuple):
+    """A part of one line, with its position on the screen."""
+
+    x: int
+    y: int
+    strip: Strip
+
+    @property
+    def end(self) -> int:
+        return self.x + self.strip.cell_length
+
+
+class OutputFilter(Protocol):
+    """Decides how much of each screen update is written to the terminal."""
+
+    def is_displayed(self, placed: PlacedStrip) -> bool:
+        """Return whether the terminal already shows this strip."""
+        ...
+
+    def render_changes(self, strips: Iterable[PlacedStrip], console: Console) -> str:
+        """Return the escape sequences for a partial update. Called only if they will be written."""
+        ...
+
+    def record_screen(self, strips: Iterable[PlacedStrip]) -> None:
+        """Take note of a full update. Called only if it will be written."""
+        ...
+
+
+class _DeferredUpdate(CompositorUpdate):
+    """An update that is rendered only when Textual writes it. Textual drops updates during a batch."""
+
+    def __init__(self, render: Callable[[Console], str]) -> None:
+        self._render = render
+
+    def render_segments(self, console: Console) -> str:
+        return self._render(console)
+
+
+def filter_update(update: CompositorUpdate, output_filter: OutputFilter) -> CompositorUpdate | None:
+    """Return the update to write in place of this one, or None if the terminal already shows all of it."""
+    if isinstance(update, LayoutUpdate):
+
+        def render_screen(console: Console) -> str:
+            output_filter.record_screen(_full_update_strips(update))
+            return update.render_segments(console)
+
+        return _DeferredUpdate(render_screen)
+    if isinstance(update, ChopsUpdate):
+        changed = [placed for placed in _partial_update_strips(update) if not output_filter.is_displayed(placed)]
+        return _DeferredUpdate(lambda console: output_filter.render_changes(changed, console)) if changed else None
+    return update
+
+
+def _full_update_strips(update: LayoutUpdate) -> Iterator[PlacedStrip]:
+    for y, strips in enumerate(update.strips, update.region.y):
+        x = update.region.x
+        for strip in strips:
+            yield PlacedStrip(x, y, strip)
+            x += strip.cell_length
+
+
+def _partial_update_strips(update: ChopsUpdate) -> Iterator[PlacedStrip]:
+    """Yield what ChopsUpdate.render_segments would write: whole strips, cropped at the end of a dirty span."""
+    for y, left, right in update.spans:
+        for end, (x, strip) in zip(update.chop_ends[y], update.chops[y].items(), strict=False):
+            if strip is not None and x <= right and end > left:
+                is_inside = right > x >= left and end <= right
+                yield PlacedStrip(x, y, strip if is_inside else strip.crop(0, min(end, right) - x))
+
+
+class HookedApp(App[None]):
+    """An App with public hooks for its output, its unhandled errors and its key bindings."""
+
+    output_filter: OutputFilter | None = None
+
+    def hides_background_screens(self) -> bool:
+        """Return True to treat every screen below the top one as invisible."""
+        return False
+
+    def intercept_error(self, error: Exception) -> bool:  # noqa: ARG002  # for subclasses
+        """Return True to keep the app running after an unhandled error. Otherwise it exits through `panic()`."""
+        return False
+
+    async def intercept_key(self, key: str) -> bool:  # noqa: ARG002  # for subclasses
+        """Return True to consume a key that has no priority binding, before the focused widget receives it."""
+        return False
+
+    async def run_binding(self, key: str) -> bool:
+        """Run the key's non-priority binding, and return whether there was one.
+
+        The public `simulate_key` only queues the key, and `active_bindings` omits the fallbacks for a skipped action.
+        """
+        return await super()._check_bindings(key)
+
+    # `post_display_hook` runs only after the update has been written.
+    def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
+        if self.output_filter is not None and isinstance(renderable, CompositorUpdate):
+            renderable = cast("RenderableType | None", filter_update(renderable, self.output_filter))
+        super()._display(screen, renderable)  # pyright: ignore[reportUnknownMemberType]
+
+    # Textual always counts the screen directly below the top one as visible, and has no setting for that.
+    @property
+    def _background_screens(self) -> list[Screen[object]]:
+        if self.hides_background_screens():
+            return []
+        return super()._background_screens  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
+
+    # Textual has no public hook for unhandled errors.
+    def _handle_exception(self, error: Exception) -> None:
+        if not self.intercept_error(error):
+            super()._handle_exception(error)
+
+    # Textual prints a traceback with all local variables here, and has no setting for that.
+    def _fatal_error(self) -> None:
+        self.panic()
+
+    # No public hook lies between the priority bindings and the focused widget's message queue.
+    async def _check_bindings(self, key: str, priority: bool = False) -> bool:
+        return await super()._check_bindings(key, priority) or (priority and await self.intercept_key(key))
+
+
+class HookedMessagePump(MessagePump):
+    """A mixin with a public hook around the handling of each message."""
+
+    def dispatch_context(self, message: Message) -> AbstractContextManager[None]:  # noqa: ARG002  # for subclasses
+        """Return the context manager in which the message's handlers run."""
+        return nullcontext()
+
+    # The public `on_event` sees only events, not other messages or `call_next` callbacks.
+    async def _dispatch_message(self, message: Message) -> None:
+        with self.dispatch_context(message):
+            await super()._dispatch_message(message)
+
+
+async def type_into(widget: Input, event: events.Key) -> None:
+    """Make the input handle a key now. `post_message` queues it, and `replace` does not restart the cursor's blink."""
+    await widget._on_key(event)
+
+
+def get_border_title(widget: Widget) -> Content | None:
+    """Return the styled title. The public `border_title` converts it to markup."""
+    return widget._border_title
+
+
+def set_border_title_without_refresh(widget: Widget, title: Content) -> None:
+    """Set the title. The public `border_title` also repaints the whole widget and its children."""
+    widget._border_title = title
+
+
+@contextmanager
+def discard_output(app: App[object]) -> Generator[None]:
+    """Drop everything that the app writes to the terminal.
+
+    `App.suspend` expects the event loop to be blocked and does not stop output. `App.batch_update` lets the bell
+    through, and also stops layout.
+    """
+    driver_attributes = vars(app._driver)
+    driver_attributes["write"] = _discard
+    try:
+        yield
+    finally:
+        del driver_attributes["write"]
+
+
+def _discard(_data: str) -> None:
+    pass
+
+
+def clear_styles_cache() -> None:
+    """Release the rendered lines of removed widgets.
+
+    Textual caches a method by instance, which keeps up to 1,024 of them alive. No public API clears that cache.
+    """
+    StylesCache.get_inner_outer.cache_clear()
