@@ -82,6 +82,7 @@ class _Screens(Server):
 
         outer = web.Application(middlewares=[guard])
         outer.on_response_prepare.append(add_headers)
+        # Private, but the public `Server.serve` takes no middleware, path prefix, socket or TLS context.
         outer.add_subapp(f"/{secret}", await self._make_app())
         return outer
 

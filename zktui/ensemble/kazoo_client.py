@@ -1,6 +1,7 @@
 """kazoo's client over one connection that the Dialer opens.
 
-Loaded with the first session: many a command needs none.
+This is the only module that may use private parts of kazoo. Check them against kazoo's source before raising its
+version cap in pyproject.toml. It is imported with the first session, because many commands need none.
 """
 
 from __future__ import annotations
@@ -159,6 +160,7 @@ class _Client(KazooClient):
 
     def request(self, record: object) -> object:
         answer = cast("Any", self).handler.async_result()
+        # kazoo has no public way to send a request type that it does not know.
         cast("Any", self)._call(record, answer)
         return answer
 
@@ -174,12 +176,12 @@ class _Client(KazooClient):
             if state != KazooState.CONNECTED:
                 listener(Happening.LOST, "")
 
-        # kazoo keeps watches by the path that they were set on, and one of a whole subtree tells of others.
+        # kazoo's public watchers fire only for their own path, so they would miss the events of a recursive watch.
         cast("Any", self)._connection._read_watch_event = happened
         cast("Any", self).add_listener(ended)
 
     def stay(self) -> None:
-        """kazoo would leave a member without a quorum as soon as it finds another by itself."""
+        """Stay on a read-only member. kazoo would search for a writable one, and has no option to turn that off."""
         cast("Any", self)._connection._server_pinger = lambda: itertools.repeat(False)
 
 
