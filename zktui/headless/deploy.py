@@ -157,7 +157,7 @@ def _cut_short(planned: Deployment, done: Deployed, request: Request) -> int:
     if request.json:
         result = "refused" if done.refused is not None else "interrupted"
         say_json(_document(planned.wanted, done.outcomes, result), indent=2)
-    warn(f"The objects listed above were applied. To continue: {shell.zktui('deploy')}")
+    warn(f"Stopped. Objects that were already applied are kept. Try again to apply the rest: {shell.zktui('deploy')}")
     if planned.rolls:
         go = shell.zktui("rollout", "resume", planned.wanted.name, namespace=planned.wanted.namespace)
         warn(printable(f"No member is replaced meanwhile. To continue the update: {go}"))
