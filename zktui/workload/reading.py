@@ -45,6 +45,8 @@ class Snapshot(Struct, frozen=True):
     """After the last answer."""
     replaced: bool = False
     """Another StatefulSet has its name now."""
+    failed: bool = False
+    """The StatefulSet or its pods could not be read, so `members` is empty and `statefulset` may be out of date."""
 
     @property
     def statefulset(self) -> StatefulSet:
@@ -137,4 +139,4 @@ async def read_steady(ensemble: Ensemble, ports: Ports) -> Snapshot:
 
 
 def _nothing(at: float, ensemble: Ensemble, why: str) -> Snapshot:
-    return Snapshot(at, ensemble, (), Quorum(Health.UNKNOWN, 0, 0, why=why), why)
+    return Snapshot(at, ensemble, (), Quorum(Health.UNKNOWN, 0, 0, why=why), why, failed=True)

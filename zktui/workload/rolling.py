@@ -214,7 +214,7 @@ class Rolling:
         wanted = targets(reading, start + floor)
         if wanted:
             self._say(order(reading, wanted, by_hand=by_hand)[1])
-        while wanted := targets(await self._look(), start + floor):
+        while wanted := targets(await self._observed(), start + floor):
             await self._replace(wanted, start, by_hand=by_hand)
         if not by_hand:
             await self._patch(released(self._document))
@@ -222,8 +222,12 @@ class Rolling:
         return f"{names}." if self._replaced else "No member had to be replaced."
 
     async def _observed(self) -> Snapshot:
-        """The controller has seen the change, so that its newest revision is the one that is meant."""
-        return await self._until("the controller to see the change", lambda r: seen_by_controller(r.statefulset))
+        """Wait for a successful read in which the controller has observed the latest change.
+
+        Only such a read shows which pods are outdated, and so whether the partition may be released.
+        """
+        what = "the controller to see the change"
+        return await self._until(what, lambda r: not r.failed and seen_by_controller(r.statefulset))
 
     async def _replace(self, wanted: Sequence[Member], start: int, *, by_hand: bool) -> None:
         """One member: gate, let go, gone and back, and serving for a while."""

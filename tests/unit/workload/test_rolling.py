@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import itertools
 from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.workload.world import NEW, World
+from tests.unit.workload.world import NEW, World, _Cluster
 from zktui.core.kube import Lease
 from zktui.core.ports import Refused, Unanswered
 from zktui.core.zookeeper import MemberReport, Mode
@@ -63,6 +64,25 @@ async def test_a_member_that_does_not_come_back_is_the_last_that_went() -> None:
     assert (end.status, end.left) == (Status.BLOCKED, ("zk-0", "zk-1"))
     assert "in vain for zk-2 to be back" in end.message
     assert (world.partition, world.annotations[HELD_ANNOTATION]) == (2, "0")
+
+
+@pytest.mark.parametrize("request_name", ["statefulset", "pods"])
+async def test_a_failed_read_never_releases_the_partition_early(monkeypatch, request_name: str) -> None:
+    """Fail each read in turn. A failed read lists no outdated pods, which must not count as a finished update."""
+    send = getattr(_Cluster, request_name)
+    for failing in itertools.count():
+        calls = itertools.count()
+
+        async def fail_once(self, *args, calls=calls, failing=failing):
+            return Unanswered("timed out", self.world.time) if next(calls) == failing else await send(self, *args)
+
+        monkeypatch.setattr(_Cluster, request_name, fail_once)
+        world = World()
+        end, _ = await roll(world, dwell=2.0)
+        assert (end.status, end.replaced) == (Status.DONE, ("zk-2", "zk-1", "zk-0")), f"read {failing} failed"
+        assert world.partitions[-2:] == [0, 0]
+        if next(calls) <= failing:
+            break
 
 
 async def test_nobody_goes_while_the_others_are_no_quorum() -> None:
