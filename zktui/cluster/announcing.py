@@ -33,7 +33,9 @@ class EventWriter:
     async def announce(self, notice: Notice) -> Reply[str]:
         body = _body(notice, self._transport.clock.wall())
         path = CORE + path_of("namespaces", notice.namespace or HOME, "events")
-        call = self._workers.submit(lambda: self._transport.change("POST", path, body, _name_of))
+        call = self._workers.submit(
+            lambda: self._transport.change("POST", path, body, _name_of, retry_unauthorized=True)
+        )
         return await asyncio.shield(call)
 
     def close(self) -> None:

@@ -6,6 +6,7 @@ import asyncio
 import ipaddress
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any, TypeVar, cast
 
 import msgspec
@@ -194,11 +195,13 @@ class KubeCluster:
         if annotations:
             metadata["annotations"] = dict(annotations)
         body = {"metadata": metadata, "spec": {"unschedulable": True if unschedulable else None}}
-        return await self._patch_node(node, body, f"cordon={unschedulable} of node {node.name}")
+        return await self._patch_node(
+            node, body, f"cordon={unschedulable} of node {node.name}", retry_unauthorized=True
+        )
 
     async def annotate_node(self, node: Node, annotations: Mapping[str, str | None]) -> Reply[Node]:
         body = {"metadata": {"uid": node.uid, "annotations": dict(annotations)}}
-        return await self._patch_node(node, body, f"annotations of node {node.name}")
+        return await self._patch_node(node, body, f"annotations of node {node.name}", retry_unauthorized=True)
 
     async def taint_node(
         self,
@@ -310,9 +313,12 @@ class KubeCluster:
         self._kept.note(_key(resource, namespace), Listed(cast("tuple[Fact, ...]", items), version, reply.at))
         return Answer(items, reply.at)
 
-    async def _patch_node(self, node: Node, body: object, what: str, kind: str = MERGE_PATCH) -> Reply[Node]:
+    async def _patch_node(
+        self, node: Node, body: object, what: str, kind: str = MERGE_PATCH, *, retry_unauthorized: bool = False
+    ) -> Reply[Node]:
         path, decode = NODES.path(name=node.name), _decoder(wire.Node, decoding.node)
-        return self._noted(await self._change(what, lambda: self._transport.change("PATCH", path, body, decode, kind)))
+        send = partial(self._transport.change, "PATCH", path, body, decode, kind, retry_unauthorized=retry_unauthorized)
+        return self._noted(await self._change(what, send))
 
     def _noted(self, reply: Reply[Node]) -> Reply[Node]:
         if isinstance(reply, Answer):

@@ -150,8 +150,14 @@ class Transport:
         decode: Callable[[bytes], T],
         content_type: str = JSON,
         query: Query | None = None,
+        *,
+        retry_unauthorized: bool = False,
     ) -> Reply[T]:
-        """Send a change, exactly once. A reply that can't be read is Unanswered: something was done."""
+        """Send a change, exactly once. A reply that can't be read is Unanswered: something was done.
+
+        With `retry_unauthorized`, a change that was rejected with a 401 is sent again with renewed credentials. Do not
+        use it for a change that stops pods: the checks before it may be out of date once a login has finished.
+        """
         timeout = self.timeouts.connect, self.timeouts.change
         at = self.clock.now()
         try:
@@ -161,8 +167,8 @@ class Transport:
             return outcomes.unanswered(error, at, self.access.server)
         except ZktuiError as error:
             return Unanswered(str(error), at, sent=False)
-        if response.status == 401:
-            self.access.renew()
+        if response.status == 401 and self.access.renew() and retry_unauthorized:
+            return self.change(method, path, body, decode, content_type, query)
         return self._judge(response, data, decode, at, change=True)
 
     def insist(

@@ -6,15 +6,18 @@ import os
 import stat
 import threading
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 from aiohttp import web
 
-from tests.unit.cluster.apiserver import ApiServer, always, node, refusal
+from tests.unit.cluster.apiserver import ANY, ApiServer, always, node, refusal
 from tests.unit.cluster.conftest import QUICK, SECURE
+from tests.unit.cluster.test_announcing import ON_NODE
 from zktui.cluster.connect import Connection, connect
 from zktui.cluster.transport import Timeouts
+from zktui.core.kube import PodKey, Taint
 from zktui.core.ports import Answer
 from zktui.errors import ConnectionFailed, CredentialsRefused, UsageError, ZktuiError
 
@@ -179,6 +182,47 @@ async def test_a_401_loads_the_credentials_anew_and_asks_again(server: ApiServer
     assert isinstance(await connection.cluster.node("a"), Answer)
     assert len(server.seen) == 2
     connection.close()
+
+
+@SECURE
+@pytest.mark.parametrize(
+    ("change", "resent"),
+    [
+        ("cordon", True),
+        ("uncordon", True),
+        ("annotation", True),
+        ("event", True),
+        ("eviction", False),
+        ("taint", False),
+    ],
+)
+async def test_only_a_change_that_stops_no_pod_is_resent_after_a_401(server, tmp_path, change, resent) -> None:
+    token = tmp_path / "token"
+    token.write_text("old")
+
+    async def handler(request: web.Request) -> web.StreamResponse:
+        if request.headers["Authorization"] != "Bearer new":
+            token.write_text("new")
+            return refusal(401, "Unauthorized", "expired")
+        return web.json_response(node("a"))
+
+    server.on("GET", ANY, always(node("a")))
+    server.on("PATCH", ANY, handler)
+    server.on("POST", ANY, handler)
+    with closing(opened(server.kubeconfig(tmp_path, f"{{tokenFile: '{token}'}}"))) as connection:
+        cluster = connection.cluster
+        target = (await cluster.node("a")).value
+        send = {
+            "cordon": lambda: cluster.cordon(target, True),
+            "uncordon": lambda: cluster.cordon(target, False),
+            "annotation": lambda: cluster.annotate_node(target, {"a": "b"}),
+            "event": lambda: connection.announcer.announce(ON_NODE),
+            "eviction": lambda: cluster.evict(PodKey("zoo", "zk-0", "uid-0")),
+            "taint": lambda: cluster.taint_node(target, Taint("out", "NoExecute")),
+        }
+        assert isinstance(await send[change](), Answer) is resent
+    tokens = [request.headers["Authorization"] for request in server.seen[1:]]
+    assert tokens == (["Bearer old", "Bearer new"] if resent else ["Bearer old"])
 
 
 async def test_impersonation_is_passed_on(server: ApiServer, tmp_path: Path) -> None:
