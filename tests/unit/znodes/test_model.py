@@ -313,3 +313,16 @@ def test_commands_do_what_their_plan_says(server, tmp_path, capfd, data):
 @given(st.data())
 def test_commands_do_what_their_plan_says_with_new_seeds(server, tmp_path, capfd, data):
     play(server, tmp_path, capfd, data)
+
+
+def test_a_plan_shows_every_warning_about_one_znode(server, tmp_path, capfd):
+    run, file = Terminal(server, tmp_path, capfd, user=""), str(tmp_path / "export")
+    server.create("/queue", b"L" * (DEFAULT_MAX_BUFFER - 20 - len("/queue")))
+    server.create("/queue/q-0000005000")
+    try:
+        assert run("export", "/queue", "--file", file).code == 0
+        plan = run("import", "/longer-name", file, "--plan", "-o", "json").documents[-1]
+    finally:
+        server.witness.delete("/queue", recursive=True)
+    assert "sequence counter" in plan["warnings"]["/longer-name"]
+    assert "jute.maxbuffer" in plan["warnings"]["/longer-name"]

@@ -36,6 +36,15 @@ class PathNotes:
                 self.listed[path] = text
 
 
+class CombinedNotes(PathNotes):
+    """Keeps every distinct note about a listed znode, so that the first one cannot hide the others."""
+
+    def add(self, path: str, text: str) -> None:
+        super().add(path, text)
+        if path in self.listed and text not in self.listed[path]:
+            self.listed[path] += f"; {text}"
+
+
 class NotesByCause(PathNotes):
     """Notes with a few fixed texts. Each is counted separately, so that a frequent one cannot hide the others."""
 
@@ -109,7 +118,7 @@ class Plan:
         """Created znodes that undo cannot remove."""
         self.denials = PathNotes()
         """Operations that an ACL seems to forbid. The server decides: it may have ACL checks turned off."""
-        self.warnings = PathNotes()
+        self.warnings = CombinedNotes()
         self.blocker: ChangeRefused | ZnodeError | None = None
         self.failure: ZnodeError | None = None
         """An error that the server is certain to return."""
