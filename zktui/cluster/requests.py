@@ -52,7 +52,8 @@ READ_LIMIT = 30.0
 class KubeCluster:
     """Fulfils `core.ports.Cluster`. One event loop at a time.
 
-    A change is sent once, and cancelling the task that awaits it does not stop it: `unclaimed` tells what became of it.
+    A change is sent once, except that a cordon, uncordon or node annotation is resent after a 401. Cancelling the task
+    that awaits a change does not stop it: `unclaimed` returns its outcome.
     """
 
     def __init__(

@@ -1,8 +1,8 @@
 """HTTP to the API server: single calls with an outcome that is a value, paged lists, and streams that can be closed.
 
-All of it blocks and is called from threads. The client's own retries are off: a change is sent exactly once. A read is
-repeated after a 401 with renewed credentials, on a fresh connection when a kept one proved dead, and, where its asker
-has patience, for as long as a busy server asks for that.
+Every call blocks, and is made from a thread. The client's own retries are off, and a change whose outcome is unknown is
+never sent again. A read is retried after a 401 with renewed credentials, after a pooled connection proves dead, and,
+given a `Patience`, when a busy server asks for a retry.
 """
 
 from __future__ import annotations
@@ -153,7 +153,7 @@ class Transport:
         *,
         retry_unauthorized: bool = False,
     ) -> Reply[T]:
-        """Send a change, exactly once. A reply that can't be read is Unanswered: something was done.
+        """Send a change once. A reply that can't be read is Unanswered: something was done.
 
         With `retry_unauthorized`, a change that was rejected with a 401 is sent again with renewed credentials. Do not
         use it for a change that stops pods: the checks before it may be out of date once a login has finished.
