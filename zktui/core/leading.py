@@ -21,7 +21,7 @@ def leads_unsaid(pods: Sequence[Pod], reports: Mapping[str, MemberReport]) -> bo
     """Followers tell that somebody leads, nobody says so of itself, and one says what a leader that serves no clients
     says."""
     mine = [reports[pod.uid] for pod in pods if pod.uid in reports]
-    modes = {report.mode for report in mine}
+    modes = {report.mode for report in mine if not report.separate}
     led = any(report.mode is Mode.FOLLOWER and report.leader_at is not None for report in mine)
     return led and Mode.LOOKING in modes and modes.isdisjoint(_SAY)
 

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from zktui.core.kube import Pod
 from zktui.core.leading import with_leader
+from zktui.core.standalone import mark_standalone
 from zktui.core.text import listed
 from zktui.core.votes import fewest, in_words, left, majority, quorum
 from zktui.core.zookeeper import Count, EnsembleConfig, Member, MemberReport, Mode, Server, Zxid
@@ -317,7 +318,7 @@ def _without_config(members: Sequence[Member], now: float) -> Quorum:
     standalone = [m for m in members if m.report.mode is Mode.STANDALONE and m.report.fresh(now)]
     if len(members) == 1 and standalone:
         return Quorum(Health.QUORUM, 1, 1, members[0].pod.name, _epoch(standalone[0].report.zxid))
-    if members and all(heard(m.report, now) and not m.report.serving(now) for m in members):
+    if members and all(heard(m.report, now) and not m.report.mode.serving for m in members):
         return Quorum(Health.NO_QUORUM, 0, 0, why="no member leads")
     return Quorum(Health.UNKNOWN, 0, 0, why="the running configuration has not been read")
 
@@ -337,7 +338,7 @@ def lag(member: MemberReport, leader: MemberReport | None) -> int | None:
     On an idle ensemble after an election the leader shows the new epoch with counter 0 and a healthy follower the old
     epoch for as long as nobody writes (seen on ZooKeeper 3.9.4).
     """
-    if leader is None or member.zxid is None or leader.zxid is None or not member.mode.serving:
+    if leader is None or member.zxid is None or leader.zxid is None or not member.has_serving_role:
         return None
     if member.pod == leader.pod:
         return 0
@@ -367,7 +368,7 @@ def members_of(
     pods: Sequence[Pod], reports: Mapping[str, MemberReport], config: EnsembleConfig | None
 ) -> tuple[Member, ...]:
     """Join pods, answers and configuration into members, in the order of the pods."""
-    reports = with_leader(pods, reports, config)
+    reports = with_leader(pods, mark_standalone(pods, reports, config), config)
     found = {pod.uid: reports.get(pod.uid) or MemberReport(pod.key, float("-inf")) for pod in pods}
     leader = next((r for r in found.values() if r.mode is Mode.LEADER), None)
     servers = config.servers_of(pods) if config is not None else {}

@@ -107,6 +107,13 @@ class MemberReport(Struct, frozen=True):
     """Seconds by which its figures can be older than its role, for which alone a quiet member is asked each time."""
     leader_at: float | None = None
     """When a `sync` left through this follower that its leader answered; asked only while no leader is heard itself."""
+    separate: bool = False
+    """The server runs standalone although its ensemble has other voters. `core.quorum.members_of` sets this."""
+
+    @property
+    def has_serving_role(self) -> bool:
+        """Whether the server served its ensemble when it answered, however long ago that was."""
+        return self.mode.serving and not self.separate
 
     def age(self, now: float) -> float:
         return max(0.0, now - self.at)
@@ -119,7 +126,7 @@ class MemberReport(Struct, frozen=True):
         return self.serving(now) and self.leader_at is not None and now - self.leader_at <= EVIDENCE_MAX_AGE
 
     def serving(self, now: float) -> bool:
-        return self.mode.serving and self.fresh(now)
+        return self.has_serving_role and self.fresh(now)
 
 
 class MemberSessions(Struct, frozen=True):

@@ -60,7 +60,7 @@ class Snapshot(Struct, frozen=True):
         return next((m for m in self.members if m.pod.name == name), None)
 
     def serving(self, member: Member) -> bool:
-        return member.report.mode.serving and not member.pod.terminating
+        return member.report.has_serving_role and not member.pod.terminating
 
     def well(self, member: Member) -> bool:
         """Ready, and serving by its own answer."""

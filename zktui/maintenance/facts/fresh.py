@@ -139,8 +139,8 @@ class Facts(Struct, frozen=True):
 
     def leader(self, ensemble: Ensemble) -> MemberReport | None:
         """The report of the one member that says it leads; None when there is none or more than one."""
-        mine = [self.reports[p.uid] for p in self.members_pods(ensemble) if p.uid in self.reports]
-        leaders = [r for r in mine if r.mode in (Mode.LEADER, Mode.STANDALONE)]
+        reports = [member.report for member in self.members(ensemble)]
+        leaders = [r for r in reports if r.mode in (Mode.LEADER, Mode.STANDALONE) and not r.separate]
         return leaders[0] if len(leaders) == 1 else None
 
     def budgets_in(self, namespace: str) -> Reading[tuple[Budget, ...]]:

@@ -280,7 +280,7 @@ def _unsynced(facts: Facts, ensemble: Ensemble, voters: set[int], now: float) ->
 def _may_serve(member: Member) -> bool:
     """It says so; or we can't hear it, and its kubelet can: the others may well hear it, too."""
     mode = member.report.mode
-    return mode.serving or (mode in (Mode.SILENT, Mode.UNKNOWN) and member.pod.ready)
+    return member.report.has_serving_role or (mode in (Mode.SILENT, Mode.UNKNOWN) and member.pod.ready)
 
 
 def _spare(options: Options, voters: int) -> int:

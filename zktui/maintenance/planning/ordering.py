@@ -99,7 +99,7 @@ def elections_of(facts: Facts, ensembles: Sequence[Ensemble], evicted: Sequence[
             continue
         ensemble, members = home[uid]
         leader, config = leads.get(ensemble.key), facts.config(ensemble)
-        others = [m for m in members if m.pod.uid != uid and m.myid is not None and m.report.mode.serving]
+        others = [m for m in members if m.pod.uid != uid and m.myid is not None and m.report.has_serving_role]
         if leader == uid:
             able = [m for m in others if m.server is None or m.server.group is None or m.server.weight]
             leads[ensemble.key] = max(able, key=lambda m: m.myid or 0).pod.uid if able else ""

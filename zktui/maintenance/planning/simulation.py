@@ -71,7 +71,7 @@ class Simulation:
         for listed in self.facts.budgets.values():
             self._allowed.update((budget.uid, budget.allowed) for budget in listed.value or ())
         for ensemble in self.ensembles:
-            self._serving[ensemble.key] = {m.pod.uid for m in self._voters(ensemble) if m.report.mode.serving}
+            self._serving[ensemble.key] = {m.pod.uid for m in self._voters(ensemble) if m.report.has_serving_role}
         for name in self.order:
             read = self.facts.node.get(name)
             self.visits[name] = self._visit(name) if read is not None and read.value is not None else Visit()

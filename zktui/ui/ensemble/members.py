@@ -47,7 +47,7 @@ NOT_TOLD = "–"
 
 def role_piece(member: Member, now: float) -> Piece:
     """The role with its mark; with a question mark once the answer is too old to count."""
-    mark, tone = MARKS[member.role]
+    mark, tone = ("✗", Tone.BLOCKED) if member.report.separate else MARKS[member.role]
     if not stands(member.report, now):
         return Piece(f"? {member.role}", Tone.STALE)
     return Piece(f"{mark} {member.role}", tone)
