@@ -19,6 +19,8 @@ class Channels(Protocol):
     """To be sent back; anyone who sends them takes them out."""
     ended: bool
     """The far end has closed all of them in order."""
+    closed: set[int]
+    """The channels that the far end has closed one by one, which only SPDY can do."""
     confirmed: float | None
     """When the answer to `ask` came."""
 
@@ -45,6 +47,7 @@ class Messages:
     def __init__(self) -> None:
         self.replies = bytearray()
         self.ended = False
+        self.closed: set[int] = set()
         self.confirmed: float | None = None
         self._reader = FrameReader()
 

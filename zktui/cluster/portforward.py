@@ -39,6 +39,11 @@ TUNNEL = Way("WebSocket", ("SPDY/3.1+portforward.k8s.io",))
 WAYS = (Way("WebSocket", ("v4.channel.k8s.io",)), TUNNEL, Way("SPDY", ("portforward.k8s.io",)))
 HEARD = 0.2
 """Seconds until the pod's side knows that a connection has ended, at most: until then it counts it."""
+ERROR_WAIT = 0.5
+"""Seconds to wait for the error stream after an empty data stream was closed.
+
+Over SPDY, containerd closes the data stream first and only then writes "connection refused" to the error stream.
+"""
 
 
 @dataclass(slots=True)
@@ -153,7 +158,7 @@ def _channels(way: Way, port: int) -> Channels:
         return Numbered(announced=True)
     from zktui.cluster.streams import Streams, Tunnelled  # noqa: PLC0415 - rare
 
-    streams = Streams({ERROR: "error", DATA: "data"}, {"port": str(port), "requestid": "0"}, DATA)
+    streams = Streams({ERROR: "error", DATA: "data"}, {"port": str(port), "requestid": "0"}, DATA, ERROR)
     return Tunnelled(streams) if way is TUNNEL else streams
 
 
@@ -173,12 +178,16 @@ class _Link:
     remote_ended: bool = False
     local_ended: bool = False
     dead: bool = False
+    deadline: float | None = None
+    """When to stop waiting for the error stream. It is set only while that stream is awaited."""
 
     def __post_init__(self) -> None:
         self.to_remote += self.channels.begin()
 
     def serve(self) -> None:
         self._from_remote()
+        if self.deadline is not None and time.monotonic() >= self.deadline:
+            self._end("")
         self._flush_local()
         self._from_local()
         self._flush_remote()
@@ -209,11 +218,16 @@ class _Link:
         self.to_remote += self.channels.replies
         self.channels.replies.clear()
         self.fate.confirmed = self.channels.confirmed
-        if self.channels.ended:
+        if self.channels.ended or (self.had_data and DATA in self.channels.closed):
             self._end("")
+        elif DATA in self.channels.closed and self.deadline is None and not self.remote_ended:
+            self.deadline = time.monotonic() + ERROR_WAIT
 
     def _end(self, why: str, *, lost: bool = False) -> None:
         self.remote_ended = True
+        self.deadline = None
+        if lost and DATA in self.channels.closed:
+            return  # The pod's side had already closed the connection in order.
         if why and not self.had_data and not self.fate.why:
             self.fate.why, self.fate.lost = why, lost
 

@@ -6,6 +6,7 @@ import contextlib
 import selectors
 import socket
 import threading
+import time
 from collections import deque
 from collections.abc import Iterable
 from typing import Protocol
@@ -20,6 +21,8 @@ class Link(Protocol):
 
     dead: bool
     """There is nothing left to do."""
+    deadline: float | None
+    """When (`time.monotonic`) the link must be served even if neither socket is ready."""
 
     def serve(self) -> None:
         """Move what can be moved now."""
@@ -74,12 +77,14 @@ class Pump:
         links: set[Link] = set()
         while not self._closed:
             ready: set[Link] = set()
-            for key, _ in selector.select():
+            timed = {link: link.deadline for link in links if link.deadline is not None}
+            for key, _ in selector.select(min(timed.values()) - time.monotonic() if timed else None):
                 if key.data is None:
                     with contextlib.suppress(BlockingIOError):
                         wakened.recv(4096)
                 else:
                     ready.add(key.data)
+            ready.update(link for link, deadline in timed.items() if deadline <= time.monotonic())
             while self._new:
                 link = self._new.popleft()
                 links.add(link)

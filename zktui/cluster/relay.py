@@ -28,6 +28,7 @@ class _Relay:
 
     def __init__(self, secure: ssl.SSLSocket, far: socket.socket) -> None:
         self.dead = False
+        self.deadline: float | None = None
         self._ways = ((secure, bytearray(), far), (far, bytearray(), secure))
 
     def serve(self) -> None:

@@ -14,18 +14,19 @@ _PING = 1
 
 
 class Streams:
-    """SPDY/3.1. `kinds` are the streams' types by channel; when `whole` has ended, so has everything."""
+    """SPDY/3.1. `kinds` are the streams' types by channel. The exchange ends once all `required` ones are closed."""
 
-    def __init__(self, kinds: Mapping[int, str], headers: Mapping[str, str], whole: int) -> None:
+    def __init__(self, kinds: Mapping[int, str], headers: Mapping[str, str], *required: int) -> None:
         self.replies = bytearray()
         self.ended = False
+        self.closed: set[int] = set()
         self.confirmed: float | None = None
         self._framer = spdy.Framer()
         self._headers = headers
         self._kinds = kinds
         self._streams = {channel: 2 * place + 1 for place, channel in enumerate(kinds)}
         self._channels = {stream: channel for channel, stream in self._streams.items()}
-        self._whole = self._streams[whole]
+        self._required = frozenset(required)
 
     def begin(self) -> bytes:
         return b"".join(
@@ -48,8 +49,9 @@ class Streams:
             elif each.kind in (spdy.DATA, spdy.SYN_REPLY, spdy.RST_STREAM) and each.stream in self._channels:
                 if each.data:
                     found.append((self._channels[each.stream], each.data))
-                if each.stream == self._whole and (each.last or each.kind == spdy.RST_STREAM):
-                    self.ended = True
+                if each.last or each.kind == spdy.RST_STREAM:
+                    self.closed.add(self._channels[each.stream])
+                    self.ended = self._required <= self.closed
         return found
 
     def pack(self, channel: int, data: bytes) -> bytes:
@@ -78,6 +80,7 @@ class Tunnelled(Messages):
             self.replies += frame(BINARY, bytes(self._streams.replies))
             self._streams.replies.clear()
         self.confirmed = self._streams.confirmed
+        self.closed = self._streams.closed
         self.ended = self.ended or self._streams.ended
         return found
 

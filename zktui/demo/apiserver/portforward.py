@@ -33,6 +33,8 @@ NO_PORT = 'query parameter "port" is required'
 CHUNK = 64 * 1024
 OTHER_DIRECTION_SECONDS = 1.0
 """For a client that says nothing more and stays; it has no way to close its direction alone."""
+ERROR_DELAY_SECONDS = 0.01
+"""Over SPDY, containerd closes the data stream before it reports an error. The pause keeps the two frames apart."""
 
 
 def wanted_ports(request: web.Request) -> list[int]:
@@ -227,11 +229,12 @@ class _Pairs:
                 why = _refused(port, refused)
             else:
                 await _copy(data, reader, writer)
+            await data.close()
             if error is not None:
                 if why:
+                    await asyncio.sleep(ERROR_DELAY_SECONDS)
                     await error.write(_failure(self._pod, port, why))
                 await error.close()
-            await data.close()
 
 
 async def _copy(data: spdy.Stream, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
