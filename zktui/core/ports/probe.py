@@ -62,6 +62,8 @@ class ProbeSummary(Struct, frozen=True):
     """By namespace and pod name."""
     gaps: tuple[ProbeGap, ...] = ()
     """Those of more than 0.3 s, oldest first, with those that last; bounded."""
+    off: str = ""
+    """A sentence that says which members get no session because of their connection limit. Usually it is empty."""
 
 
 class Probe(Protocol):
