@@ -9,13 +9,12 @@ import time
 from collections import deque
 from collections.abc import AsyncIterator, Iterator
 from datetime import UTC, datetime
-from itertools import chain
 from pathlib import Path
 
 from zktui.demo.node.runtime import LogOptions
 
 LIMIT = 8 << 20
-"""Bytes of one file; when it is full it becomes the older of the two that are kept."""
+"""Bytes of one file; when it is full it is rotated. Like the kubelet, `read` never serves a rotated file."""
 
 
 def rfc3339_nano(nanoseconds: int) -> str:
@@ -41,14 +40,22 @@ class ContainerLog:
         """Add one line, given without its end; it is lost where the disk is full, as on a node."""
         self._latest = max(time.time_ns(), self._latest + 1)
         if self._size > self._limit:
-            self._file.close()
-            self._path.replace(self._older)
-            self._file, self._size = self._path.open("wb", buffering=0), 0
-            self._turns += 1
+            self.rotate()
         entry = rfc3339_nano(self._latest).encode() + b" " + line + b"\n"
         with contextlib.suppress(OSError):
             self._size += self._file.write(entry)
         self._wake()
+
+    def rotate(self) -> None:
+        """Start a new file. Only readers that already follow the log get the rest of the old one."""
+        self._file.close()
+        self._path.replace(self._older)
+        self._file, self._size = self._path.open("wb", buffering=0), 0
+        self._turns += 1
+
+    def exists(self) -> bool:
+        """Return False once the container has been removed."""
+        return self._path.exists()
 
     def close(self) -> None:
         """The container has ended: anyone who follows gets the rest and then the end."""
@@ -68,10 +75,8 @@ class ContainerLog:
         self._news = asyncio.Event()
 
     def _stored(self) -> Iterator[bytes]:
-        """All entries written until now, however long the reader takes."""
-        older = self._older.read_bytes() if self._older.exists() else b""
-        current = self._path.read_bytes() if self._path.exists() else b""
-        return chain(io.BytesIO(older), io.BytesIO(current))
+        """Return the entries that the current file holds now, however long the reader takes."""
+        return io.BytesIO(self._path.read_bytes() if self.exists() else b"")
 
     async def read(self, options: LogOptions) -> AsyncIterator[bytes]:
         """The chosen lines with their ends; ``tail`` counts among those that ``since`` lets through."""

@@ -86,6 +86,7 @@ class ContainerRunner:
         self._killed_by_probe = False
         self.log: ContainerLog | None = None
         self.previous_log: ContainerLog | None = None
+        """The log of the container in `lastState`. During CrashLoopBackOff, this is the same as `log`."""
         self.running: Container | None = None
         self.done = False
 
@@ -159,7 +160,7 @@ class ContainerRunner:
     async def _back_off(self, pause: float) -> None:
         pod = f"{name_of(self._pod)}_{namespace_of(self._pod)}({meta(self._pod)['uid']})"
         words = f"back-off {pause:.0f}s restarting failed container={self.name} pod={pod}"
-        self._last = self._state if "terminated" in self._state else self._last
+        self._move_to_last_state()
         self._state = {"waiting": {"reason": "CrashLoopBackOff", "message": words}}
         self._event("BackOff", f"Back-off restarting failed container {self.name} in pod {pod}", "Warning")
         self._changed()
@@ -168,9 +169,8 @@ class ContainerRunner:
 
     async def _run_once(self) -> int | None:
         """One run from start to end; None when it can't be started at all."""
-        if "terminated" in self._state:
-            self._last, self._restarts = self._state, self._restarts + 1
-        elif self._last:
+        self._move_to_last_state()
+        if self._last:
             self._restarts += 1
         main = await self._begin()
         if main is None:
@@ -186,8 +186,15 @@ class ContainerRunner:
         reason = "Completed" if code == 0 else "Error"
         ended = {"exitCode": code, "reason": reason, "startedAt": begun, "finishedAt": now(), "containerID": self._id}
         self._state = {"terminated": ended}
+        if self.previous_log is not None:
+            self.previous_log.delete()  # The kubelet keeps only one dead container.
         self._changed()
         return code
+
+    def _move_to_last_state(self) -> None:
+        """Make a terminated container the previous one."""
+        if "terminated" in self._state:
+            self._last, self.previous_log = self._state, self.log
 
     async def _begin(self) -> Child | None:
         """The started process; None when the container is stopped before there can be one."""
@@ -309,10 +316,9 @@ class ContainerRunner:
         )
 
     def _turn_log(self) -> None:
-        """A new log; the one before it is kept, older ones are not."""
-        if self.previous_log is not None:
-            self.previous_log.delete()
-        self.previous_log = self.log
+        """Start a new log, and drop that of an attempt that could not start."""
+        if self.log is not None and self.log is not self.previous_log:
+            self.log.delete()
         folder = self._host.root / "logs" / meta(self._pod)["uid"] / self.name
         self.log = ContainerLog(folder / f"{self._restarts}.log")
 

@@ -168,6 +168,12 @@ class Kubelet:
         if log is None:
             words = f'container "{runner.name}" in pod "{pod}" is waiting to start: ContainerCreating'
             raise errors.bad_request(words)
+        if not log.exists():
+            # The kubelet has sent status 200 by now, so its error becomes the body, without a timestamp or a newline.
+            status = runner.status()
+            container = child(status, "lastState", "terminated") if options.previous else status
+            yield f"unable to retrieve container logs for {container.get('containerID', '')}".encode()
+            return
         async for chunk in log.read(options):
             yield chunk
 
