@@ -60,6 +60,8 @@ class Episode:
     """How many members served right before it."""
     epochs: int
     """By how much the epoch was greater right after it than before: elections that it held."""
+    open: bool = False
+    """True if it had not ended at the last look."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,12 +72,14 @@ class Writes:
     unanswered: int
     """Those that ended with an error: they may have happened or not, and nobody was promised anything."""
     longest_gap: float
-    """Most seconds from one acknowledged write to the next."""
+    """Most seconds from one acknowledged write to the next, or to the end if none followed."""
     gap_begins: float
     lost: Mapping[str, Sequence[str]] = field(default_factory=dict[str, Sequence[str]])
     """Member to the acknowledged writes that it does not have after a sync."""
     unchecked: tuple[str, ...] = ()
     """Members through which nothing could be read at the end."""
+    gap_open: bool = False
+    """True if the longest gap had not ended when the client stopped."""
 
     @property
     def kept(self) -> bool:
@@ -196,6 +200,7 @@ def _episode(looks: Sequence[Look], first: int, end: int, members: int) -> Episo
         without_leader=sum(span for look, span in spans if not look.leaders),
         serving_before=looks[first - 1].serving if first else 0,
         epochs=max(after) - max(before) if before and after else 0,
+        open=_troubled(looks[end], members),
     )
 
 

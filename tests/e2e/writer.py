@@ -43,10 +43,13 @@ class Writer:
         self._thread = threading.Thread(target=self._write, name="writer", daemon=True)
         self._acknowledged: list[tuple[float, str]] = []
         self._unanswered: list[str] = []
+        self._started_at = 0.0
+        self._ended_at = 0.0
 
     def start(self) -> None:
         self._client.start(timeout=DEADLINE)
         self._client.create(self.root)
+        self._started_at = time.monotonic()
         self._thread.start()
 
     def known(self, hosts: Iterable[str]) -> None:
@@ -60,6 +63,7 @@ class Writer:
 
     def stop(self) -> None:
         """No more writes; returns when the last one has ended."""
+        self._ended_at = time.monotonic()
         self._stopping.set()
         self._thread.join(PATIENCE)
 
@@ -95,8 +99,8 @@ class Writer:
             self._remove()
         self._client.stop()
         self._client.close()
-        gap, begins = self._longest_gap()
-        return Writes(len(promised), len(self._unanswered), gap, begins, lost, tuple(unchecked))
+        gap, begins, is_open = find_longest_gap(self._started_at, [at for at, _ in self._acknowledged], self._ended_at)
+        return Writes(len(promised), len(self._unanswered), gap, begins, lost, tuple(unchecked), is_open)
 
     def _remove(self) -> None:
         # Each waited for with a limit: without one, kazoo waits as long as there is no server.
@@ -105,10 +109,12 @@ class Writer:
             removal.get(timeout=DEADLINE)
         self._client.delete_async(self.root).get(timeout=DEADLINE)
 
-    def _longest_gap(self) -> tuple[float, float]:
-        """Its seconds, and when it began (monotonic)."""
-        times = [at for at, _ in self._acknowledged]
-        return max(((b - a, a) for a, b in itertools.pairwise(times)), default=(0.0, 0.0))
+
+def find_longest_gap(started: float, acknowledged: Sequence[float], ended: float) -> tuple[float, float, bool]:
+    """Return the longest time without an acknowledged write, when it began, and whether it was open at the end."""
+    times = [started, *acknowledged]
+    closed = [(later - earlier, earlier, False) for earlier, later in itertools.pairwise(times)]
+    return max([*closed, (ended - times[-1], times[-1], True)])
 
 
 def _children(host: str, path: str, options: Mapping[str, Any]) -> set[str] | None:
