@@ -125,6 +125,8 @@ def _compared(inventory: Inventory, told: Mapping[str, Known[Settings]], what: s
             yield Evidence(member, Result.UNKNOWN, f"no {what} in it: it was not understood")
         elif differing[member]:
             yield Evidence(member, bad, "; ".join(differing[member].values()))
+        elif len(read) == 1 < len(told):
+            yield Evidence(member, Result.UNKNOWN, f"{len(known.value)} {what}; no other member's could be read")
         elif len(read) < len(told):
             yield Evidence(member, Result.PASS, f"{len(known.value)} {what}, the same as those that could be read")
         else:

@@ -233,6 +233,8 @@ def _resolved(inventory: Inventory) -> Check:
                 yield Evidence(pod.name, Result.FAIL, "; ".join(wrong))
             elif unknown:
                 yield Evidence(pod.name, Result.UNKNOWN, unknown[0])
+            elif not any(wanted.get(name.removeprefix("resolve ")) for name in asked):
+                yield Evidence(pod.name, Result.UNKNOWN, "the names resolve, but no pod's address is known to compare")
             else:
                 yield Evidence(pod.name, Result.PASS, f"{len(asked)} names resolve to their pods")
 

@@ -116,6 +116,9 @@ def _lost(inventory: Inventory, what: str, place: Mapping[str, str]) -> Check:
             heard = total - len(there) - len(gone)
             now = f", since {', '.join(gone)} {'does' if len(gone) == 1 else 'do'} not serve now" if gone else ""
             words = f"without {what} {name} ({', '.join(there)}) {heard} of {total} voters are left{now}"
+            if not heard and perhaps:
+                # No answer from any of the others does not mean that none of them is up.
+                words = f"without {what} {name} ({', '.join(there)}) 0 to {len(perhaps)} voters are left"
             if left(everyone, perhaps) < 0:
                 yield Evidence("", bad, f"{words}; {needed} needed")
             elif left(everyone, surely) < 0:
@@ -255,7 +258,10 @@ def _spare(inventory: Inventory) -> Check:
         free = [text(n, "metadata", "name") for n in inventory.nodes.value if _takes(n, inventory)]
         free = [name for name in free if name not in taken]
         words = f"{', '.join(free)} could take one" if free else "every node that takes pods has a member already"
-        found = Evidence("", Result.PASS if free else Result.WARN, words)
+        unscheduled = inventory.ensemble.statefulset.replicas - sum(bool(pod.node) for pod in inventory.pods)
+        if free and len(free) <= unscheduled:
+            words = f"members that are not scheduled yet need {', '.join(free)}, so no node is spare"
+        found = Evidence("", Result.PASS if len(free) > max(0, unscheduled) else Result.WARN, words)
     return Check(
         "nodes.spare",
         Chapter.NODE_FAILURE,

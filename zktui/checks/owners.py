@@ -129,12 +129,12 @@ def mending(inventory: Inventory, subject: str) -> str:
 
 
 def still_needed(inventory: Inventory, check: Check) -> tuple[str, ...]:
-    """The check's lines without those for objects whose members all pass it."""
+    """The check's lines without those for objects whose members all pass it. One without pods has passed nothing."""
     results = {seen.member: seen.result for seen in check.evidence if seen.member}
     well = [
         crew.owners[0].replace("/", " ")
         for crew in inventory.ensemble.parts
-        if all(results.get(pod.name) is Result.PASS for pod in pods_of(inventory, crew))
+        if {results.get(pod.name) for pod in pods_of(inventory, crew)} == {Result.PASS}
     ]
     return tuple(line for line in check.patch if not any(f" {owner} " in line for owner in well))
 

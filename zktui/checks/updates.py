@@ -31,6 +31,8 @@ def update(inventory: Inventory) -> Check:
                 yield Evidence("", Result.UNKNOWN, found.why)
             elif crew.maker is None:
                 yield _held(crew, found.value, several=len(crews) > 1)
+                if crew.statefulset.replicas and not pods_of(inventory, crew):
+                    yield Evidence("", Result.UNKNOWN, f"{crew.owners[0]} has no pods whose revision could be checked")
                 yield from (
                     _revision(pod, text(found.value, "status", "updateRevision")) for pod in pods_of(inventory, crew)
                 )
