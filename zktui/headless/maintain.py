@@ -227,7 +227,7 @@ class _Attendant:
             self._printed = event.seq
             if self._jsonl:
                 say_json(to_json(event))
-            elif event.kind == "renew":
+            elif event.kind in ("renew", "poll"):
                 continue
             else:
                 say(line(event))

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 
+from zktui.core.quorum import Health
 from zktui.core.text import clock, count, printable
 from zktui.core.view import View
 from zktui.core.zookeeper import Mode
@@ -33,7 +34,8 @@ def sentences(view: View) -> Iterator[str]:
         yield "No ZooKeeper ensemble is in view."
     for each in view.ensembles:
         quorum, name = each.quorum, f"{each.ensemble.namespace}/{each.ensemble.name}"
-        serving = f" {quorum.serving} of {quorum.voters} voters serve." if quorum.voters else ""
+        counted = quorum.voters and quorum.health is not Health.UNKNOWN
+        serving = f" {quorum.serving} of {quorum.voters} voters serve." if counted else ""
         yield f"Ensemble {name}: {quorum.phrase()}.{serving}"
         for member in each.members:
             pod, report = member.pod, member.report

@@ -16,6 +16,7 @@ from zktui.headless.console import interrupts
 from zktui.headless.output import say, say_json, table
 from zktui.headless.status import nothing_found, settle
 from zktui.maintenance.model.run import JsonValue
+from zktui.maintenance.report.gaps import list_open_gaps
 from zktui.session import Session
 
 STEP = 0.5
@@ -115,7 +116,7 @@ class _Watch:
         if self._request.output == "jsonl":
             say_json({"kind": "felt", "time": now, **_figures(felt)})
             return
-        lasting = ", ".join(printable(gap.session) for gap in felt.gaps if not gap.found)
+        lasting = ", ".join(printable(gap.session) for gap in list_open_gaps(felt))
         failed = f"{felt.failures} failed" if felt.failures else "none failed"
         words = f"{felt.operations} operations in {span(seconds)}, {failed}, longest gap {felt.longest_gap:.1f} s"
         say(f"{_clock(now)}  {words}{f'; no answer in the session of {lasting}' if lasting else ''}")
@@ -136,7 +137,12 @@ def gap_document(gap: ProbeGap) -> Document:
 
 
 def _figures(felt: ProbeSummary) -> Document:
-    return {"operations": felt.operations, "failures": felt.failures, "longestGap": round(felt.longest_gap, 3)}
+    return {
+        "operations": felt.operations,
+        "failures": felt.failures,
+        "longestGap": round(felt.longest_gap, 3),
+        "openGaps": [gap_document(gap) for gap in list_open_gaps(felt)],
+    }
 
 
 def _conclude(felt: ProbeSummary, request: ProbeRequest) -> None:
@@ -167,6 +173,8 @@ def _conclude(felt: ProbeSummary, request: ProbeRequest) -> None:
     if request.writes:
         header += ["WRITES", "LOST"]
         cells = [[*row, s.refused or str(s.writes), str(s.lost_writes)] for row, s in zip(cells, sessions, strict=True)]
+    for gap in list_open_gaps(felt):
+        say(gap_line(gap))
     say("")
     say(table(header, cells, right=frozenset({2, 3, 4, 5})))
 

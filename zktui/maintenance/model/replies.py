@@ -39,7 +39,7 @@ class Outcome(enum.StrEnum):
     THROTTLED = "throttled"
     """429 by anything else: wait for as long as it says."""
     HELD = "held"
-    """Refused with a cause, or by an admission webhook or policy: told as it is, tried again later."""
+    """Refused with a cause, by an admission webhook or policy, or with a 401: told as it is, tried again later."""
     FORBIDDEN = "forbidden"
     """A permission is missing."""
     BROKEN = "broken"
@@ -77,6 +77,11 @@ def _judge_refusal(reply: Refused, backoff: float) -> Judged:
         asked = reply.retry_after if reply.code == 429 else None
         return Judged(Outcome.HELD, f"denied by {denied[1] or denied[2]}: {words}", asked or 3 * HINT)
     match reply.code:
+        case 401:
+            # The transport has tried to renew the credentials, so the next attempt may succeed.
+            cause = "" if reply.message in ("", "Unauthorized", "HTTP 401") else f": {reply.message.rstrip('.')}"
+            action = "The pod was not evicted. Retrying; if this repeats, log in again"
+            return Judged(Outcome.HELD, f"401, the API server rejected the credentials{cause}. {action}", backoff)
         case 404:
             return Judged(Outcome.GONE, words, 2.0)
         case 409:

@@ -61,6 +61,10 @@ class Seen(Struct, frozen=True):
     leader: str
     reading: tuple[float, float]
     """Monotonic seconds between which the members were asked."""
+    late: bool = False
+    """True if the verdict "no quorum" rests only on polls that timed out."""
+    journaled_at: float = 0.0
+    """When the journal last recorded a poll of this ensemble, in monotonic seconds."""
 
 
 class Good(Struct, frozen=True):

@@ -1,24 +1,29 @@
 """Who served while a run went on, by its journal: elections, and how long an ensemble was without its quorum.
 
 That is known only as exactly as was looked: an outage lasted at least from the first reading that showed it to the last
-one, and at most from the last good one before it to the first good one after it.
+one, and at most from the last good one before it to the first good one after it. An outage that is open when the
+journal ends counts up to the last poll.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from itertools import groupby
+from itertools import groupby, pairwise
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.core.quorum import Health
 from zktui.core.votes import majority
+from zktui.core.zookeeper import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.jsonvalues import number_of, pair_of, text_of
 from zktui.maintenance.model.run import Event
 
 BELOW = "below majority"
 LEADERLESS = "without a leader"
 UNKNOWN = "not known"
+PROVEN_SILENCE = 10.0
+"""Seconds after which timeouts alone prove an outage. This is syncLimit x tickTime in ZooKeeper's sample zoo.cfg."""
 
 
 class QuorumSeen(Struct, frozen=True):
@@ -37,6 +42,15 @@ class QuorumSeen(Struct, frozen=True):
     part: int
     enough: bool = True
     """Those who served were a quorum, if one of them led."""
+    late: bool = False
+    """True if the verdict "no quorum" rests only on polls that timed out."""
+    last_poll: float = 0.0
+    """When the last poll that showed the same state began, in monotonic seconds."""
+
+    @property
+    def seconds(self) -> float:
+        """Return how long this state is known to have lasted."""
+        return max(0.0, self.last_poll - self.reading[1])
 
 
 class Election(Struct, frozen=True):
@@ -104,25 +118,76 @@ def parts_of(events: Sequence[Event]) -> Iterator[list[Event]]:
 
 
 def quorums_of(parts: Sequence[Sequence[Event]]) -> Iterator[QuorumSeen]:
+    """Yield each change of each ensemble's state, in the journal's order."""
     for number, part in enumerate(parts, 1):
-        for event in part:
-            reading = pair_of(event.data, "reading")
-            if event.kind == "quorum" and reading is not None:
-                serving, voters = int(number_of(event.data, "serving")), int(number_of(event.data, "voters"))
-                enough = event.data.get("enough")
-                yield QuorumSeen(
-                    event.wall,
-                    text_of(event.data, "ensemble"),
-                    text_of(event.data, "health"),
-                    serving,
-                    voters,
-                    text_of(event.data, "leader"),
-                    int(number_of(event.data, "epoch")) if event.data.get("epoch") is not None else None,
-                    reading,
-                    pair_of(event.data, "before"),
-                    number,
-                    enough if isinstance(enough, bool) else serving >= majority(voters),
-                )
+        states = [state for event in part if (state := _parse_state(event, number)) is not None]
+        for ensemble in {state.ensemble for state in states}:
+            positions = [n for n, state in enumerate(states) if state.ensemble == ensemble]
+            timed = _add_last_polls([states[n] for n in positions], part)
+            for position, state in zip(positions, _discount_late_answers(timed), strict=True):
+                states[position] = state
+        yield from states
+
+
+def _parse_state(event: Event, part: int) -> QuorumSeen | None:
+    reading = pair_of(event.data, "reading")
+    if event.kind != "quorum" or reading is None:
+        return None
+    serving, voters = int(number_of(event.data, "serving")), int(number_of(event.data, "voters"))
+    enough = event.data.get("enough")
+    return QuorumSeen(
+        event.wall,
+        text_of(event.data, "ensemble"),
+        text_of(event.data, "health"),
+        serving,
+        voters,
+        text_of(event.data, "leader"),
+        int(number_of(event.data, "epoch")) if event.data.get("epoch") is not None else None,
+        reading,
+        pair_of(event.data, "before"),
+        part,
+        enough if isinstance(enough, bool) else serving >= majority(voters),
+        event.data.get("late") is True,
+    )
+
+
+def _add_last_polls(states: Sequence[QuorumSeen], part: Sequence[Event]) -> list[QuorumSeen]:
+    """Return one ensemble's states, each with the last poll that showed it."""
+    polls = [(following.before or state.reading)[0] for state, following in pairwise(states)]
+    polls.append(max(states[-1].reading[0], _find_last_poll(states[-1], part)))
+    return [replace(state, last_poll=poll) for state, poll in zip(states, polls, strict=True)]
+
+
+def _find_last_poll(state: QuorumSeen, part: Sequence[Event]) -> float:
+    """Return when the last poll in this journal began. Every poll covers all ensembles of the run.
+
+    Older journals record no polls, but a run renews its Lease only right after one.
+    """
+    polls = [poll[0] for event in part if (poll := pair_of(event.data, "polled")) is not None]
+    if polls:
+        return max(polls)
+    renewed = max((event.wall for event in part if event.kind == "renew"), default=state.wall)
+    return state.reading[1] + (renewed - state.wall) - EVIDENCE_MAX_AGE
+
+
+def _discount_late_answers(states: Sequence[QuorumSeen]) -> list[QuorumSeen]:
+    """Return one ensemble's states, with "no quorum" changed to unknown where only late answers suggest it.
+
+    Timeouts count as an outage if an election follows, if another poll proves the outage, or if they persist.
+    """
+    groups = [list(group) for _, group in groupby(states, lambda state: state.health == Health.QUORUM)]
+    result: list[QuorumSeen] = []
+    for group, following in zip(groups, [*groups[1:], []], strict=True):
+        lost = [state for state in group if state.health == Health.NO_QUORUM]
+        before = next((state for state in reversed(result) if state.leader), None)
+        after = next((state for state in following if state.leader), None)
+        proven = (
+            (before is not None and after is not None and _elected(before, after))
+            or any(not state.late for state in lost)
+            or sum(state.seconds for state in lost) >= PROVEN_SILENCE
+        )
+        result += [replace(s, health=Health.UNKNOWN.value) if s.late and not proven else s for s in group]
+    return result
 
 
 def elections_in(quorums: Sequence[QuorumSeen]) -> Iterator[Election]:
@@ -166,8 +231,9 @@ def _between(what: str, before: Sequence[QuorumSeen], later: Sequence[QuorumSeen
 
 
 _BAD: dict[str, Callable[[QuorumSeen], bool]] = {
-    BELOW: lambda s: s.health != Health.UNKNOWN and not s.enough,
-    LEADERLESS: lambda s: s.health != Health.UNKNOWN and not s.leader,
+    BELOW: lambda s: s.health == Health.NO_QUORUM and not s.enough,
+    # A quorum can lack its leader's name: the leader answered late, and a follower's sync proved that it is up.
+    LEADERLESS: lambda s: s.health == Health.NO_QUORUM and not s.leader,
     UNKNOWN: lambda s: s.health == Health.UNKNOWN,
 }
 
@@ -177,23 +243,21 @@ def _stretches(
 ) -> Iterator[Outage]:
     """By the moments of the readings: a reading takes a while itself, and what it showed was so at some time in it.
 
-    What is not known does not end a stretch. `over`: another program saw that the last one had ended. `led`: the last
-    reading with a leader whose end was not told yet; `lost`: the last one before nobody led.
+    What is not known does not end a stretch, and does not add to its lower bound. `over`: another program saw that the
+    last one had ended. `led`: the last reading with a leader whose end was not told yet; `lost`: the last one before
+    nobody led.
     """
-    first: QuorumSeen | None = None
-    last_bad: tuple[float, float] | None = None
+    stretch: list[QuorumSeen] = []
     led: QuorumSeen | None = None
     lost: tuple[float, float] | None = None
     for now in quorums:
         hidden = what != UNKNOWN and now.health == Health.UNKNOWN
-        if bad(now):
-            first, last_bad = first or now, None
-        elif first is not None:
-            last_bad = last_bad or now.before or first.reading
-            if not hidden:
-                at_least, at_most = _least(first, last_bad), now.reading[1] - _began(first)
-                yield Outage(first.wall, first.ensemble, what, at_least, at_most)
-                first, led = None, None
+        if bad(now) or (stretch and hidden):
+            stretch.append(now)
+        elif stretch:
+            first = stretch[0]
+            yield Outage(first.wall, first.ensemble, what, _least(stretch, bad), now.reading[1] - _began(first))
+            stretch, led = [], None
         elif what != UNKNOWN and led is not None and _elected(led, now) and (since := lost or now.before) is not None:
             # It passed between two readings: while members elect, none of them serves. A reading may have come between
             # in which nobody led any more, and the others did not know yet.
@@ -202,9 +266,8 @@ def _stretches(
             led, lost = now, None
         elif led is not None and lost is None:
             lost = now.before
-    if first is not None:
-        at_least = _least(first, last_bad or quorums[-1].reading)
-        yield Outage(first.wall, first.ensemble, what, at_least, None, over=over)
+    if stretch:
+        yield Outage(stretch[0].wall, stretch[0].ensemble, what, _least(stretch, bad), None, over=over)
 
 
 def _began(first: QuorumSeen) -> float:
@@ -212,5 +275,7 @@ def _began(first: QuorumSeen) -> float:
     return first.before[0] if first.before is not None else first.reading[0]
 
 
-def _least(first: QuorumSeen, last_bad: tuple[float, float]) -> float:
-    return max(0.0, last_bad[0] - first.reading[1])
+def _least(stretch: Sequence[QuorumSeen], bad: Callable[[QuorumSeen], bool]) -> float:
+    """Return the seconds that consecutive bad polls cover."""
+    runs = [list(run) for is_bad, run in groupby(stretch, bad) if is_bad]
+    return sum(max(0.0, run[-1].last_poll - run[0].reading[1]) for run in runs)

@@ -13,6 +13,7 @@ from zktui.core.quorum import Health
 from zktui.core.text import count, span
 from zktui.maintenance.model.jsonvalues import objects_of, text_of, texts_of
 from zktui.maintenance.record.planned import typed
+from zktui.maintenance.report.gaps import describe_longest_gap
 from zktui.maintenance.report.outages import (
     BELOW,
     LEADERLESS,
@@ -98,7 +99,7 @@ def _summary(report: Report) -> Section:
         rows.append(("not known who served", _outage(report, UNKNOWN)))
     if felt is not None and felt.sessions:
         unprobed = not_watched(report.unprobed, report.elsewhere, "probed")
-        gap = "; ".join(filter(None, (f"{felt.longest_gap:.1f} s", unprobed)))
+        gap = "; ".join(filter(None, (describe_longest_gap(felt), unprobed)))
         rows.append(("longest gap in a client session", Cell(gap)))
         failed = f"{felt.failures} of {felt.operations}"
         rows.append(("failed client operations", Cell(failed, Look.WATCH if felt.failures else Look.GOOD)))
@@ -120,6 +121,8 @@ def _planned(number: int, report: Report, key: str) -> Cell:
 def _outage(report: Report, what: str) -> Cell:
     unseen = not_watched(report.unwatched, report.elsewhere)
     mine = report.outages_of(what)
+    if not mine and report.outages_of(UNKNOWN):
+        unseen = ", ".join(filter(None, (unseen, "quorum was unknown for part of the run")))
     return Cell(seen_in_words(mine, unseen, LASTED), Look.WATCH if mine or unseen else Look.GOOD)
 
 
@@ -194,11 +197,13 @@ def _quorums(report: Report) -> Section:
 def _quorum(seen: QuorumSeen) -> tuple[Cell, ...]:
     whole = seen.serving == seen.voters and seen.health == Health.QUORUM.value
     health = {Health.UNKNOWN.value: Look.WATCH, Health.NO_QUORUM.value: Look.BAD}.get(seen.health, Look.PLAIN)
+    counted = seen.health != Health.UNKNOWN and seen.voters > 0
+    no_leader = "none" if seen.health == Health.NO_QUORUM else "unknown"
     return (
         Cell(clock(seen.wall), Look.ASIDE),
         Cell(seen.ensemble),
-        Cell(f"{seen.serving} of {seen.voters}", Look.GOOD if whole else Look.WATCH),
-        Cell(seen.leader, Look.LEADER) if seen.leader else Cell("none"),
+        Cell(f"{seen.serving} of {seen.voters}" if counted else "unknown", Look.GOOD if whole else Look.WATCH),
+        Cell(seen.leader, Look.LEADER) if seen.leader else Cell(no_leader),
         Cell(NONE if seen.epoch is None else str(seen.epoch)),
         Cell(seen.health, health),
     )
@@ -211,7 +216,7 @@ def _clients(report: Report) -> Section:
     lines = [
         Line(
             f"session of {gap.session}: {gap.seconds:.1f} s without an answer from {gap.lost or 'any member'} "
-            f"({gap.why})" + (f", then {gap.found}" if gap.found else ""),
+            f"({gap.why})" + (f", then {gap.found}" if gap.found else ", still open when the probe stopped"),
             gap.wall,
         )
         for gap in felt.gaps

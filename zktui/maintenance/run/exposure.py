@@ -1,15 +1,22 @@
 """Who serves, reading by reading: how many more voters may be lost, and since when the run itself exposes an ensemble.
 
 Each change goes to the journal with the moments of the readings around it, so that a report can say how long an outage
-was at least and at most, and not more exactly than was looked.
+was at least and at most, and not more exactly than was looked. While quorum is lost or unknown, the journal also
+records a poll every few seconds, so that the report of a killed run knows how long that lasted.
 """
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
+from zktui.core.late_answers import describe_late_members, list_late_members
 from zktui.core.quorum import Health, Quorum, judge, members_of
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.record.state import Seen, Turn
+
+JOURNAL_POLL_EVERY = 2.0
+"""Seconds between two `poll` entries in the journal while quorum is lost or unknown."""
 
 
 def watch_quorum(turn: Turn) -> None:
@@ -55,27 +62,41 @@ def _away(turn: Turn, ensemble: Ensemble) -> bool:
 def _tell(turn: Turn, ensemble: Ensemble, quorum: Quorum) -> None:
     old = turn.state.seen.get(ensemble.key)
     reading = (turn.facts.at, turn.now)
-    new = Seen(quorum.health.value, quorum.serving, quorum.leader, reading)
-    turn.set(seen={**turn.state.seen, ensemble.key: new})
-    if old is not None and (old.health, old.serving, old.leader) == (new.health, new.serving, new.leader):
+    late: list[str] = []
+    if quorum.health is Health.NO_QUORUM:
+        config = turn.state.configs.get(ensemble.key)
+        members = members_of(turn.facts.members_pods(ensemble), turn.facts.reports, config)
+        late = list_late_members(members, config, turn.now)
+    new = Seen(quorum.health.value, quorum.serving, quorum.leader, reading, bool(late), turn.now)
+    if old is not None and replace(old, reading=reading, journaled_at=turn.now) == new:
+        if quorum.health is not Health.QUORUM and turn.now - old.journaled_at >= JOURNAL_POLL_EVERY:
+            turn.say("poll", f"{ensemble.name}: no change since the last poll", data={"polled": [*reading]})
+        else:
+            new = replace(new, journaled_at=old.journaled_at)
+        turn.set(seen={**turn.state.seen, ensemble.key: new})
         return
+    turn.set(seen={**turn.state.seen, ensemble.key: new})
     data: dict[str, JsonValue] = {
         "ensemble": f"{ensemble.namespace}/{ensemble.name}",
         "health": new.health,
         "serving": quorum.serving,
         "voters": quorum.voters,
         "enough": quorum.enough,
+        "late": new.late,
         "leader": quorum.leader,
         "epoch": quorum.epoch,
         "reading": [*reading],
         "before": [*old.reading] if old is not None else None,
     }
-    turn.say("quorum", f"{ensemble.name}: {who_serves(quorum)}", data=data)
+    text = describe_late_members(late) if late else who_serves(quorum)
+    turn.say("quorum", f"{ensemble.name}: {text}", data=data)
 
 
 def who_serves(quorum: Quorum) -> str:
     """What was counted is told only where it is an answer: of voters that were not heard, nobody knows."""
     if quorum.health is Health.UNKNOWN:
         return f"who serves is not known: {quorum.why}"
-    counted = f"{quorum.serving} of {quorum.voters} voters serve"
-    return f"{counted}, " + (f"{quorum.leader} leads" if quorum.health is Health.QUORUM else f"no quorum: {quorum.why}")
+    counted = f"{quorum.serving} of {quorum.voters} voters serve" if quorum.voters else "voter count unknown"
+    if quorum.health is Health.NO_QUORUM:
+        return f"{counted}, no quorum: {quorum.why}"
+    return f"{counted}, {quorum.leader} leads" if quorum.leader else f"{counted}, and a leader that answers late"

@@ -18,6 +18,7 @@ from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.model.run import Event, JsonValue
 from zktui.maintenance.record.state import State
+from zktui.maintenance.report.gaps import describe_longest_gap
 from zktui.maintenance.run.notices import notices
 
 PATIENCE = 3.0
@@ -44,6 +45,7 @@ class Proof:
         self._readings = 0
         self._read_at: float | None = None
         self._widest = 0.0
+        self._last_poll: tuple[float, float] | None = None
         self._over = False
         self._resumed = False
 
@@ -67,6 +69,7 @@ class Proof:
     def follow(self, before: State, after: State) -> None:
         """The run has made a step: write what that means on the objects concerned, in the background."""
         self._resumed = after.part > 1
+        self._last_poll = max((seen.reading for seen in after.seen.values()), default=None)
         if self._announcer is None:
             return
         for notice in notices(before, after):
@@ -99,6 +102,8 @@ class Proof:
         if self._writing:
             await asyncio.wait(self._writing, timeout=PATIENCE)
         data: dict[str, JsonValue] = {"readings": self._readings, "widest": round(self._widest, 3)}
+        if self._last_poll is not None:
+            data["polled"] = [*self._last_poll]
         if felt is not None:
             data["probe"] = cast(JsonValue, json.loads(json.dumps(to_builtins(felt))))
         self._append(Event(0, 0.0, "proof", words(felt, resumed=self._resumed), data=data))
@@ -110,4 +115,4 @@ def words(felt: ProbeSummary | None, *, resumed: bool = False) -> str:
         return "client impact was not measured"
     failed = f"{felt.failures} of {felt.operations} operations failed"
     since = " since the run was resumed" if resumed else ""
-    return f"probe{since}: {len(felt.sessions)} sessions, {failed}, longest gap {felt.longest_gap:.1f} s"
+    return f"probe{since}: {len(felt.sessions)} sessions, {failed}, longest gap {describe_longest_gap(felt)}"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from zktui.core.late_answers import describe_late_members, list_late_members
 from zktui.core.logring import LogLine
 from zktui.core.quorum import Health
 from zktui.core.view import EnsembleView
@@ -24,6 +25,7 @@ class Happenings:
         self._leader = ""
         self._epoch: int | None = None
         self._lost = False
+        self._late = False
         self._run = ""
         self._steps = 0
 
@@ -31,7 +33,7 @@ class Happenings:
         """Another ensemble is shown."""
         self._leader = ""
         self._epoch: int | None = None
-        self._lost = False
+        self._lost = self._late = False
         self._run, self._steps = "", 0
 
     def see(self, view: EnsembleView) -> None:
@@ -43,10 +45,12 @@ class Happenings:
                 self._tell(f"{quorum.leader} was elected leader {after}{f', epoch {new}' if new else ''}")
             self._leader, self._epoch = quorum.leader, new
         if quorum.health is Health.NO_QUORUM and not self._lost and self._leader:
-            self._lost = True
-            self._tell("quorum was lost")
-        elif quorum.health is Health.QUORUM and self._lost:
-            self._lost = False
+            late = list_late_members(view.members, view.config, self._session.clock.now())
+            if not (late and self._late):
+                self._tell(describe_late_members(late) if late else "quorum was lost")
+            self._lost, self._late = not late, bool(late)
+        elif quorum.health is Health.QUORUM and (self._lost or self._late):
+            self._lost = self._late = False
             self._tell(f"quorum again: {quorum.serving} of {quorum.voters} voters serve")
         self._see_run()
 

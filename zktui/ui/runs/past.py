@@ -10,7 +10,8 @@ from zktui.maintenance.model.jsonvalues import texts_of
 from zktui.maintenance.record.lease import signature
 from zktui.maintenance.record.places import place_in, reach_of
 from zktui.maintenance.report import outline as outlined
-from zktui.maintenance.report.outages import BELOW, SHORT
+from zktui.maintenance.report.gaps import list_open_gaps
+from zktui.maintenance.report.outages import BELOW, SHORT, UNKNOWN
 from zktui.maintenance.report.outline import Look, Section, clock, outline
 from zktui.maintenance.report.runs import BROKEN, RUNNING, PastRun
 from zktui.maintenance.report.summary import UNATTENDED, Report
@@ -42,7 +43,6 @@ def row_of(run: PastRun) -> grid.Row:
     if told is None:
         return grid.Row(run.id, (grid.cell(run.id), status, *(grid.cell("–", Tone.DIM) for _ in range(6))))
     took = told.ended - told.began
-    gap = told.probe.longest_gap if told.probe is not None and told.probe.sessions else None
     return grid.Row(
         run.id,
         (
@@ -52,7 +52,7 @@ def row_of(run: PastRun) -> grid.Row:
             grid.cell(str(len(told.evicted)), rank=len(told.evicted)),
             grid.cell(span(took), rank=took),
             _below(told),
-            grid.cell("–", Tone.DIM) if gap is None else grid.cell(span(gap), rank=gap),
+            _format_gap(told),
             grid.cell(signature(told.who).who or "–", Tone.DIM),
         ),
     )
@@ -60,9 +60,20 @@ def row_of(run: PastRun) -> grid.Row:
 
 def _below(report: Report) -> grid.Cell:
     least, most = report.outage(BELOW)
-    if most == 0:
-        return grid.cell("never seen", Tone.SAFE, 0)
+    outages = report.outages_of(BELOW)
+    if not outages:
+        watched = most == 0 and not report.outages_of(UNKNOWN)
+        return grid.cell("never seen", Tone.SAFE, 0) if watched else grid.cell("partly unknown", Tone.WAITING, 0)
+    if not all(outage.over for outage in outages):
+        return grid.cell(f"{least:.1f} s, open", Tone.BLOCKED, least)
     return grid.cell("seen once" if least < SHORT else f"{least:.1f} s at least", Tone.WAITING, least)
+
+
+def _format_gap(report: Report) -> grid.Cell:
+    probe = report.probe
+    if probe is None or not probe.sessions:
+        return grid.cell("–", Tone.DIM)
+    return grid.cell(span(probe.longest_gap) + (", open" if list_open_gaps(probe) else ""), rank=probe.longest_gap)
 
 
 def rows(run: PastRun) -> list[Row]:

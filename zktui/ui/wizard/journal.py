@@ -26,7 +26,7 @@ TONES = {
 }
 
 
-QUIET = ("renew",)
+QUIET = ("renew", "poll")
 """Kinds that say nothing new to a person."""
 
 
