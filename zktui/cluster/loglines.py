@@ -6,10 +6,17 @@ the cursor's second on, since sinceTime knows whole seconds only, and what had b
 
 from __future__ import annotations
 
+import re
+
 from zktui.cluster.times import epoch
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
 from zktui.core.tuples import make_tuple
+
+_KUBELET_ERROR = re.compile(
+    r"unable to retrieve container logs|failed to (?:try resolving symlinks|\w+ log file|create fsnotify|watch dir)",
+    re.IGNORECASE,
+)
 
 
 class LogBlocks:
@@ -22,12 +29,25 @@ class LogBlocks:
         self._tail: list[bytes] = []
         self._after = cursor
         self._skip = cursor.seen if cursor is not None else 0
+        self._skipped_any = False
+        self._error = ""
 
     def resume(self) -> None:
         """A new stream begins, which may repeat lines up to the cursor. An unfinished line is told again whole."""
         self._tail.clear()
         self._after = self.cursor
         self._skip = self.cursor.seen if self.cursor is not None else 0
+        self._skipped_any = False
+        self._error = ""
+
+    def find_kubelet_error(self) -> str:
+        """Return the error that ended this stream, or "".
+
+        The kubelet sends status 200 before it opens the log. It then writes any error to the body, without a timestamp
+        or a newline.
+        """
+        rest = b"".join(self._tail)
+        return rest.decode("utf-8", "replace") if rest[:1].isalpha() else self._error
 
     def feed(self, data: bytes) -> tuple[LogLine, ...]:
         end = data.rfind(b"\n")
@@ -53,24 +73,33 @@ class LogBlocks:
             if stamp[10:11] != "T":
                 stamp, text = "", raw
             lines.append(make_tuple(LogLine, (pod, uid, stamp, text, False)))
+        last = lines[-1]
+        self._error = last.text if not last.stamp and _KUBELET_ERROR.match(last.text) else ""
         if self._after is not None:
             lines = self._unseen(lines, self._after)
         self._advance(lines)
         return tuple(lines)
 
     def _unseen(self, lines: list[LogLine], after: LogCursor) -> list[LogLine]:
-        """Without the lines before the cursor, and without as many at its very stamp as had been seen."""
+        """Without the lines before the cursor, and without as many at its very stamp as had been seen.
+
+        A line without a timestamp is dropped only if it continues a dropped line.
+        """
         limit = _instant(after.stamp)
+        leading: list[LogLine] = []
         for number, line in enumerate(lines):
             here = _instant(line.stamp)
-            if here is None or limit is None or here < limit:
+            if here is None:
+                if not self._skipped_any:
+                    leading.append(line)
                 continue
             if here == limit and self._skip > 0:
                 self._skip -= 1
-                continue
-            self._after = None
-            return lines[number:]
-        return []
+            elif limit is not None and here >= limit:
+                self._after = None
+                return leading + lines[number:]
+            self._skipped_any = True
+        return leading
 
     def _advance(self, lines: list[LogLine]) -> None:
         last = next((line.stamp for line in reversed(lines) if line.stamp), None)

@@ -17,8 +17,10 @@ from msgspec.structs import replace
 
 from zktui.cluster import wire
 from zktui.cluster.handover import Outbox
+from zktui.cluster.log_rotation import HEAD_BYTES, describe_rotation, find_lifetime
 from zktui.cluster.loglines import LogBlocks, since_time
 from zktui.cluster.resources import PODS
+from zktui.cluster.times import epoch
 from zktui.cluster.transport import Query, Stream, StreamBroken, Transport
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
@@ -88,7 +90,7 @@ def _merged(batches: list[LogBatch]) -> LogBatch:
     if len(batches) == 1:
         return batches[0]
     lines = tuple(chain.from_iterable(batch.lines for batch in batches))
-    return replace(batches[-1], lines=lines)
+    return replace(batches[-1], lines=lines, truncated="".join(batch.truncated for batch in batches))
 
 
 class _Over(Exception):
@@ -127,6 +129,7 @@ class _Follower:
         self._query = query
         self._container = str(query["container"])
         self._blocks = LogBlocks(pod, cursor)
+        self._status: wire.ContainerStatus | None = None
         self._decode = wire.decoder(wire.Pod).decode
         self._closed = threading.Event()
         self._lock = threading.Lock()
@@ -178,6 +181,8 @@ class _Follower:
             stream.release()
         if self._closed.is_set() or not ended:
             return
+        if error := self._blocks.find_kubelet_error():
+            raise _Over(f"the kubelet reports an error: {error}")
         self._judge_end(before)
 
     def _judge_end(self, before: LogCursor | None) -> None:
@@ -209,7 +214,8 @@ class _Follower:
         ):
             raise _Over(f"pod {self._pod.name} has no container {self._container}")
         statuses = (*(pod.status.container_statuses or ()), *(pod.status.init_container_statuses or ()))
-        state = next((item.state for item in statuses if item.name == self._container), None)
+        self._status = next((item for item in statuses if item.name == self._container), None)
+        state = self._status.state if self._status is not None else None
         if state is None or state.running is not None:
             return ""
         if (ended := state.terminated) is not None:
@@ -268,9 +274,58 @@ class _Follower:
 class _Reader(_Follower):
     """Reads what there is. Its end is whole: one that was cut is a cut, since the server sends it in chunks."""
 
+    def __init__(
+        self,
+        transport: Transport,
+        rhythm: LogRhythm,
+        outbox: Outbox[LogBatch],
+        pod: PodKey,
+        query: Query,
+        cursor: LogCursor | None,
+    ) -> None:
+        super().__init__(transport, rhythm, outbox, pod, query, cursor)
+        self._since = epoch(cursor.stamp) if cursor is not None else None
+        """The requested time, until the log has been checked for rotation."""
+
+    def _give(self, lines: tuple[LogLine, ...]) -> None:
+        # The check comes before the first lines, because the caller may stop reading at any of them.
+        if first := next((line.stamp for line in lines if line.stamp), ""):
+            self._check_rotation(first)
+        super()._give(lines)
+
     def _judge_end(self, before: LogCursor | None) -> None:  # noqa: ARG002  # overrides
         self._give(self._blocks.finish())
+        self._check_rotation("")
         raise _Complete("all of it was read")
+
+    def _check_rotation(self, first_stamp: str) -> None:
+        """Report once if the log begins too late. `first_stamp` is that of the first line read; empty for none."""
+        since, self._since = self._since, None
+        lifetime = find_lifetime(self._status, self._transport.clock.wall(), previous=bool(self._query["previous"]))
+        if since is None or lifetime is None or not lifetime.may_lack_lines(since, first_stamp):
+            return
+        try:
+            reason = describe_rotation(self._read_head(), lifetime, since)
+        except _Trouble as error:
+            reason = f"it may have been rotated, and its first line could not be read ({error})"
+        if reason:
+            self._outbox.put((LogBatch((), None, truncated=reason),))
+
+    def _read_head(self) -> str:
+        """Return the beginning of the log, regardless of the requested time. Raises _Trouble."""
+        query = {key: value for key, value in self._query.items() if key != "tailLines"} | {"limitBytes": HEAD_BYTES}
+        reply = self._transport.stream(self._path + "/log", query, self._rhythm.silence)
+        if not isinstance(reply, Stream):
+            raise _Trouble(reply.message if isinstance(reply, Refused) else reply.why)
+        head = b""
+        try:
+            while len(head) < HEAD_BYTES and (data := reply.read(HEAD_BYTES)):
+                head += data
+        except StreamBroken as broken:
+            raise _Trouble(broken.why) from broken
+        finally:
+            reply.release()
+        return head.decode("utf-8", "replace")
 
     def _judged(self, reply: Refused) -> Exception:
         if reply.code == 400:  # there is no such container, or none before it

@@ -227,6 +227,8 @@ class Terminated(Wire):
     message: str = ""
     exit_code: int = 0
     signal: int = 0
+    started_at: str | None = None
+    finished_at: str | None = None
 
 
 class Running(Wire):
@@ -245,6 +247,7 @@ class ContainerStatus(Wire):
     started: bool | None = None
     restart_count: int = 0
     state: ContainerState | None = None
+    last_state: ContainerState | None = None
 
 
 class PodStatus(Wire):

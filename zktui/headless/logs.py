@@ -88,6 +88,8 @@ async def logs(session: Session, request: LogsRequest) -> int:
     if request.previous and not pods:
         raise ZktuiError("No container of these members was restarted: there is no log before the present one.")
     _tell_missing(members, pods, span, request)
+    if span.since and not request.previous:
+        _warn_of_restarts(view, pods, span.since)
     history = History(session.logs)
     tail = request.tail
     counted = tail is not None and not request.polls and tail <= COUNTED
@@ -202,6 +204,14 @@ def _tell_missing(members: Sequence[Pod], pods: Sequence[Pod], span: _Span, requ
         if span.since and pod.created_at is not None and sort_key(stamp(pod.created_at)) > sort_key(span.since):
             born = stamp(pod.created_at)[:19]
             warn(f"The pod of {printable(pod.name)} is from {born}Z: what an earlier one logged is gone with it.")
+
+
+def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> None:
+    """Name the members whose log begins with a restart after the requested time."""
+    for pod in pods:
+        started = pod.started(view.ensemble.crew_of(pod).container)
+        if pod.restarts and started is not None and sort_key(stamp(started)) > sort_key(since):
+            warn(f"{printable(pod.name)} was restarted at {stamp(started)[:19]}Z. Add --previous for the lines before.")
 
 
 async def _span(session: Session, request: LogsRequest) -> _Span:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from msgspec import Struct
 
 from zktui.core.documents import Document
+from zktui.core.logring import LogLine
 from zktui.core.ports import Answer, LogSource, Objects, Past, Refused
 from zktui.core.view import EnsembleView
 from zktui.incident.fromevents import EVENTS, HOME, from_events
@@ -18,6 +20,7 @@ from zktui.incident.timeline import from_run, timeline
 from zktui.logs.feed import has_log
 from zktui.logs.history import History
 from zktui.logs.moments import stamp
+from zktui.logs.order import sort_key
 from zktui.maintenance.record.places import place_in
 from zktui.maintenance.report.runs import list_runs
 from zktui.maintenance.report.steps import steps_in
@@ -26,6 +29,8 @@ SLICE = 5_000
 """Lines between two turns of the event loop: a screen may be waiting for it."""
 RUNS = 50
 """Past maintenances that are looked through."""
+NO_PREVIOUS = "previous terminated container"
+"""Part of the kubelet's refusal when a container has never been restarted."""
 
 
 class Sources(Struct, frozen=True):
@@ -66,23 +71,32 @@ async def gather(sources: Sources, view: EnsembleView, since: float, until: floa
 async def _read_logs(sources: Sources, view: EnsembleView, since: float, evidence: Evidence) -> None:
     pods = [member.pod for member in view.members if has_log(member.pod)]
     containers = [(pod, view.ensemble.crew_of(pod).container) for pod in pods]
+    restarted = [(pod, name) for pod, name in containers if pod.restarts and (pod.started(name) or since) >= since]
     reader = LogReader()
-    for previous in (True, False):
-        mine = [each for each in containers if each[0].restarts or not previous]
-        history = History(sources.logs)
-        async for lines in history.read(mine, Past(since=stamp(since), previous=previous)):
-            for at in range(0, len(lines), SLICE):
-                reader.read(lines[at : at + SLICE])
-                await asyncio.sleep(0)
-        evidence.denied = evidence.denied or history.denied
-        for name, why in history.failed.items():
-            if not previous:  # there may be none any more
-                evidence.missing.append(f"the log of {name}: {why}")
+    previous, current = History(sources.logs), History(sources.logs)
+    async for lines in previous.read(restarted, Past(since=stamp(since), previous=True)):
+        await _scan_lines(reader, lines)
+    # During CrashLoopBackOff, the kubelet serves the same container's log as the previous and the current one.
+    scanned = {uid: sort_key(cursor.stamp) for uid, cursor in previous.cursors.items() if cursor.seen}
+    async for lines in current.read(containers, Past(since=stamp(since))):
+        await _scan_lines(reader, [line for line in lines if sort_key(line.stamp) > scanned.get(line.uid, "")])
+    evidence.denied = evidence.denied or previous.denied or current.denied
+    evidence.missing += [f"the log of {name}: {reason}" for name, reason in current.failed.items()]
+    for name, reason in previous.failed.items():
+        # A pod's restarts include its sidecars', so the server's container may have no predecessor.
+        if reason != current.failed.get(name) and NO_PREVIOUS not in reason:
+            evidence.missing.append(f"the previous log of {name}: {reason}")
     evidence.found += reader.happenings()
     for pod in pods:
         if pod.created_at is not None and pod.created_at > since:
             words = f"got this pod, on {pod.node}: what an earlier one logged is gone with it"
             evidence.found.append(Happening(pod.created_at, pod.created_at, "reborn", pod.name, words, source="pod"))
+
+
+async def _scan_lines(reader: LogReader, lines: Sequence[LogLine]) -> None:
+    for at in range(0, len(lines), SLICE):
+        reader.read(lines[at : at + SLICE])
+        await asyncio.sleep(0)
 
 
 async def _read_events(sources: Sources, view: EnsembleView, since: float, until: float, evidence: Evidence) -> None:

@@ -26,8 +26,10 @@ class _Stream:
     """None: what waits is all."""
     order: Order = field(default_factory=Order)
     ended: bool = False
+    count: int = 0
+    truncated: str = ""
 
-    async def fill(self, history: History) -> None:
+    async def fill(self, history: History, tail: int | None) -> None:
         """Wait for its next lines, or for its end."""
         while not (self.waiting or self.ended):
             batch = await anext(self.batches, None) if self.batches is not None else None
@@ -37,6 +39,11 @@ class _Stream:
             self.waiting = list(zip(self.order.of_all(batch.lines), batch.lines, strict=True))
             if batch.cursor is not None:
                 history.cursors[self.pod.uid] = batch.cursor
+            self.count += len(batch.lines)
+            self.truncated = self.truncated or batch.truncated
+            # A rotated beginning does not matter if the last `tail` lines are all there.
+            if self.truncated and (tail is None or (batch.ended and self.count < tail)):
+                history.failed[self.pod.name] = self.truncated
             if batch.ended:
                 self.ended = True
                 if not batch.complete:
@@ -67,7 +74,7 @@ class History:
                 streams.append(_Stream(pod=pod, batches=await stack.enter_async_context(aclosing(batches))))
             streams.append(_Stream([(sort_key(each.stamp), each) for each in markers]))
             while True:
-                await asyncio.gather(*(stream.fill(self) for stream in streams))
+                await asyncio.gather(*(stream.fill(self, past.tail) for stream in streams))
                 if not any(stream.waiting for stream in streams):
                     return
                 yield _merged(streams)

@@ -31,6 +31,8 @@ class LogBatch(Struct, frozen=True):
     """It ended since all that was asked for was read."""
     denied: bool = False
     """It ended for want of a right."""
+    truncated: str = ""
+    """Why the first lines that were asked for may be missing. Only `read` with `Past.since` reports this, once."""
 
 
 class Past(Struct, frozen=True):
