@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from zktui.core.deltas import Kind
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
 from zktui.core.ports import Answer, Evicted, Refused, Reply
+from zktui.core.storage import DataDirs
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, MemberSessions
 
 if TYPE_CHECKING:
@@ -37,6 +38,9 @@ class FakeMembers:
 
     async def sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
         return MemberSessions()
+
+    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+        return DataDirs()
 
     async def clients(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
         return self._world.clients.get(pod.name, {})

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from zktui.checks.hbase import SITE
 from zktui.core.processes import processes_in, servers_of
+from zktui.core.storage import parse_data_dirs
 from zktui.core.zookeeper import Ensemble
 
 _FLAG = re.compile(r"--(?P<name>conf_dir|data_dir|data_log_dir)=(?P<value>\S+)")
@@ -19,7 +20,6 @@ _LOGGING = re.compile(
 _HBASE = re.compile(r"--config[ =](?P<folder>/\S+)|-Dhbase\.home\.dir=(?P<home>/\S+)")
 _SECURITY = re.compile(r"-Djava\.security\.properties=+(?P<path>/\S+)")
 _CLASS_PATH = re.compile(r"\s(?:-cp|-classpath|--class-path)[ =](?P<paths>\S+)")
-_DIRECTORY = re.compile(r"^\s*(?P<name>dataDir|dataLogDir)\s*=\s*(?P<value>\S+?)(?:/version-2)?/?\s*$", re.MULTILINE)
 _DYNAMIC = re.compile(r"^\s*dynamicConfigFile\s*=\s*(?P<path>/\S+)", re.MULTILINE)
 _CONFIG_DIR_ENV = ("ZOOCFGDIR", "ZOO_CONF_DIR")
 
@@ -62,11 +62,9 @@ def places(ensemble: Ensemble, conf: str = "", processes: str = "", config_file:
     path = named or (f"{folder}/zoo.cfg" if folder else "")
     if "HQuorumPeer" in command:
         path = _hbase_site(env, f"{' '.join(container.command) if container else ''} {command}")
-    written, said = ({m["name"]: m["value"] for m in _DIRECTORY.finditer(text)} for text in (config_file, conf))
-    data = written.get("dataDir", "") or flags.get("data_dir", "") or said.get("dataDir", "")
-    # A file that names the one and not the other means both by it.
-    log = written.get("dataLogDir", "") or (data if "dataDir" in written else "")
-    log = log or flags.get("data_log_dir", "") or said.get("dataLogDir", "") or data
+    in_file, reported = parse_data_dirs(config_file), parse_data_dirs(conf)
+    data = in_file.data or flags.get("data_dir", "") or reported.data
+    log = in_file.log or flags.get("data_log_dir", "") or reported.log or data
     security, classes = (pattern.search(command) for pattern in (_SECURITY, _CLASS_PATH))
     logging = _LOGGING.search(" ".join((command, *(f"{name}={value}" for name, value in env.items()))))
     listed = classes["paths"].split(":") if classes else ()

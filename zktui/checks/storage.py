@@ -11,12 +11,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from zktui.checks.configuration import settings_in
 from zktui.checks.inventory import Inventory, Known
-from zktui.checks.lying import Kind, Place, claim_under, place_of, source_of
 from zktui.checks.model import Chapter, Check, Evidence, Result
 from zktui.checks.owners import crews_of, mending, operated, patched
 from zktui.checks.patching import patch
 from zktui.core.documents import Document, objects, text, texts
 from zktui.core.kube import HOSTNAME_TOPOLOGY, Pod
+from zktui.core.storage import Storage, VolumeKind, find_claim, find_storage
 from zktui.core.text import count
 from zktui.core.zookeeper import Ensemble
 
@@ -42,7 +42,7 @@ def storage(inventory: Inventory) -> Iterable[Check]:
 
 
 def _claim_under(inventory: Inventory, pod: Pod, path: str) -> str:
-    return claim_under(pod, path, inventory.ensemble.crew_of(pod).container)
+    return find_claim(pod, path, inventory.ensemble.crew_of(pod).container)
 
 
 def _claims_of(inventory: Inventory, pod: Pod) -> dict[str, Document]:
@@ -93,10 +93,11 @@ def _untold(pod: Pod) -> Evidence:
 
 
 def _folder(inventory: Inventory, pod: Pod, path: str) -> tuple[Result, str]:
-    place = place_of(pod, path, inventory.ensemble.crew_of(pod).container)
-    if place.lost:
-        return Result.FAIL, f"{path} is {place.lost}"
-    if place.kind is Kind.OTHER:
+    place = find_storage(pod, path, inventory.ensemble.crew_of(pod).container)
+    if place.is_deleted_with_pod:
+        restarts = "with its container, at each restart and " if place.kind is VolumeKind.NONE else ""
+        return Result.FAIL, f"{path} is {place.describe()}: lost {restarts}whenever its pod is moved"
+    if place.kind is not VolumeKind.CLAIM:
         return _elsewhere(inventory, pod, path, place)
     claim = next((c for c in inventory.claims.value or () if text(c, "metadata", "name") == place.name), None)
     if claim is None:
@@ -105,8 +106,10 @@ def _folder(inventory: Inventory, pod: Pod, path: str) -> tuple[Result, str]:
     return Result.PASS if bound else Result.FAIL, _claim(place.name, claim)
 
 
-def _elsewhere(inventory: Inventory, pod: Pod, path: str, place: Place) -> tuple[Result, str]:
-    source = source_of(inventory, pod, place.name)
+def _elsewhere(inventory: Inventory, pod: Pod, path: str, place: Storage) -> tuple[Result, str]:
+    volumes = objects(inventory.pod_documents.get(pod.name), "spec", "volumes")
+    sources = (key for volume in volumes if text(volume, "name") == place.name for key in volume if key != "name")
+    source = next(sources, "")
     if source == "hostPath":
         return Result.WARN, f"{path} is a folder of {pod.node or 'its node'} (hostPath): elsewhere it starts without it"
     if not source:

@@ -34,6 +34,7 @@ def pod_spec(spec: wire.PodSpec, labels: Labels = NO_LABELS, pod: str = "") -> P
         host_ports=_host_ports(spec),
         claims=tuple(claim for _, claim in claim_volumes),
         empty_dirs=tuple(v.name for v in volumes if v.empty_dir is not None),
+        host_paths=tuple(v.name for v in volumes if v.host_path is not None),
         mounts=tuple((m.name, m.mount_path) for c in containers for m in c.volume_mounts or ()),
         claim_volumes=claim_volumes,
         lasting=tuple(v.name for v in volumes if _lasts(v)),

@@ -189,6 +189,7 @@ class PodVolume(Wire):
     persistent_volume_claim: ClaimSource | None = None
     empty_dir: dict[str, msgspec.Raw] | None = None
     ephemeral: dict[str, msgspec.Raw] | None = None
+    host_path: dict[str, msgspec.Raw] | None = None
     config_map: dict[str, msgspec.Raw] | None = None
     secret: dict[str, msgspec.Raw] | None = None
     projected: dict[str, msgspec.Raw] | None = None

@@ -148,6 +148,8 @@ class PodSpec(Struct, frozen=True):
     """Names of the PersistentVolumeClaims it mounts."""
     empty_dirs: tuple[str, ...] = ()
     """Names of its emptyDir volumes."""
+    host_paths: tuple[str, ...] = ()
+    """Names of its hostPath volumes."""
     mounts: tuple[tuple[str, str], ...] = ()
     """(volume name, mountPath) over all containers."""
     claim_volumes: tuple[tuple[str, str], ...] = ()

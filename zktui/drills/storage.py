@@ -14,10 +14,10 @@ from zktui.core.documents import Document, child, flag, mapping, objects, text
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Place, why_not
 from zktui.core.quorum import Health
+from zktui.core.storage import find_volatile_dirs
 from zktui.core.zookeeper import Ensemble
 from zktui.drills.model import DrillPorts, StorageReview
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.selection import lost_data
 from zktui.maintenance.facts.survey import Scope, survey
 from zktui.maintenance.gates.updating import held_update, under_way
 from zktui.maintenance.record.holder import anybody_else
@@ -106,7 +106,7 @@ def _of_data(pods: tuple[Pod, ...], ensemble: Ensemble, *, orphan: bool) -> tupl
     """With its pods goes what is on no claim."""
     if orphan:
         return ()
-    loose = [p.name for p in pods if not p.spec.claims or lost_data(p, ensemble)]
+    loose = [p.name for p in pods if not p.spec.claims or find_volatile_dirs(p, ensemble.crew_of(p).container)]
     return (f"the data of {', '.join(loose)} is on no claim: it would be lost",) if loose else ()
 
 

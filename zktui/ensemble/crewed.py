@@ -11,6 +11,7 @@ from zktui.core.joining import Crew, united
 from zktui.core.kube import Pod
 from zktui.core.leading import with_leader
 from zktui.core.ports import Answer, Members, Reply, Words
+from zktui.core.storage import DataDirs
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, EnsembleKey, MemberReport, MemberSessions
 
 
@@ -45,6 +46,9 @@ class CrewMembers:
 
     async def sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
         return await self._members.sessions(ensemble.crew_of(pod), pod, timeout)
+
+    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+        return await self._members.data_dirs(ensemble.crew_of(pod), pod)
 
     async def clients(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
         return await self._members.clients(ensemble.crew_of(pod), pod, timeout)

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ours import is_ours
 from zktui.core.ports import Answer, Clock, Dialer, Executor, LogSource, Refused, Reply, Unanswered
+from zktui.core.storage import DataDirs
 from zktui.core.threads import Threads
 from zktui.core.zookeeper import (
     EVIDENCE_MAX_AGE,
@@ -29,6 +30,7 @@ from zktui.ensemble.ahead import PATIENCE, Ahead
 from zktui.ensemble.approach import Approach, Approaches, ForSessions
 from zktui.ensemble.asking import NoAnswer, ask, line_of
 from zktui.ensemble.counting import Counting
+from zktui.ensemble.data_dirs import DataDirReader
 from zktui.ensemble.inside import Inside
 from zktui.ensemble.logged import LastRoles
 from zktui.ensemble.looking import TIMEOUT, Look, Looker
@@ -113,6 +115,7 @@ class PodMembers:
         self._inside = Inside(clock, executor, self._written) if executor is not None and self._written else None
         self._timings = Timings(self._written.read) if self._written is not None else None
         self._standing = Standing(dialer, clock, self._threads)
+        self._data_dirs = DataDirReader(self._dialer, clock, self._threads, self._approaches, self._written)
         self._roles = LastRoles(logs) if logs is not None else None
         self._counting = Counting(self._dialer, clock, self._threads, self._approaches, self._written, logs)
 
@@ -315,6 +318,12 @@ class PodMembers:
         except (TimeoutError, RuntimeError):  # or the pool is closed: the program is ending
             return MemberSessions()
         return _sessions_of(conf, cons, dump)
+
+    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+        try:
+            return await self._data_dirs.read(ensemble, pod)
+        except RuntimeError:  # The thread pool is closed, because the program is exiting.
+            return DataDirs()
 
     async def clients(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
         """Asks `cons`; where that is closed, as it is by default, AdminServer."""

@@ -72,6 +72,14 @@ class WrittenMembership:
         text = await self._run(ensemble, pod, "cat", server.path(server.operand))
         return listening_in(f"{text.value}\n{server.command}") if isinstance(text, Answer) else None
 
+    async def read_config_file(self, ensemble: Ensemble, pod: Pod) -> str:
+        """Return the zoo.cfg that the server was started with, or "" if it cannot be read or has changed since."""
+        server = await self.server(ensemble, pod)
+        if isinstance(server, str):
+            return ""
+        text = await self._text(ensemble, pod, server.path(server.operand), pod.started(ensemble.container))
+        return text.value if isinstance(text, Answer) else ""
+
     async def server(self, ensemble: Ensemble, pod: Pod) -> Process | str:
         """The process that names its zoo.cfg; or why there is none."""
         listed = await self._run(ensemble, pod, *LISTING)

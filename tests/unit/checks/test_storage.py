@@ -19,10 +19,10 @@ from tests.unit.checks.inventories import (
     with_command,
 )
 from zktui.checks.inventory import Inventory, Known
-from zktui.checks.lying import claim_under
 from zktui.checks.model import Check, Result
 from zktui.checks.storage import storage
 from zktui.core.kube import Container
+from zktui.core.storage import find_claim
 
 UNREAD = Known[Any](None, "not permitted")
 ONE_FAILS = {"zk-0": Result.PASS, "zk-1": Result.FAIL, "zk-2": Result.PASS}
@@ -65,13 +65,13 @@ def test_nothing_was_read() -> None:
     ],
 )
 def test_which_claim_a_folder_is_on(path: str, name: str) -> None:
-    assert claim_under(healthy().pods[1], path) == name
+    assert find_claim(healthy().pods[1], path) == name
 
 
 def test_the_deepest_mount_counts() -> None:
     mounts = (("datadir", "/var/lib/zookeeper"), ("scratch", "/var/lib/zookeeper/data/log"))
     inventory = with_spec(mounts=mounts, empty_dirs=("scratch",))
-    assert claim_under(inventory.pods[1], "/var/lib/zookeeper/data/log") == ""
+    assert find_claim(inventory.pods[1], "/var/lib/zookeeper/data/log") == ""
     found = of(inventory, "claims")
     assert results(found) == ONE_FAILS
     assert found.evidence[1].text.endswith(
@@ -83,13 +83,13 @@ def test_another_container_s_mounts_say_nothing() -> None:
     """A backup's claim at the place where the server has no volume."""
     containers = (Container("backup", mounts=(("datadir", "/data"),)), Container("zookeeper", mounts=()))
     pod = with_spec(containers=containers, mounts=(("datadir", "/data"),)).pods[1]
-    assert claim_under(pod, "/data", "backup") == "datadir-zk-1"
-    assert claim_under(pod, "/data", "zookeeper") == ""
+    assert find_claim(pod, "/data", "backup") == "datadir-zk-1"
+    assert find_claim(pod, "/data", "zookeeper") == ""
 
 
 def test_a_mount_at_the_root() -> None:
     inventory = with_spec(mounts=(("datadir", "/"),))
-    assert claim_under(inventory.pods[1], "/data") == "datadir-zk-1"
+    assert find_claim(inventory.pods[1], "/data") == "datadir-zk-1"
 
 
 @pytest.mark.parametrize(

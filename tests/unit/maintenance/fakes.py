@@ -14,6 +14,7 @@ from tests.unit.maintenance.world import NAMESPACE, World
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
 from zktui.core.ports import Answer, Evicted, Refused, Reply, Unanswered
 from zktui.core.quorum import judge, members_of
+from zktui.core.storage import DataDirs
 from zktui.core.view import EnsembleView, View
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, MemberSessions, Mode
 from zktui.maintenance.desk import Desk
@@ -202,6 +203,9 @@ class FakeMembers:
         await self.clock.sleep(0.01)
         found = self.world.pods.get(pod.uid)
         return Answer(found is not None and found.joined, self.clock.now())
+
+    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+        return DataDirs()
 
     async def sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
         await self.clock.sleep(0.01)

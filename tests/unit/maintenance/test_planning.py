@@ -8,14 +8,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.facts import pod
 from tests.unit.maintenance.plans import ALL, DRAIN, Edit, budgets, codes, planned, pods, same, world
 from tests.unit.maintenance.world import APART, EPOCH, NAMESPACE, SPEC, World
 from zktui.core.kube import AffinityTerm, Container, Lease, Owner, PodSpec
 from zktui.core.labels import Requirement, Selector
 from zktui.core.zookeeper import EnsembleConfig, MemberDetail, Mode
 from zktui.maintenance.facts.fresh import Facts, OwnerKey, Reading
-from zktui.maintenance.facts.selection import NO_VOLUME, lost_data
 from zktui.maintenance.model.run import GateName, Hold, HoldKind, Level, Options, PlanAct, Verdict
 
 
@@ -211,50 +209,6 @@ def test_data_on_an_empty_dir_is_told() -> None:
     }
 
 
-@pytest.mark.parametrize(
-    ("mount", "env"),
-    [
-        ("/stackable/data", ()),
-        ("/pulsar/data", ()),
-        ("/bitnami/zookeeper", ()),
-        ("/var/lib/zookeeper/data", ()),
-        ("/somewhere", (("PULSAR_PREFIX_dataDir", "/somewhere/zookeeper"),)),
-    ],
-)
-def test_where_images_keep_their_data(mount: str, env: tuple[tuple[str, str], ...]) -> None:
-    ensemble = world().ensemble()
-    mounts = (("logs", "/logs"), ("scratch", mount))
-    spec = PodSpec(containers=(Container(ensemble.container, "", (), env=env),), empty_dirs=("scratch",), mounts=mounts)
-    assert lost_data(pod("zk-0", spec=spec), ensemble) == "the emptyDir scratch"
-    assert lost_data(pod("zk-0", spec=replace(spec, empty_dirs=("logs",))), ensemble) == ""
-
-
-CONF = ("conf", "/conf")
-
-
-@pytest.mark.parametrize(
-    ("said", "mounts", "lasting", "place"),
-    [
-        ("", (), (), NO_VOLUME),
-        ("", (CONF,), (), NO_VOLUME),
-        ("", (CONF, ("conf", "/data/zoo.cfg")), (), NO_VOLUME),
-        ("--data_dir=/zk/data", (("logs", "/logs"),), ("logs",), NO_VOLUME),
-        ('printf "dataDir=/zk\\nclientPort=2181"', (("data", "/zk"),), ("data",), ""),
-        ("--data_dir=$HOME/data", (("data", "/zk"),), ("data",), ""),
-        ("", (("data", "/zk"),), ("data",), ""),
-        ("", (("scratch", "/data"),), (), "the ephemeral volume scratch"),
-        ("", (), None, ""),
-    ],
-)
-def test_data_on_no_volume(said: str, mounts: Any, lasting: Any, place: str) -> None:
-    """Where the folder is not told, any volume that lasts may have it."""
-    ensemble = world().ensemble()
-    containers = (Container(ensemble.container, "", ("sh", "-c", said)),)
-    claimed = (("scratch", "zk-0-scratch"),)
-    spec = PodSpec(containers=containers, mounts=mounts, lasting=lasting, claim_volumes=claimed)
-    assert lost_data(pod("zk-0", spec=spec), ensemble) == place
-
-
 def test_a_plan_tells_of_data_on_no_volume_and_needs_no_option_for_it() -> None:
     """kubectl asks for one where there is an emptyDir."""
     table = world()
@@ -263,7 +217,7 @@ def test_a_plan_tells_of_data_on_no_volume_and_needs_no_option_for_it() -> None:
     assert found.go
     assert (told.level, told.text, told.unblock) == (
         Level.WARN,
-        "its dataDir is on no volume, but in its container: its data is lost with the pod",
+        "its dataDir is on no volume: its data is lost with the pod",
         "it is evicted only while all others serve",
     )
 

@@ -13,6 +13,7 @@ from tests.unit.core.facts import config, pod, statefulset
 from zktui.core.documents import Document
 from zktui.core.kube import Lease, Pod, PodKey, StatefulSet
 from zktui.core.ports import Answer, Cluster, Evicted, Members, Objects, Refused, Reply, Unanswered, Where
+from zktui.core.storage import DataDirs
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, Mode, Zxid
 from zktui.workload.reading import Ports
 
@@ -227,6 +228,9 @@ class _Members:
 
     async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         return Answer(config(3), self.world.time)
+
+    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+        return DataDirs()
 
     async def synced_read(self, ensemble: Ensemble, one: Pod, timeout: float = 5.0) -> Reply[bool]:
         return Answer(self.world.serves(one.name), self.world.time)

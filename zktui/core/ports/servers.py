@@ -9,6 +9,7 @@ from typing import Protocol
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports.replies import Reply
 from zktui.core.rounds import Found, Round
+from zktui.core.storage import DataDirs
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, MemberSessions
 
 
@@ -44,6 +45,10 @@ class Members(Protocol):
 
     async def sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
         """What `conf`, `cons` and `dump` tell of its clients' sessions, as far as they are open. Never raises."""
+        ...
+
+    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+        """Return the server's dataDir and dataLogDir, which are empty if it does not report them. Never raises."""
         ...
 
     async def clients(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:

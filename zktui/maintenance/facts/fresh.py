@@ -11,6 +11,7 @@ from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, State
 from zktui.core.labels import Selector
 from zktui.core.ports import Answer, Refused, Reply
 from zktui.core.quorum import Quorum, judge, members_of, odd_leader
+from zktui.core.storage import DataDirs
 from zktui.core.zookeeper import (
     EVIDENCE_MAX_AGE,
     Ensemble,
@@ -91,8 +92,12 @@ class Facts(Struct, frozen=True):
     """UIDs of the pods through which a sync and a read succeeded."""
     sessions: Mapping[str, MemberSessions] = {}
     """By pod UID, what its member tells of its clients; asked for in review only."""
+    data_dirs: Mapping[str, DataDirs] = {}
+    """The data directories that members report, by pod UID."""
     node: Mapping[str, Reading[Node]] = {}
     """The nodes at work, by name."""
+    node_lease: Reading[Lease] = Reading()
+    """The kubelet's Lease of the node that is waiting to be uncordoned."""
     on_node: Mapping[str, Reading[Pods]] = {}
     """All pods bound to a node, by its name: the nodes at work and those where a member might land."""
     nodes: Reading[tuple[Node, ...]] = Reading()

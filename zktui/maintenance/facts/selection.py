@@ -5,14 +5,13 @@ Source: k8s.io/kubectl/pkg/drain (filters.go). kubectl reports only the last war
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.disruption import Allowance, budgets_of, judge_eviction
-from zktui.core.kube import Pod, PodSpec
+from zktui.core.kube import Pod
 from zktui.core.labels import Selector
 from zktui.core.overrides import SILENT
 from zktui.core.zookeeper import Ensemble
@@ -22,23 +21,10 @@ from zktui.maintenance.model.lineage import code_of, looks_like_a_server
 from zktui.maintenance.model.run import Finding, Level, Needs, Options, PodVerdict, Verdict
 from zktui.maintenance.model.selectors import parse_selector
 
-_DATA_DIR = re.compile(r"--data_dir=(/[\w./-]*)|-?dataDir=(/[\w./-]*)")
-_DATA_ENV = ("ZOO_DATA_DIR", "ZOOKEEPER_DATA_DIR", "ZK_DATA_DIR", "dataDir", "PULSAR_PREFIX_dataDir")
 _DAEMONSET_GROUP = "apps/v1"
 _FINISHED = ("Succeeded", "Failed")
 NEVER_GOES = "budget-never"
 """Accepts that a run waits for a pod whose budget can never allow its eviction. `--yes` says so, too."""
-NO_VOLUME = "on no volume, but in its container"
-USUAL_DATA_DIRS = (
-    "/var/lib/zookeeper",
-    "/data",
-    "/bitnami/zookeeper",
-    "/zookeeper/data",
-    "/opt/zookeeper/data",
-    "/stackable/data",
-    "/pulsar/data",
-    "/tmp/zookeeper",  # noqa: S108 - as Kafka's own configuration has it
-)
 
 
 class Selected(Struct, frozen=True):
@@ -212,40 +198,3 @@ def _with_its_budget(pod: Pod, verdict: PodVerdict, facts: Facts, options: Optio
         unblock = f"--acknowledge {NEVER_GOES}; or change {budget.name}; or --timeout"
         closed = Finding(Level.WARN, text, unblock, NEVER_GOES, acknowledge=True, needs=Needs.OPTION)
     return replace(verdict, findings=(*verdict.findings, closed))
-
-
-def lost_data(pod: Pod, ensemble: Ensemble) -> str:
-    """What holds the member's dataDir, where that ends with its pod: `the emptyDir data`, or NO_VOLUME. Empty when its
-    data lasts, or where it is was not told."""
-    name = ensemble.crew_of(pod).container
-    container = next((c for c in pod.spec.containers if c.name == name), None)
-    spec = pod.spec
-    if container is None or not (spec.empty_dirs or spec.lasting is not None):
-        return ""
-    lasting = spec.lasting or ()
-    mounts = [(path, volume) for volume, path in spec.mounts_in(name) if _writable(volume, spec)]
-    found = _DATA_DIR.search(" ".join(container.command))
-    told = (found.group(1) or found.group(2)) if found else ""
-    told = told or next((value for name, value in container.env if name in _DATA_ENV and value.startswith("/")), "")
-    for folder in (told,) if told else USUAL_DATA_DIRS:
-        # Where only the usual place is known, a mount below it counts too: its data folder is what is mounted there.
-        holders = [(path, v) for path, v in mounts if _inside(folder, path) or (not told and _inside(path, folder))]
-        if holders:
-            _, volume = max(holders, key=lambda holder: len(holder[0]))
-            if volume in spec.empty_dirs:
-                return f"the emptyDir {volume}"
-            return "" if spec.lasting is None or volume in lasting else f"the ephemeral volume {volume}"
-    # Some other folder, which may be on a volume that lasts.
-    unsure = spec.lasting is None or (not told and any(volume in lasting for _, volume in mounts))
-    return "" if unsure else NO_VOLUME
-
-
-def _writable(volume: str, spec: PodSpec) -> bool:
-    """It is no ConfigMap, Secret or the like."""
-    claimed = (name for name, _ in spec.claim_volumes)
-    return spec.lasting is None or volume in (*spec.lasting, *spec.empty_dirs, *claimed)
-
-
-def _inside(folder: str, mount: str) -> bool:
-    top = mount.rstrip("/")
-    return folder == top or folder.startswith(top + "/")

@@ -14,10 +14,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.discovery import discover
-from zktui.core.kube import Budget, Pod, StatefulSet
+from zktui.core.kube import Budget, Lease, Pod, StatefulSet
 from zktui.core.leading import leads_unsaid, with_leader
 from zktui.core.ports import Answer, Clock, Cluster, Members, Reply
-from zktui.core.zookeeper import Ensemble, EnsembleConfig, EnsembleKey, MemberReport, MemberSessions, Mode
+from zktui.core.storage import DataDirs
+from zktui.core.zookeeper import Ensemble, EnsembleConfig, EnsembleKey, MemberReport, MemberSessions, Mode, Reports
 from zktui.maintenance.facts.fresh import Facts, OwnerKey, Pods, Reading, reading_of
 from zktui.maintenance.facts.looking import AT_ONCE, Rooms, look_for_room
 from zktui.maintenance.model.run import LEASE_NAME
@@ -27,6 +28,9 @@ POLL_TIMEOUT = 1.2
 LEAVING_TIMEOUT = 0.5
 """Seconds for that of a terminating pod: it may serve to its last second, and what dies lets nobody wait."""
 SYNC_TIMEOUT = 1.5
+MAX_DELAY = 0.8
+"""Seconds by which an unresponsive member may delay a survey before everything else is read again."""
+NODE_LEASE_NAMESPACE = "kube-node-lease"
 
 K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
@@ -61,6 +65,10 @@ class Scope(Struct, frozen=True):
     """UIDs of the pods that have proven it: they are asked beside their leader."""
     sync: frozenset[str] = frozenset()
     """UIDs of pods through which a sync and a read are tried."""
+    count_znodes: bool = False
+    """Whether to ask every member for `mntr`, which counts the ephemeral znodes."""
+    node_lease: str = ""
+    """The node whose kubelet Lease is read."""
 
     @property
     def waits(self) -> bool:
@@ -77,32 +85,76 @@ class _Begun(Struct, frozen=True):
     polls: dict[str, asyncio.Task[MemberReport]]
     """By pod UID."""
     on_node: dict[str, asyncio.Task[Reading[Pods]]]
+    unresponsive: Reports
+    """Reports of the members that are not asked again."""
 
 
 async def survey(cluster: Cluster, members: Members, clock: Clock, scope: Scope, last: Facts | None = None) -> Facts:
-    """Read all that the scope asks for. Lasts as long as the slowest answer; each question to members has POLL_TIMEOUT.
+    """Read all that the scope asks for.
 
-    `last` says only what to ask for early: nothing of it is in the facts.
+    Waiting for an unresponsive member would let all other evidence expire. If one causes a delay, its report is kept
+    and everything else is read again without it. `last` only says what to request early; none of it is in the result.
+    """
+    facts = await _read_all(cluster, members, clock, scope, last, {})
+    if unresponsive := _find_delaying_members(facts, clock.now()):
+        hints = replace(facts, on_node=last.on_node) if last is not None else facts
+        return await _read_all(cluster, members, clock, scope, hints, unresponsive)
+    return facts
+
+
+def _find_delaying_members(facts: Facts, now: float) -> dict[str, MemberReport]:
+    """Return the reports of the members that did not respond, if the survey was slow and another member did."""
+    if now - facts.at <= MAX_DELAY or not any(map(_has_responded, facts.reports.values())):
+        return {}
+    running = {pod.uid for pods in facts.pods.values() for pod in pods.value or () if pod.phase == "Running"}
+    return {uid: report for uid, report in facts.reports.items() if uid in running and not _has_responded(report)}
+
+
+def _has_responded(report: MemberReport) -> bool:
+    return report.mode not in (Mode.SILENT, Mode.UNKNOWN)
+
+
+async def _read_all(
+    cluster: Cluster, members: Members, clock: Clock, scope: Scope, last: Facts | None, unresponsive: Reports
+) -> Facts:
+    """Read everything once, without asking the `unresponsive` members.
+
+    A first pass that an unresponsive member has delayed returns early, with only the pods and the reports.
     """
     begun, wall = clock.now(), clock.wall()
-    early = _Begun({}, {})
+    early = _Begun({}, {}, unresponsive)
     async with asyncio.TaskGroup() as group:
         _foresee(group, cluster, members, scope, last, early)
         plain = group.create_task(_plain(cluster, scope, Facts(begun, wall)))
         pods = await _keyed({e.key: pods_of(cluster, e, waiting=scope.waits) for e in scope.ensembles})
         facts = Facts(begun, wall, pods=pods)
         objects = group.create_task(_objects(cluster, scope, facts, plain, early))
-        polls = group.create_task(_poll_all(members, scope, facts, early))
-        synced = group.create_task(_sync_all(members, scope, facts))
-        configs = group.create_task(_configs(members, scope, facts))
-        sessions = group.create_task(_sessions(members, scope, facts, polls))
-    reports, told = polls.result(), configs.result()
+        synced = group.create_task(_sync_all(members, scope, facts, unresponsive))
+        configs = group.create_task(_configs(members, scope, facts, unresponsive))
+        facts = replace(facts, reports=await _poll_all(members, scope, facts, early))
+        for poll in early.polls.values():  # Polls of pods that no longer exist are still pending.
+            poll.cancel()
+        if not unresponsive and _find_delaying_members(facts, clock.now()):
+            for task in (plain, objects, synced, configs, *early.on_node.values()):
+                task.cancel()
+            return facts
+        # These come after the polls, whose pre-dialled connections they would otherwise take.
+        sessions = group.create_task(_sessions(members, scope, facts))
+        data_dirs = group.create_task(_data_dirs(members, scope, facts))
+    reports, told = facts.reports, configs.result()
     for ensemble in scope.ensembles:
         pods = facts.members_pods(ensemble)
         if ensemble.key not in told and leads_unsaid(pods, reports):  # who leads is told by who else there is
-            told[ensemble.key] = await _config(members, scope, facts, ensemble)
+            told[ensemble.key] = await _config(members, scope, facts, ensemble, unresponsive)
         reports = with_leader(pods, reports, told[ensemble.key].value if ensemble.key in told else None)
-    return replace(objects.result(), reports=reports, synced=synced.result(), configs=told, sessions=sessions.result())
+    return replace(
+        objects.result(),
+        reports=reports,
+        synced=synced.result(),
+        configs=told,
+        sessions=sessions.result(),
+        data_dirs=data_dirs.result(),
+    )
 
 
 def _foresee(
@@ -113,7 +165,7 @@ def _foresee(
         return
     for ensemble in scope.ensembles:
         for pod in last.members_pods(ensemble) if ensemble.key in last.pods else ():
-            if pod.phase == "Running" and pod.uid in scope.leaders | scope.proven:
+            if pod.phase == "Running" and pod.uid in (scope.leaders | scope.proven) - early.unresponsive.keys():
                 early.polls[pod.uid] = group.create_task(_poll(members, scope, ensemble, pod))
     again = (name for name in last.on_node if name not in scope.nodes) if scope.decide else ()
     for name in islice(again, AT_ONCE):
@@ -154,9 +206,12 @@ async def _plain(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
         node = group.create_task(_keyed({n: _read(cluster.node(n), f"node {n}") for n in scope.nodes}))
         on_node = group.create_task(_keyed({n: _read(cluster.pods_on(n), f"pods on {n}") for n in scope.nodes}))
         own = {e.namespace for e in scope.ensembles}
+        node_lease = group.create_task(_node_lease(cluster, scope.node_lease))
         budgets = group.create_task(_budgets(cluster, own | scope.namespaces, waiting=scope.waits))
         decided = group.create_task(_decisive(cluster, own, facts, waiting=scope.waits)) if scope.decide else None
-    facts = replace(facts, node=node.result(), on_node=on_node.result(), budgets=budgets.result())
+    facts = replace(
+        facts, node=node.result(), on_node=on_node.result(), budgets=budgets.result(), node_lease=node_lease.result()
+    )
     if decided is not None:
         found = decided.result()
         facts = replace(
@@ -168,6 +223,12 @@ async def _plain(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
             leases=found.leases,
         )
     return facts
+
+
+async def _node_lease(cluster: Cluster, node: str) -> Reading[Lease]:
+    if not node:
+        return Reading()
+    return await _read(cluster.lease(NODE_LEASE_NAMESPACE, node), f"Lease {NODE_LEASE_NAMESPACE}/{node}")
 
 
 async def _objects(cluster: Cluster, scope: Scope, facts: Facts, plain: asyncio.Task[Facts], early: _Begun) -> Facts:
@@ -273,57 +334,84 @@ async def _permissions(cluster: Cluster, scope: Scope, facts: Facts) -> dict[str
 
 
 async def _poll_all(members: Members, scope: Scope, facts: Facts, begun: _Begun) -> dict[str, MemberReport]:
-    """The presumed leaders, and whoever need not be compared with them; then all others at once."""
-    first: list[tuple[Ensemble, Pod]] = []
-    others: list[tuple[Ensemble, Pod]] = []
+    """Poll all members. Those whose zxid must be compared with the leader's wait for the presumed leaders."""
     reports: dict[str, MemberReport] = {}
+    running: dict[str, tuple[Ensemble, Pod]] = {}
     for ensemble in scope.ensembles:
         for pod in facts.members_pods(ensemble):
             if pod.phase != "Running":
                 # There is no process to ask, and that is known as of now.
                 reports[pod.uid] = MemberReport(pod.key, facts.at, Mode.SILENT, error=f"the pod is {pod.status}")
+            elif pod.uid in begun.unresponsive:
+                reports[pod.uid] = begun.unresponsive[pod.uid]
             else:
-                early = pod.terminating or pod.uid in scope.leaders | scope.proven
-                (first if early else others).append((ensemble, pod))
-    for asked in (first, others):
-        answers = await asyncio.gather(*(begun.polls.get(pod.uid) or _poll(members, scope, e, pod) for e, pod in asked))
-        reports.update((report.pod.uid, report) for report in answers)
+                running[pod.uid] = ensemble, pod
+    async with asyncio.TaskGroup() as group:
+
+        def start(uid: str) -> asyncio.Task[MemberReport]:
+            return begun.polls.get(uid) or group.create_task(_poll(members, scope, *running[uid]))
+
+        first = scope.leaders | scope.proven
+        polls = {uid: start(uid) for uid, (_, pod) in running.items() if pod.terminating or uid in first}
+        await asyncio.gather(*(poll for uid, poll in polls.items() if uid in scope.leaders))
+        polls.update({uid: start(uid) for uid in running if uid not in polls})
+        reports.update(await _keyed(polls))
     return reports
 
 
 async def _poll(members: Members, scope: Scope, ensemble: Ensemble, pod: Pod) -> MemberReport:
     """Gates want the details of all who stay: which voters each counts, and whom the leader has synced."""
-    detail = scope.sessions or (scope.decide and not pod.terminating)
+    detail = scope.sessions or scope.count_znodes or (scope.decide and not pod.terminating)
     return await members.poll(ensemble, pod, LEAVING_TIMEOUT if pod.terminating else POLL_TIMEOUT, detail=detail)
 
 
-async def _sync_all(members: Members, scope: Scope, facts: Facts) -> frozenset[str]:
-    wanted = [(e, p) for e in scope.ensembles for p in facts.members_pods(e) if p.uid in scope.sync]
+async def _sync_all(members: Members, scope: Scope, facts: Facts, unresponsive: Reports) -> frozenset[str]:
+    uids = scope.sync - unresponsive.keys()
+    wanted = [(e, p) for e in scope.ensembles for p in facts.members_pods(e) if p.uid in uids]
     replies = await asyncio.gather(*(members.synced_read(e, p, SYNC_TIMEOUT) for e, p in wanted))
     return frozenset(
         pod.uid for (_, pod), reply in zip(wanted, replies, strict=True) if isinstance(reply, Answer) and reply.value
     )
 
 
-async def _sessions(
-    members: Members, scope: Scope, facts: Facts, polls: Awaitable[Mapping[str, MemberReport]]
-) -> dict[str, MemberSessions]:
-    """After the polls: these questions would take the connections dialled ahead, and let the first answers expire."""
+async def _sessions(members: Members, scope: Scope, facts: Facts) -> dict[str, MemberSessions]:
     if not scope.sessions:
         return {}
-    reports = await polls
-    there = [(e, p) for e in scope.ensembles for p in facts.members_pods(e) if reports[p.uid].mode is not Mode.SILENT]
+    there = [(e, p) for e in scope.ensembles for p in facts.members_pods(e) if _has_responded(facts.reports[p.uid])]
     return await _keyed({pod.uid: members.sessions(ensemble, pod, POLL_TIMEOUT) for ensemble, pod in there})
 
 
-async def _configs(members: Members, scope: Scope, facts: Facts) -> dict[EnsembleKey, Reading[EnsembleConfig]]:
+async def _data_dirs(members: Members, scope: Scope, facts: Facts) -> dict[str, DataDirs]:
+    """Look up the data directories of the members on the scope's nodes, or of all members if it names no node."""
+    if not scope.decide:
+        return {}
+    return await _keyed(
+        {
+            pod.uid: members.data_dirs(ensemble, pod)
+            for ensemble in scope.ensembles
+            for pod in facts.members_pods(ensemble)
+            if facts.reports[pod.uid].mode.serving and not pod.terminating
+            if not scope.nodes or pod.node in scope.nodes
+        }
+    )
+
+
+async def _configs(
+    members: Members, scope: Scope, facts: Facts, unresponsive: Reports
+) -> dict[EnsembleKey, Reading[EnsembleConfig]]:
     if not scope.decide or not scope.counts:
         return {}
-    return await _keyed({ensemble.key: _config(members, scope, facts, ensemble) for ensemble in scope.ensembles})
+    return await _keyed({e.key: _config(members, scope, facts, e, unresponsive) for e in scope.ensembles})
 
 
-async def _config(members: Members, scope: Scope, facts: Facts, ensemble: Ensemble) -> Reading[EnsembleConfig]:
+async def _config(
+    members: Members, scope: Scope, facts: Facts, ensemble: Ensemble, unresponsive: Reports
+) -> Reading[EnsembleConfig]:
+    what = f"configuration of {ensemble.name}"
     running = [p for p in facts.members_pods(ensemble) if p.phase == "Running" and not p.terminating]
+    responsive = [pod for pod in running if pod.uid not in unresponsive]
+    if running and not responsive:
+        return Reading(facts.at, None, f"{what} can't be read: {unresponsive[running[0].uid].error}")
     # The one that led last, then the ready ones: the first that answers decides.
-    running.sort(key=lambda pod: (pod.uid not in scope.leaders, not pod.ready))
-    return await _read(members.config(ensemble, running), f"configuration of {ensemble.name}")
+    responsive.sort(key=lambda pod: (pod.uid not in scope.leaders, not pod.ready))
+    return await _read(members.config(ensemble, responsive), what)

@@ -78,8 +78,6 @@ def judge(facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
     if pod is None:
         names = tuple(GateName)
         return tuple(Gate(name, Standing.WAITING, f"{asked.pod.name} can't be seen", facts.at) for name in names)
-    # With a StatefulSet, whose members have volumes as a rule, the option alone may be meant for other pods.
-    data_accepted = asked.options.delete_emptydir_data and asked.ensemble.crew_of(pod).maker is not None
     gates = (
         budget_gate(facts, asked, pod, now),
         quorum_gate(facts, asked, pod, now),
@@ -92,7 +90,7 @@ def judge(facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
             asked.planned,
             now,
             stays_cordoned=asked.stays_cordoned,
-            data_accepted=data_accepted,
+            options=asked.options,
         ),
         settled_gate(facts, asked, pod, now),
         alone_gate(facts, asked, now),

@@ -7,15 +7,16 @@ from collections.abc import Sequence
 from zktui.core import shell
 from zktui.core.availability import awaited
 from zktui.core.kube import Pod, StatefulSet
+from zktui.core.quorum import without_pod
 from zktui.core.zookeeper import Ensemble, ordinal
 from zktui.maintenance.facts.fresh import Facts, Reading
 from zktui.maintenance.facts.landing import landing, openings
 from zktui.maintenance.facts.remaking import made_again, status_of, updating
-from zktui.maintenance.facts.selection import NO_VOLUME, lost_data
 from zktui.maintenance.facts.terrain import terrain_of
+from zktui.maintenance.gates import data_loss
 from zktui.maintenance.gates.offers import out_of_service_offer
 from zktui.maintenance.gates.updating import driver, held_update, under_way
-from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, Needs, PlannedMember, Standing
+from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, Needs, Options, PlannedMember, Standing
 
 
 def return_gate(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
@@ -122,7 +123,7 @@ def landing_gate(
     now: float,
     *,
     stays_cordoned: bool,
-    data_accepted: bool = False,
+    options: Options,
 ) -> Gate:
     """Which nodes can take it. None: it waits for the uncordon, which is fine only as far as the plan has said so."""
     name = GateName.LANDING
@@ -132,9 +133,10 @@ def landing_gate(
             why = read.why or f"{what} read {now - read.at:.1f} s ago: too old to decide on"
             return Gate(name, standing, why, read.at)
     at = facts.nodes.at
-    if place := lost_data(pod, ensemble):
-        return _data_lost(facts, ensemble, pod, place, now, accepted=data_accepted)
     found = landing(pod, terrain_of(facts, drained=node))
+    data = data_gate(facts, ensemble, pod, planned, options, now, leaves_node=not found.waits)
+    if data is not None:
+        return data
     if found.nodes:
         first, more = found.nodes[0], len(found.nodes) - 1
         text = f"{first} can take it" + (f", and {more} more" if more else "")
@@ -165,20 +167,41 @@ def _storage(facts: Facts, pod: Pod) -> tuple[tuple[Reading[object], str], ...]:
     return ((claims, "claims"), (facts.volumes, "volumes"))
 
 
-def _data_lost(facts: Facts, ensemble: Ensemble, pod: Pod, place: str, now: float, *, accepted: bool) -> Gate:
-    """The data is lost with the pod: only while all others serve.
+def data_gate(
+    facts: Facts,
+    ensemble: Ensemble,
+    pod: Pod,
+    planned: PlannedMember | None,
+    options: Options,
+    now: float,
+    *,
+    leaves_node: bool,
+) -> Gate | None:
+    """Return the landing gate of a member whose data does not survive the eviction, or None if it does.
 
-    Of an emptyDir somebody has to want it, as by kubectl, which deletes a container's own files unasked.
+    The member resyncs from the leader, so all other members must be serving. As in kubectl drain, deleting an emptyDir
+    must be confirmed. If there is no other copy, the loss must have been acknowledged.
     """
-    why = f"its dataDir is {place}: its data is lost with the pod, and comes back from the leader"
     name, at = GateName.LANDING, facts.nodes.at
-    silent = [m.pod.name for m in facts.members(ensemble) if m.pod.uid != pod.uid and not m.report.serving(now)]
-    if silent:
-        unblock = f"{', '.join(silent)} serve: only while all others do"
+    volatile = data_loss.find_volatile_data(facts, ensemble, pod, leaves_node=leaves_node)
+    accepted = data_loss.is_emptydir_deletion_accepted(volatile, ensemble, pod, options)
+    if reason := data_loss.data_loss_reason(facts, ensemble, pod, leaves_node=leaves_node):
+        if data_loss.is_loss_accepted(facts, ensemble, pod, options, planned):
+            return Gate(name, Standing.OK, f"{reason} (accepted)", at)
+        remedy = f"abort, and start again with --acknowledge {data_loss.format_data_loss_code(pod)}"
+        return Gate(name, Standing.BLOCKED, reason, at, unblock=remedy, needs=Needs.OPTION, final=True)
+    if not volatile:
+        return None
+    why = f"{data_loss.describe_dirs(volatile)}: its data is lost with the pod, and comes back from the leader"
+    members = facts.members(ensemble)
+    down = [member.pod.name for member in members if member.pod.uid != pod.uid and not member.report.serving(now)]
+    down += [server.host for server in without_pod(members, facts.config(ensemble))]
+    if down:
+        unblock = f"{', '.join(down)} serve: only while all others do"
         return Gate(name, Standing.BLOCKED, why, at, unblock=unblock, final=True)
     if accepted:
         return Gate(name, Standing.OK, f"{why}: accepted by --delete-emptydir-data, and all others serve", at)
-    if place == NO_VOLUME:
+    if not data_loss.is_on_scratch_volume(volatile):
         return Gate(name, Standing.OK, f"{why}: all others serve", at)
     action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to discard its data")
     return Gate(name, Standing.BLOCKED, why, at, unblock=action.text, action=action, needs=Needs.WORD)

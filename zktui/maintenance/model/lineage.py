@@ -11,6 +11,7 @@ from zktui.core.kube import Pod, PodKey
 from zktui.core.recogniser import server_of
 
 CODE = "unknown-zookeeper"
+DATA_LOSS = "data-loss"
 
 
 class Lineage(Struct, frozen=True):
@@ -33,7 +34,7 @@ def code_of(pod: Pod | PodKey) -> str:
 
 def word_of(code: str) -> str:
     """The name that must be typed to accept a finding of this code; empty where a key is enough."""
-    return code.rpartition("/")[2] if code.startswith(f"{CODE}:") else ""
+    return code.rpartition("/")[2] if code.startswith((f"{CODE}:", f"{DATA_LOSS}:")) else ""
 
 
 def looks_like_a_server(pod: Pod) -> tuple[str, ...]:

@@ -36,6 +36,7 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.planning.ordering import Order, elections_of, order_of
 from zktui.maintenance.planning.review import (
     CLIENT_GAP,
+    data_findings,
     ensemble_findings,
     member_findings,
     permission_findings,
@@ -207,6 +208,7 @@ class _Review:
         verdict = next((v for _, p, v in self.chosen[name].members if p.uid == pod.uid), None)
         findings = [*(verdict.findings if verdict is not None else ())]
         findings += member_findings(self.facts, ensemble, member, self.options)
+        findings += data_findings(self.facts, ensemble, pod, self.options, leaves_node=not move.found.waits)
         findings += self._landing_findings(name, move)
         sessions = self.facts.sessions.get(pod.uid)
         detail = report.detail

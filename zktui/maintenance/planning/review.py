@@ -10,8 +10,8 @@ from zktui.core.quorum import Health, differences, needed
 from zktui.core.zookeeper import Ensemble, Member
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.facts.remaking import remaking_findings
-from zktui.maintenance.facts.selection import NO_VOLUME, lost_data
 from zktui.maintenance.facts.survey import POLL_TIMEOUT
+from zktui.maintenance.gates import data_loss
 from zktui.maintenance.gates.offers import discard_offer, limit_in_words
 from zktui.maintenance.gates.returning import missing_before, next_revision
 from zktui.maintenance.gates.strangers import candidates, strangers
@@ -142,12 +142,26 @@ def member_findings(facts: Facts, ensemble: Ensemble, member: Member, options: O
         if pod.revision and revision and pod.revision != revision:
             text = f"this drain will also upgrade it: revision {pod.revision}, it comes back as {revision}"
             yield Finding(Level.WARN, text, f"type {pod.name} when its gate asks", "upgrade")
-    if place := lost_data(pod, ensemble):
-        text = f"its dataDir is {place}: its data is lost with the pod"
-        asks = crew.maker is None and place != NO_VOLUME
+    yield from _data_size(ensemble, member, pod)
+
+
+def data_findings(
+    facts: Facts, ensemble: Ensemble, pod: Pod, options: Options, *, leaves_node: bool
+) -> Iterator[Finding]:
+    """Report what the eviction does to the member's data."""
+    volatile = data_loss.find_volatile_data(facts, ensemble, pod, leaves_node=leaves_node)
+    loss = data_loss.check_data_loss(facts, ensemble, pod, options.acknowledged, leaves_node=leaves_node)
+    if loss is not None and loss.level is Level.STOP and data_loss.is_loss_accepted(facts, ensemble, pod, options):
+        yield Finding(Level.WARN, f"{loss.text} (accepted by --delete-emptydir-data)", code="emptydir-data")
+    elif loss is not None:
+        yield loss
+    elif volatile:
+        text = f"{data_loss.describe_dirs(volatile)}: its data is lost with the pod"
+        asks = ensemble.crew_of(pod).maker is None and data_loss.is_on_scratch_volume(volatile)
         unblock = f"type {pod.name} when its gate asks" if asks else "it is evicted only while all others serve"
         yield Finding(Level.WARN, text, unblock, "emptydir-data")
-    yield from _data_size(ensemble, member, pod)
+    elif unknown := data_loss.check_data_dirs_known(facts, ensemble, pod):
+        yield unknown
 
 
 def _data_size(ensemble: Ensemble, member: Member, pod: Pod) -> Iterator[Finding]:

@@ -1,0 +1,136 @@
+"""Whether replacing a member's pod loses data that no other voter holds.
+
+Every command that replaces or restarts a member uses this check. Only the pod's own `--acknowledge` code accepts the
+loss.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from zktui.core.kube import Pod, PodKey
+from zktui.core.standalone import find_standalone_members
+from zktui.core.storage import VolatileDir, VolumeKind, find_volatile_dirs, resolve_data_dirs
+from zktui.core.zookeeper import Ensemble, Member, Mode, ServerRole
+from zktui.maintenance.facts.fresh import Facts
+from zktui.maintenance.model.lineage import DATA_LOSS
+from zktui.maintenance.model.run import Finding, Level, Needs, Options, PlannedMember
+
+
+def format_data_loss_code(pod: Pod | PodKey) -> str:
+    return f"{DATA_LOSS}:{pod.namespace}/{pod.name}"
+
+
+def find_volatile_data(facts: Facts, ensemble: Ensemble, pod: Pod, *, leaves_node: bool) -> tuple[VolatileDir, ...]:
+    """Return the member's data directories that do not follow its pod."""
+    container = ensemble.crew_of(pod).container
+    return find_volatile_dirs(pod, container, facts.data_dirs.get(pod.uid), leaves_node=leaves_node)
+
+
+def is_only_copy(facts: Facts, ensemble: Ensemble, pod: Pod) -> bool:
+    """Return whether no other voter holds this member's data. Observers do not count: they cannot lead."""
+    members = facts.members(ensemble)
+    if any(member.pod.uid == pod.uid and not _is_voter(member) for member in members):
+        return False
+    if (config := facts.config(ensemble)) is not None and len(config.voters) == 1:
+        return True
+    others = (member for member in members if member.pod.uid != pod.uid and _is_voter(member))
+    return not any(_holds_data(facts, ensemble, member) for member in others)
+
+
+def _is_voter(member: Member) -> bool:
+    if member.server is not None:
+        return member.server.role is ServerRole.PARTICIPANT
+    return member.role is not Mode.OBSERVER
+
+
+def _holds_data(facts: Facts, ensemble: Ensemble, voter: Member) -> bool:
+    """A voter that is down still holds its data if that is on a persistent volume."""
+    if voter.role is Mode.STANDALONE:
+        return False
+    if voter.role.serving and not voter.pod.terminating:
+        return True
+    return not find_volatile_data(facts, ensemble, voter.pod, leaves_node=False)
+
+
+def data_loss_reason(
+    facts: Facts, ensemble: Ensemble, pod: Pod, *, replaces_pod: bool = True, leaves_node: bool = True
+) -> str:
+    """Return why stopping this member loses data for good, or "" if it does not.
+
+    Without `replaces_pod` only the container restarts, and keeps its volumes. `leaves_node` says whether the
+    replacement pod may be scheduled on another node.
+    """
+    if _is_separate(facts, ensemble, pod):
+        return (
+            f"{pod.name} runs in standalone mode and holds separate data. "
+            "A restart makes it join the ensemble, which discards that data"
+        )
+    volatile = find_volatile_data(facts, ensemble, pod, leaves_node=leaves_node and replaces_pod)
+    lost = [item for item in volatile if replaces_pod or item.storage.kind is VolumeKind.NONE]
+    if not lost or not is_only_copy(facts, ensemble, pod):
+        return ""
+    return f"{pod.name} would lose its data: {describe_dirs(lost)}, and no other voter holds a copy"
+
+
+def describe_dirs(dirs: Collection[VolatileDir]) -> str:
+    return " and ".join(item.describe() for item in dirs)
+
+
+def check_data_loss(
+    facts: Facts,
+    ensemble: Ensemble,
+    pod: Pod,
+    acknowledged: Collection[str],
+    *,
+    replaces_pod: bool = True,
+    leaves_node: bool = True,
+) -> Finding | None:
+    """Return the data-loss stop for this member, which becomes a warning once its code is acknowledged."""
+    reason = data_loss_reason(facts, ensemble, pod, replaces_pod=replaces_pod, leaves_node=leaves_node)
+    if not reason:
+        return None
+    code = format_data_loss_code(pod)
+    if code in acknowledged:
+        return Finding(Level.WARN, reason, code=code, acknowledge=True)
+    remedy = f"back it up first (zktui znode export); to accept the loss, --acknowledge {code}"
+    return Finding(Level.STOP, reason, remedy, code, acknowledge=True, needs=Needs.OPTION)
+
+
+def is_on_scratch_volume(volatile: Collection[VolatileDir]) -> bool:
+    """Return whether one of the directories is on an emptyDir or a generic ephemeral volume."""
+    return any(item.storage.kind in (VolumeKind.EMPTY_DIR, VolumeKind.EPHEMERAL) for item in volatile)
+
+
+def is_emptydir_deletion_accepted(
+    volatile: Collection[VolatileDir], ensemble: Ensemble, pod: Pod, options: Options
+) -> bool:
+    """Return whether --delete-emptydir-data accepts the loss of these directories.
+
+    It does not for a StatefulSet's member. Those normally have volumes, so the flag may be meant for other pods.
+    """
+    return options.delete_emptydir_data and ensemble.crew_of(pod).maker is not None and is_on_scratch_volume(volatile)
+
+
+def is_loss_accepted(
+    facts: Facts, ensemble: Ensemble, pod: Pod, options: Options, planned: PlannedMember | None = None
+) -> bool:
+    """Return whether a maintenance may lose this member's data. `planned` may know the member by an earlier name."""
+    keys = (pod.key,) if planned is None else (pod.key, planned.pod)
+    if any(format_data_loss_code(key) in options.acknowledged for key in keys):
+        return True
+    volatile = find_volatile_data(facts, ensemble, pod, leaves_node=False)
+    return not _is_separate(facts, ensemble, pod) and is_emptydir_deletion_accepted(volatile, ensemble, pod, options)
+
+
+def _is_separate(facts: Facts, ensemble: Ensemble, pod: Pod) -> bool:
+    return any(member.pod.uid == pod.uid for member in find_standalone_members(facts.members(ensemble)))
+
+
+def check_data_dirs_known(facts: Facts, ensemble: Ensemble, pod: Pod) -> Finding | None:
+    """Warn if this member holds the only copy of the data and its data directories are unknown."""
+    dirs = resolve_data_dirs(pod, ensemble.crew_of(pod).container, facts.data_dirs.get(pod.uid))
+    if (dirs.data and dirs.log) or not is_only_copy(facts, ensemble, pod):
+        return None
+    text = f"{pod.name} holds the only copy of the data, and its dataDir or dataLogDir could not be read"
+    return Finding(Level.WARN, text, "check that both are on persistent volumes", "data-dirs-unknown")
