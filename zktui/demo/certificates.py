@@ -17,7 +17,7 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, pkcs12
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 VALIDITY = timedelta(days=30)
@@ -79,6 +79,12 @@ def _parse_host(host: str) -> x509.GeneralName:
 def _encode_key(key: ec.EllipticCurvePrivateKey) -> str:
     """Return the key as PKCS #8 PEM, the only format that Java reads."""
     return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode()
+
+
+def read_pkcs12_certificates(store: bytes, password: bytes) -> str:
+    """Return the certificates of a PKCS12 key store as PEM. Raise ValueError for another format or a wrong password."""
+    _, leaf, others = pkcs12.load_key_and_certificates(store, password or None)
+    return "".join(certificate.public_bytes(Encoding.PEM).decode() for certificate in (leaf, *others) if certificate)
 
 
 @dataclass(frozen=True)

@@ -17,7 +17,7 @@ import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path, PurePosixPath
 
-from zktui.demo.node import four_letter, pipelines, programs
+from zktui.demo.node import filters, four_letter, pipelines, programs
 from zktui.demo.node.container import Answer, Container
 from zktui.demo.node.namespaces import ENVIRONMENT, PROGRAMS
 from zktui.demo.node.network import own_name
@@ -39,6 +39,8 @@ async def run(container: Container, argv: list[str], stdin: AsyncIterator[bytes]
     """Start ``argv`` in the container. Raises :class:`~zktui.demo.node.runtime.CannotStart` for an unknown program."""
     if piped := pipelines.parts(argv):
         return Answered(await pipelines.run(container, piped))
+    if (filtered := filters.run(container, argv)) is not None:
+        return Answered(filtered)
     try:
         words = unwrap(argv)
     except BadCommand as why:

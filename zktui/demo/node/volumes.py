@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import shutil
 from pathlib import Path, PurePosixPath
 
@@ -53,7 +54,7 @@ class PodFiles:
             if config is None and not reference.get("optional"):
                 words = f'configmap "{reference["name"]}" not found'
                 raise MountFailure(f'MountVolume.SetUp failed for volume "{volume["name"]}" : {words}')
-            _write_files(folder, child(config or {}, "data"))
+            _write_files(folder, config or {})
         elif not ({"emptyDir", "projected", "downwardAPI", "secret"} & volume.keys()):
             kind = next((key for key in volume if key != "name"), "unknown")
             raise MountFailure(f'the rehearsal cluster has no volumes of type {kind} (volume "{volume["name"]}")')
@@ -139,7 +140,9 @@ def _normal(inside: str) -> PurePosixPath:
     return PurePosixPath("/", *parts)
 
 
-def _write_files(folder: Path, data: dict[str, str]) -> None:
+def _write_files(folder: Path, config_map: Object) -> None:
     folder.mkdir(parents=True, exist_ok=True)
-    for name, text in data.items():
+    for name, text in child(config_map, "data").items():
         (folder / PurePosixPath(name).name).write_text(text)
+    for name, encoded in child(config_map, "binaryData").items():
+        (folder / PurePosixPath(name).name).write_bytes(base64.b64decode(encoded))
