@@ -17,7 +17,7 @@ from zktui.checks.places import Places, places
 from zktui.checks.probes import script_of
 from zktui.checks.ways import is_address
 from zktui.checks.whom import server_in
-from zktui.core.causes import with_causes
+from zktui.core.absences import CauseFinder, add_notes, find_absences
 from zktui.core.documents import Document, number, text, texts
 from zktui.core.documents import objects as objects_in
 from zktui.core.kube import Pod
@@ -92,7 +92,9 @@ async def gather(ensemble: Ensemble, ports: Ports, *, writes: bool = False) -> I
     config = configured(ensemble, pods, reports.result(), known(asked.result(), "configuration"))
     services = {text(service, "metadata", "name") for service in objects.result()["services"].value or ()}
     hosts = _hosts(config.value, {pod.name for pod in pods} - services)
-    members = await with_causes(ports.logs, ensemble, members_of(pods, reports.result(), config.value))
+    members = members_of(pods, reports.result(), config.value)
+    down = [a for a in find_absences(ensemble, members, config.value) if a.pod in running]
+    members = add_notes(members, await CauseFinder(ports.logs).explain_all(down))
     found = objects.result()
     documents = {text(document, "metadata", "name"): document for document in found["pods"].value or ()}
     scripts = {

@@ -44,8 +44,10 @@ class KubeObjects:
         path = _path(where, namespace, name)
         return await self._run(lambda patience: self._transport.get(path, _decode, patience=patience))
 
-    async def list(self, where: Where, namespace: str = "", selector: str = "") -> Reply[tuple[Document, ...]]:
-        return await self._run(lambda patience: self._list(_path(where, namespace), selector, patience))
+    async def list(
+        self, where: Where, namespace: str = "", selector: str = "", *, fields: str = ""
+    ) -> Reply[tuple[Document, ...]]:
+        return await self._run(lambda patience: self._list(_path(where, namespace), selector, fields, patience))
 
     async def apply(
         self, where: Where, document: Document, *, force: bool = False, dry: bool = False
@@ -78,10 +80,12 @@ class KubeObjects:
     def close(self) -> None:
         self._workers.close()
 
-    def _list(self, path: str, selector: str, patience: Patience) -> Reply[tuple[Document, ...]]:
+    def _list(self, path: str, selector: str, fields: str, patience: Patience) -> Reply[tuple[Document, ...]]:
         at = self._transport.clock.now()
         found: list[Document] = []
         query: dict[str, str | int | bool] = {"limit": PAGE} | ({"labelSelector": selector} if selector else {})
+        if fields:
+            query["fieldSelector"] = fields
         while isinstance(reply := self._transport.get(path, _PAGE.decode, query, patience), Answer):
             found.extend(reply.value.items or ())
             if not reply.value.metadata.continue_:

@@ -1,27 +1,23 @@
-"""Why a server does not serve, where the end of its log names a cause that its data or its identity is to blame for."""
+"""Find in the end of a server's log why it does not start or does not join its ensemble."""
 
 from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
-
-from msgspec.structs import replace
+from collections.abc import AsyncGenerator, Iterable, Sequence
+from contextlib import aclosing, suppress
+from typing import TYPE_CHECKING, cast
 
 from zktui.core.logend import read_end
-from zktui.core.ports import LogSource
-from zktui.core.zookeeper import Ensemble, Member, Mode
+from zktui.core.ports import LogBatch, LogSource, Past
 
 if TYPE_CHECKING:
     from zktui.core.kube import Pod
+    from zktui.core.zookeeper import Ensemble, Member
 
-SOURCE = "its log"
 PATIENCE = 1.5
 """Seconds for a log's end."""
 _TAIL = 300
-MOST = 9
-"""Logs that are read at once."""
 
 _MYID = "is the myid on its volume another member's, as after a restore?"
 _CAUSES = {
@@ -43,37 +39,66 @@ _CAUSES = {
     r"myid file is missing": "its data folder has no myid",
     r"No space left on device": "its disk is full",
     r"java\.lang\.OutOfMemoryError": "it ran out of memory",
+    r"(?P<error>Certificate(?:Expired|NotYetValid)Exception(?:: Not\w+: [\w :+-]{1,40})?)": "{error}",
+    r"(?P<error>Received fatal alert: certificate_expired)": "{error}",
 }
 """As ZooKeeper 3.4 to 3.9 log them, the misspelt one too."""
 _KNOWN = [(re.compile(pattern), words) for pattern, words in _CAUSES.items()]
-_BEGINS = re.compile(r"Starting quorum peer|Reading configuration from|binding to port")
-"""What is before that belongs to an earlier start."""
+_BEGINS = re.compile(r"Starting quorum peer|Reading configuration from|binding to port|state changed: \w+ - broadcast")
+"""What is before that belongs to an earlier start, or to a failure that the server has recovered from."""
+_DATABASE = "Unable to load database on disk"
+_EXCEPTION = re.compile(r"(?:[a-z]\w*\.)+\w*(?:Exception|Error)\b.*")
+_STARTED = re.compile(r"\b(?:LOOKING|FOLLOWING|LEADING|OBSERVING)\b")
 
 
 def cause_in(lines: Iterable[str]) -> str:
     """The cause that was named first since the last start: what follows follows from it. Empty where none is known."""
-    found = ""
+    cause, is_damaged, exception = "", False, ""
     for line in lines:
         if _BEGINS.search(line):
-            found = ""
-        elif not found:
-            told = ((known.search(line), words) for known, words in _KNOWN)
-            found = next((words.format(**match.groupdict()) for match, words in told if match is not None), "")
-    return found
+            cause, is_damaged, exception = "", False, ""
+        elif not cause:
+            matches = ((pattern.search(line), template) for pattern, template in _KNOWN)
+            cause = next((template.format(**match.groupdict()) for match, template in matches if match), "")
+            is_damaged = is_damaged or _DATABASE in line
+            if is_damaged and not exception and (match := _EXCEPTION.search(line)):
+                exception = match[0]
+    if not is_damaged:
+        return cause
+    return f"{_DATABASE}: {cause or exception}" if cause or exception else _DATABASE
 
 
-async def with_causes(logs: LogSource, ensemble: Ensemble, members: Sequence[Member]) -> tuple[Member, ...]:
-    """Those that run and do not serve with a note of the cause, where their logs name one."""
-    out = [m.pod for m in members if m.pod.phase == "Running" and m.role in (Mode.SILENT, Mode.LOOKING)][:MOST]
-    read = await asyncio.gather(*(_last(logs, pod, ensemble.crew_of(pod).container) for pod in out))
-    found = {pod.uid: cause for pod, lines in zip(out, read, strict=True) if (cause := cause_in(lines))}
-    return tuple(_noted(member, found[member.pod.uid]) if member.pod.uid in found else member for member in members)
+async def read_logged_cause(logs: LogSource, pod: Pod, container: str) -> tuple[str, str]:
+    """Return the cause, or "" if none is logged, and the name of the log that shows it.
+
+    A container that crashes repeatedly may not have reached its error yet, so the previous container's log is read too.
+    That log is ignored once the current container has finished starting, because its failure is over.
+    """
+    lines = await _last(logs, pod, container)
+    cause = cause_in(lines)
+    has_started = pod.started(container) is not None and (pod.ready or any(map(_STARTED.search, lines)))
+    if cause or has_started or not (pod.restarts or pod.reason == "CrashLoopBackOff"):
+        return cause, "its log"
+    return cause_in(await _read_previous(logs, pod, container)), "its previous container's log"
 
 
-def _noted(member: Member, cause: str) -> Member:
-    return replace(member, report=replace(member.report, note=cause, source=SOURCE))
+async def _read_previous(logs: LogSource, pod: Pod, container: str) -> list[str]:
+    lines: list[str] = []
+    stream = cast("AsyncGenerator[LogBatch]", logs.read(pod.key, container, Past(tail=_TAIL, previous=True)))
+    with suppress(TimeoutError):
+        async with asyncio.timeout(PATIENCE), aclosing(stream):
+            async for batch in stream:
+                lines += [line.text for line in batch.lines if not line.marker]
+    return lines
 
 
 async def _last(logs: LogSource, pod: Pod, container: str) -> list[str]:
     batches = await read_end(logs, pod.key, container, _TAIL, PATIENCE)
     return [line.text for batch in batches for line in batch.lines if not line.marker]
+
+
+async def with_causes(logs: LogSource, ensemble: Ensemble, members: Sequence[Member]) -> tuple[Member, ...]:
+    """Return the members with the causes that their logs show."""
+    from zktui.core.absences import CauseFinder, add_notes, find_absences  # noqa: PLC0415
+
+    return add_notes(members, await CauseFinder(logs).explain_all(find_absences(ensemble, members, None)))

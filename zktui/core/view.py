@@ -50,6 +50,8 @@ class EnsembleView(Struct, frozen=True):
     """Its voters in other namespaces: the quorum is judged with them."""
     config_pending: bool = False
     """Servers were asked for the configuration for the first time, and may still answer."""
+    creation_failures: tuple[tuple[str, str], ...] = ()
+    """These are the name and the FailedCreate event of each missing pod. Only `status` looks them up."""
 
     @property
     def key(self) -> EnsembleKey:

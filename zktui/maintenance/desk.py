@@ -10,10 +10,12 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from zktui.core import shell
+from zktui.core.absences import CauseFinder
 from zktui.core.kube import Node
-from zktui.core.ports import Announcer, Clock, Cluster, Members, Probe
+from zktui.core.ports import Announcer, Clock, Cluster, Executor, LogSource, Members, Objects, Probe
 from zktui.core.view import View
 from zktui.core.zookeeper import Ensemble, EnsembleKey, Mode
+from zktui.maintenance.facts.certificates import check_certificates
 from zktui.maintenance.facts.finding import find_ensembles
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.facts.survey import Scope, survey
@@ -61,11 +63,16 @@ class Desk:
         witness: Callable[[bool], Probe] | None = None,
         announcer: Announcer | None = None,
         store_changes: Callable[[], AbstractAsyncContextManager[asyncio.Event]] | None = None,
+        executor: Executor | None = None,
+        logs: LogSource | None = None,
+        objects: Objects | None = None,
     ) -> None:
         """`holder` is who the lease will name (user@host); journals go to `state_folder`/runs.
 
         `witness` makes a run's probe, which also writes when it is given True; `announcer` writes Events. With
         `store_changes`, an event that is set after each change of the view, a run that waits is woken by it.
+        The review reads quorum certificates through `executor`. A run looks in `logs` and in the Events of `objects`
+        for the reason why a member does not come back.
         """
         self._cluster = cluster
         self._members = members
@@ -75,6 +82,9 @@ class Desk:
         self.holder = holder
         self._witness = witness
         self._announcer = announcer
+        self._executor = executor
+        self._logs = logs
+        self._objects = objects
         self._watched = Watched(store_changes, store_view) if store_changes is not None else None
         self._reviewed: dict[EnsembleKey, Ensemble] = {}
         self._lookout = Lookout(cluster, clock, state_folder, holder)
@@ -112,7 +122,20 @@ class Desk:
         self._reviewed.update((e.key, e) for e in ensembles)
         reviewed = plan(facts, names, options, facts.wall, ensembles)
         ours = (*self._unfinished_here(facts, reviewed), *service_findings(facts.nodes.value or ()))
-        return replace(reviewed, findings=(*ours, *reviewed.findings))
+        certificates = await self._check_certificates(facts, reviewed)
+        return replace(reviewed, findings=(*ours, *certificates, *reviewed.findings))
+
+    async def _check_certificates(self, facts: Facts, plan: Plan) -> list[Finding]:
+        """Check each ensemble that has a member to evict. This follows the survey, so that it cannot slow it down."""
+        if self._executor is None:
+            return []
+        keys = dict.fromkeys(member.ensemble for node in plan.nodes for member in node.members)
+        accepted = plan.options.acknowledged
+        checks = [
+            check_certificates(self._executor, self._logs, e, facts.members_pods(e), self._clock.wall(), accepted)
+            for e in (self._reviewed[key] for key in keys)
+        ]
+        return [finding for findings in await asyncio.gather(*checks) for finding in findings]
 
     def _unfinished_here(self, facts: Facts, plan: Plan) -> Iterator[Finding]:
         """Two runs would undo each other: the one that is on a lease comes first."""
@@ -261,6 +284,7 @@ class Desk:
             witness=self._witness(options.probe_writes) if self._witness is not None and probed else None,
             announcer=self._announcer,
             watched=self._watched,
+            causes=CauseFinder(self._logs, self._objects, self._cluster) if self._logs is not None else None,
         )
         self.task = asyncio.get_running_loop().create_task(self.engine.drive())
         self.task.add_done_callback(lambda _: journal.close())

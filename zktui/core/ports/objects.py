@@ -46,8 +46,10 @@ class Objects(Protocol):
 
     async def read(self, where: Where, namespace: str, name: str) -> Reply[Document]: ...
 
-    async def list(self, where: Where, namespace: str = "", selector: str = "") -> Reply[tuple[Document, ...]]:
-        """An empty namespace asks for all of them; `selector` as kubectl's -l takes it."""
+    async def list(
+        self, where: Where, namespace: str = "", selector: str = "", *, fields: str = ""
+    ) -> Reply[tuple[Document, ...]]:
+        """An empty namespace asks for all of them. `selector` is a label selector, and `fields` a field selector."""
         ...
 
     async def apply(

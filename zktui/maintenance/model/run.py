@@ -202,6 +202,8 @@ class PodRun(Struct, frozen=True):
     """Only of a ZooKeeper server that belongs to no known ensemble."""
     line: Lineage | None = None
     """Only of a member whose successor has another name: what that is known by."""
+    cause: str = ""
+    """This says why its replacement does not come back, if that is known. `note` includes it."""
 
 
 class NodeRun(Struct, frozen=True):

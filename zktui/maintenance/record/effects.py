@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
+from zktui.core.absences import Explained
 from zktui.core.kube import Budget, Claim, Lease, Node, PodKey, Taint
 from zktui.core.ports import Evicted, Reply
 from zktui.maintenance.facts.fresh import Facts
@@ -98,6 +99,8 @@ class Begin(Struct, frozen=True):
 
 class Surveyed(Struct, frozen=True):
     facts: Facts
+    causes: tuple[Explained, ...] = ()
+    """These say why members are down. They are only shown, and no decision depends on them."""
 
 
 class Replied(Struct, frozen=True):

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from zktui.core.kube import Lease
 from zktui.core.ports import Answer, Refused, Reply
 from zktui.maintenance.facts.survey import Scope
-from zktui.maintenance.model.run import STATE_ANNOTATION, JsonValue, NodeStep, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import STATE_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.record.annotations import undo_by_hand
 from zktui.maintenance.record.effects import UpdateLease
 from zktui.maintenance.record.lease_record import annotate
@@ -73,8 +73,12 @@ def words_left_behind(run: Run, *, commands: bool = True) -> str:
 def _not_back(run: Run) -> str:
     pods = [p for n in run.nodes for p in n.pods if p.member and p.step.maybe_away]
     # One that is placed may serve already, only not for the dwell: its note tells.
-    words = [f"{p.pod.name} ({p.note})" if p.step is PodStep.PLACED and p.note else p.pod.name for p in pods]
+    words = [f"{p.pod.name} ({p.note})" if _is_note_useful(p) else p.pod.name for p in pods]
     return f" Not back yet: {', '.join(words)}." if words else ""
+
+
+def _is_note_useful(pod: PodRun) -> bool:
+    return bool(pod.note) and (pod.step is PodStep.PLACED or bool(pod.cause))
 
 
 def wind_up(turn: Turn) -> None:

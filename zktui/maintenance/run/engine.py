@@ -12,9 +12,11 @@ from contextlib import asynccontextmanager
 
 from msgspec.structs import replace
 
+from zktui.core.absences import CauseFinder, CauseMonitor, Explained, find_absences
 from zktui.core.kube import Lease, Node
 from zktui.core.ports import Announcer, Clock, Cluster, Evicted, Members, Probe, ProbeSummary, Reply, Unanswered
 from zktui.core.zookeeper import Member
+from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.facts.survey import survey
 from zktui.maintenance.model.run import BudgetSample, Command, Event, Run, RunStatus
 from zktui.maintenance.record.effects import (
@@ -64,10 +66,12 @@ class Engine:
         witness: Probe | None = None,
         announcer: Announcer | None = None,
         watched: Watched | None = None,
+        causes: CauseFinder | None = None,
     ) -> None:
         """`witness` feels what clients feel while the run is under way; it is started and stopped here.
 
         `announcer` writes Events on what the run touches. `watched` tells when it is worth while to read again.
+        `causes` looks up why a member does not come back.
         """
         self._state = state
         self._cluster = cluster
@@ -85,6 +89,7 @@ class Engine:
         """The reading or the change under way."""
         self._timer: asyncio.Task[None] | None = None
         self._watched = watched
+        self._causes = CauseMonitor(causes, clock) if causes is not None else None
         self._listening: asyncio.Task[None] | None = None
         self._stirred = False
         """What is watched has changed since the reading under way began."""
@@ -154,6 +159,8 @@ class Engine:
         await asyncio.shield(self._concluding)
 
     async def _finish(self, last: Event | None) -> None:
+        if self._causes is not None:
+            await self._causes.close()
         await self._proof.conclude()
         if last is not None:
             self._append(last)
@@ -258,7 +265,14 @@ class Engine:
         self._timeline.sample(facts, ensembles)
         self._members = tuple(member for e in ensembles for member in facts.members(e))
         self._proof.read(facts, ensembles)
-        self._feed(Surveyed(facts))
+        self._feed(Surveyed(facts, self._update_causes(facts)))
+
+    def _update_causes(self, facts: Facts) -> tuple[Explained, ...]:
+        """Return the causes that are known by now. Lookups run in the background, so no survey waits for them."""
+        if self._causes is None:
+            return ()
+        listed = (e for e in self._state.ensembles if e.key in facts.pods and facts.pods[e.key].value is not None)
+        return self._causes.update(a for e in listed for a in find_absences(e, facts.members(e), facts.config(e)))
 
     async def _change(self, change: Change) -> None:
         sent_at = self._clock.now()

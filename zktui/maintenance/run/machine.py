@@ -39,6 +39,7 @@ from zktui.maintenance.record.journal import IN_DOUBT
 from zktui.maintenance.record.planned import plan_data
 from zktui.maintenance.record.state import State, Turn, node_seen
 from zktui.maintenance.run import acting, claim, nodes, pods, promise, unguarded
+from zktui.maintenance.run.causes import quote_causes
 from zktui.maintenance.run.commands import obey, pass_over
 from zktui.maintenance.run.ending import close, end, left_behind, on_released, wind_up
 from zktui.maintenance.run.observe import behind, observe
@@ -81,6 +82,7 @@ def _take(turn: Turn, event: Input) -> None:
             if not turn.state.started_wall and turn.run.started_at is not None:
                 turn.set(started_wall=turn.state.wall_of(turn.run.started_at))
             observe(turn)
+            quote_causes(turn, event.causes)
             _proceed(turn)
         case Replied():
             _settle(turn, event)

@@ -1,0 +1,27 @@
+"""Add to a view why its members are down and why its pods are missing."""
+
+from __future__ import annotations
+
+import asyncio
+
+from msgspec.structs import replace
+
+from zktui.core.absences import CauseFinder, add_notes, find_absences
+from zktui.core.deltas import Kind
+from zktui.core.view import EnsembleView, View
+from zktui.maintenance.model.unread import never_listed
+from zktui.session import Session
+
+
+async def add_causes(session: Session, view: View) -> View:
+    """Return the view with the causes in members' notes and in `creation_failures`. Healthy members cost no request."""
+    if never_listed(view, Kind.PODS) is not None:
+        return view
+    finder = CauseFinder(session.logs, session.objects, session.cluster)
+
+    async def explain(ensemble: EnsembleView) -> EnsembleView:
+        causes = await finder.explain_all(find_absences(ensemble.ensemble, ensemble.members, ensemble.config))
+        failures = tuple((entry.absence.name, entry.cause) for entry in causes if entry.absence.pod is None)
+        return replace(ensemble, members=add_notes(ensemble.members, causes), creation_failures=failures)
+
+    return replace(view, ensembles=tuple(await asyncio.gather(*map(explain, view.ensembles))))
