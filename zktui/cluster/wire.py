@@ -176,6 +176,8 @@ class Container(Wire):
     env: list[EnvVar] | None = None
     resources: Resources | None = None
     readiness_probe: Probe | None = None
+    liveness_probe: Probe | None = None
+    startup_probe: Probe | None = None
     volume_mounts: list[Mount] | None = None
     restart_policy: str | None = None
 
