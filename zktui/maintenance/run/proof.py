@@ -48,6 +48,7 @@ class Proof:
         self._last_poll: tuple[float, float] | None = None
         self._over = False
         self._resumed = False
+        self._probe_off = ""
 
     @property
     def felt(self) -> ProbeSummary | None:
@@ -65,6 +66,9 @@ class Proof:
             listed = facts.pods.get(ensemble.key)
             if listed is not None and listed.value is not None:
                 self._witness.start(ensemble, facts.members_pods(ensemble))
+        if not self._probe_off and (reason := self._witness.summary().off):
+            self._probe_off = reason
+            self._append(Event(0, 0.0, "note", reason))
 
     def follow(self, before: State, after: State) -> None:
         """The run has made a step: write what that means on the objects concerned, in the background."""
@@ -111,6 +115,8 @@ class Proof:
 
 def words(felt: ProbeSummary | None, *, resumed: bool = False) -> str:
     """What the probe of this program felt, in one line; of a resumed run that is not the whole."""
+    if felt is not None and felt.off and not felt.sessions:
+        return f"client impact was not measured. {felt.off}"
     if felt is None or not felt.sessions:
         return "client impact was not measured"
     failed = f"{felt.failures} of {felt.operations} operations failed"
