@@ -11,7 +11,7 @@ from msgspec import Struct
 from zktui import streams
 from zktui.core.ports import Probe, ProbeGap, ProbeSummary
 from zktui.core.text import count, printable, span
-from zktui.errors import EXIT_BLOCKED, EXIT_DONE, UsageError, ZktuiError
+from zktui.errors import EXIT_BLOCKED, EXIT_DONE, Blocked, UsageError, ZktuiError
 from zktui.headless.console import interrupts
 from zktui.headless.output import say, say_json, table
 from zktui.headless.status import nothing_found, settle
@@ -68,6 +68,8 @@ class _Watch:
             try:
                 while not (self._over.is_set() or streams.is_lost()):
                     self._tell_pods()
+                    if (summary := self._probe.summary()).off and not summary.sessions:
+                        raise Blocked(printable(summary.off), "Raise maxClientCnxns to 4 or more to use the probe.")
                     if self._print():
                         told = clock.now()
                     elif clock.now() - told >= QUIET:
