@@ -104,7 +104,9 @@ class Proof:
             with contextlib.suppress(TimeoutError):
                 felt = await asyncio.wait_for(self._witness.stop(), PATIENCE)
         if self._writing:
-            await asyncio.wait(self._writing, timeout=PATIENCE)
+            _, late = await asyncio.wait(self._writing, timeout=PATIENCE)
+            for task in late:
+                task.cancel()
         data: dict[str, JsonValue] = {"readings": self._readings, "widest": round(self._widest, 3)}
         if self._last_poll is not None:
             data["polled"] = [*self._last_poll]
