@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from zktui.core.ports import Clock, Cluster, LogSource, Members, Objects, Place, Probe, Trees
+from zktui.core.ports import Clock, Cluster, Executor, LogSource, Members, Objects, Place, Probe, Trees
 from zktui.core.store import Store
 from zktui.settings import UNCONFIGURED, Config, Settings
 
@@ -49,6 +49,8 @@ class Session:
     """What the user's configuration file says."""
     begin: Callable[[], None] = lambda: None
     """Start the streams; a second call does nothing."""
+    executor: Executor | None = None
+    """Runs commands in pods; None where there is no API server."""
 
     @cached_property
     def desk(self) -> Desk:

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from zktui.core.documents import Document
 from zktui.core.kube import Pod
-from zktui.core.ports import Clock, Cluster, Executor, Members, Objects, Rounds
+from zktui.core.ports import Clock, Cluster, Executor, LogSource, Members, Objects, Rounds
 from zktui.core.processes import Process
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.model.run import Event, Gate, Standing
@@ -30,6 +30,7 @@ class DrillPorts(Struct, frozen=True):
     clock: Clock
     seen: Sightings = {}
     """Others' leases that were watched."""
+    logs: LogSource | None = None
 
 
 class ProcessReview(Struct, frozen=True):
