@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 
 from zktui.core.kube import Owner, Pod, StatefulSet
@@ -10,8 +9,6 @@ from zktui.core.listening import listening
 from zktui.core.recogniser import Found, server_in, server_of
 from zktui.core.timing import INIT_LIMIT, SYNC_LIMIT, TICK_TIME, declared
 from zktui.core.zookeeper import DEFAULT_CLIENT_PORT, Ensemble
-
-_FLAG = re.compile(r"--(?P<name>[a-z_]+)=(?P<value>\S+)")
 
 
 def discover(statefulsets: Iterable[StatefulSet]) -> tuple[Ensemble, ...]:
@@ -39,10 +36,6 @@ def ensemble_of(statefulset: StatefulSet, found: Found, maker: Owner | None = No
     """With the settings that its container's command and environment tell."""
     container = found.container
     ports = listening(container)
-    settings: dict[str, int] = {}
-    for flag in _FLAG.finditer(" ".join(container.command)):
-        if flag["value"].isdecimal():
-            settings[flag["name"]] = int(flag["value"])
     timing = declared(container.command, container.env)
     said = statefulset.override.client_port
     return Ensemble(

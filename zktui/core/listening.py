@@ -22,6 +22,8 @@ class Listening(NamedTuple):
     secure: int | None = None
     """For clients with TLS."""
     admin: int | None = ADMIN_PORT
+    address: str = ""
+    """The `clientPortAddress` as it is written, if that excludes localhost."""
 
 
 _SETTING = re.compile(
@@ -29,7 +31,13 @@ _SETTING = re.compile(
     r"\s*=\s*[\"']?(?P<value>\w+)"
 )
 """As zoo.cfg and the JVM's options have it, wherever these stand: in a file, a variable or a script."""
-_FLAG = re.compile(r"--client_port=(\d+)")
+_FLAG = re.compile(r"--client_port(?:=|(?:\s|\\\n)+)[\"']?(\d+)")
+_ADDRESS = re.compile(
+    r"^[^#\n]*?(?<![\w.])(?:-Dzookeeper\.)?(?:clientPortAddress|secureClientPortAddress)[ \t]*=[ \t]*[\"']?([^\s\"']+)",
+    re.MULTILINE,
+)
+_LOCAL = frozenset({"0.0.0.0", "127.0.0.1", "localhost", "::", "[::]", "::1", "[::1]"})  # noqa: S104 - never bound
+"""Addresses that a port-forward reaches."""
 _SERVER = re.compile(r"(?<![\w.])server\.\d+\s*=\s*(?P<line>[^\s\"',]+)")
 _VARIABLES = {
     "ZOO_PORT_NUMBER": "clientPort",
@@ -88,9 +96,9 @@ def listening(container: Container) -> Listening:
         plain.append(DEFAULT_CLIENT_PORT)
     if container.ports and said.client not in {number for _, number in container.ports} and secure and not plain:
         # A chart's variable goes on naming the port that it has closed.
-        return Listening(None, secure, said.admin)
+        return Listening(None, secure, said.admin, said.address)
     client = said.client or next(iter(plain), None if secure else DEFAULT_CLIENT_PORT)
-    return Listening(client, secure, said.admin)
+    return Listening(client, secure, said.admin, said.address)
 
 
 def _settings(text: str) -> Iterator[tuple[str, str]]:
@@ -101,9 +109,9 @@ def _listening(settings: dict[str, str], text: str) -> Listening:
     flag = _FLAG.search(text)
     client = _port(flag[1] if flag is not None else settings.get("clientPort")) or _of_lines(text)
     admin = None if settings.get("admin.enableServer", "").lower() in _OFF else ADMIN_PORT
-    return Listening(
-        client, _port(settings.get("secureClientPort")), admin and (_port(settings.get("admin.serverPort")) or admin)
-    )
+    admin = admin and (_port(settings.get("admin.serverPort")) or admin)
+    address = next((found for found in _ADDRESS.findall(text) if found not in _LOCAL), "")
+    return Listening(client, _port(settings.get("secureClientPort")), admin, address)
 
 
 def _port(text: str | None) -> int | None:

@@ -1,4 +1,4 @@
-"""Whether a container runs a ZooKeeper server: by its image's own name, the programs that it starts, and its ports.
+"""Whether a container runs a ZooKeeper server: by its image's own name, its programs, its variables and its ports.
 
 A word somewhere in a path or an argument says nothing: brokers wait for ZooKeeper, and exporters ask it.
 """
@@ -62,6 +62,9 @@ _BESIDE = tuple(
 )
 """What a name that goes on after ZooKeeper's is the name of: something for it, on it or beside it."""
 _IDLE = words("sleep echo printf true false test [ cd set export trap wait exit date read tail cat")
+_PEER_ADDRESS = re.compile(r"[^\s:,]:\d+:\d+")
+"""A host with a quorum port and an election port. A client's list of servers has one port for each host."""
+_ID_VARIABLES = frozenset({"ZOO_MY_ID", "ZOO_SERVER_ID"})
 _PARTS = re.compile(r"[a-z]+|[0-9]+")
 _HUMP = re.compile(r"(?<=[a-z])(?=[A-Z])")
 _SPELLED = re.compile(r"zoo[-_]?keeper", re.IGNORECASE)
@@ -77,7 +80,7 @@ class _Look(NamedTuple):
     """What a container shows by itself."""
 
     rank: int
-    """2: its command starts a server. 1: its image is one. 0: neither."""
+    """2: its command starts a server. 1: its image or its environment is a server's. 0: neither."""
     signs: tuple[str, ...] = ()
     against: str = ""
     """Why it is taken for none, where nothing else speaks for it."""
@@ -91,9 +94,9 @@ def server_of(pod: Pod) -> Found | None:
 def server_in(containers: Iterable[Container], labels: Mapping[str, str], override: Override = SILENT) -> Found | None:
     """The container that runs a ZooKeeper server, if one does. Never raises.
 
-    What the user says decides. Else one strong sign is enough (its image or its command), or two weak ones of three:
-    ZooKeeper's quorum ports, its client port, an operator's label. Where several qualify, the strongest is the server:
-    a log shipper beside it may run from the same image.
+    What the user says decides. Else one strong sign is enough (its image, its command, or a server's ZOO_SERVERS), or
+    two weak ones: ZooKeeper's quorum ports, its client port, an operator's label, any other ZOO_SERVERS. Where several
+    qualify, the strongest is the server: a log shipper beside it may run from the same image.
     """
     said = override.zookeeper is not None and override.zookeeper.value
     if override.zookeeper is not None and not said:
@@ -153,13 +156,30 @@ def _look(container: Container) -> _Look:
         signs.append(f"image {container.image}")
     if runs is not None:
         signs.append(f"command runs {' '.join((runs.path, *runs.arguments[:1]))}")
-    rank = 2 if runs is not None else len(signs)
+    env = dict(container.env)
+    rank = 2 if runs is not None else int(bool(signs) or _has_server_environment(env, parts))
+    if "ZOO_SERVERS" in env and (rank or _PEER_ADDRESS.search(env["ZOO_SERVERS"]) or not _is_other_product(parts)):
+        signs.append("variable ZOO_SERVERS")
     if numbers >= QUORUM_PORTS:
         signs.append("ports 2888 and 3888")
     if DEFAULT_CLIENT_PORT in numbers:
         signs.append(f"port {DEFAULT_CLIENT_PORT}")
     what = f"image {container.image}" + (f" runs {started[-1].name}" if started else " is not ZooKeeper's, by its name")
     return _Look(rank, tuple(signs), f"only {signs[0]} speaks for it" if signs else what)
+
+
+def _has_server_environment(env: Mapping[str, str], image_parts: Sequence[str]) -> bool:
+    """Return whether ZOO_SERVERS configures a server here, and does not merely name servers to a client."""
+    if "ZOO_SERVERS" not in env:
+        return False
+    if not _ID_VARIABLES.isdisjoint(env):
+        return True
+    return _PEER_ADDRESS.search(env["ZOO_SERVERS"]) is not None and not _is_other_product(image_parts)
+
+
+def _is_other_product(image_parts: Sequence[str]) -> bool:
+    """Return whether the image is named after a known client or tool, which may share the servers' variables."""
+    return any(part in _BESIDE for part in image_parts)
 
 
 def _image_name(image: str) -> str:

@@ -24,6 +24,8 @@ _SETTING = re.compile(
     r"(?P<key>tick_?time|init_?limit|sync_?limit|min_?session_?timeout)['\"]?\s*[=:]\s*['\"]?(?P<value>\d+)\b",
     re.IGNORECASE,
 )
+_SPACED_FLAG = re.compile(r"(--\w+)\s+(?=['\"]?\d)")
+"""A flag whose number follows after a space, as in `--tick_time 2000`."""
 _COMMENT = re.compile(r"^\s*#.*$", re.MULTILINE)
 
 
@@ -71,7 +73,7 @@ def declared(command: Iterable[str], env: Iterable[tuple[str, str]]) -> Timing:
     named = ((name, value) for name, value in variables if value.strip().isdecimal())
     lines = "\n".join(value for _, value in variables if "=" in value)
     found: dict[str, int] = {}
-    for told in (_timing(named), timing_in(lines), timing_in("\n".join(command))):
+    for told in (_timing(named), timing_in(lines), timing_in(_SPACED_FLAG.sub(r"\1=", "\n".join(command)))):
         found.update((key, value) for key in _KEYS.values() if (value := getattr(told, key)) is not None)
     return Timing(**found)
 

@@ -216,8 +216,11 @@ def unwrap(words: Sequence[str]) -> list[str]:
 def parse(pod: Object, words: Sequence[str]) -> ServerConfig:
     """Raises :class:`BadCommand` for a flag or a host name that the script refuses."""
     flags = dict(DEFAULTS)
-    for word in words[1:]:
+    arguments = iter(words[1:])
+    for word in arguments:
         name, found, value = word.removeprefix("--").partition("=")
+        if not found:
+            found = value = next(arguments, "")
         if not word.startswith("--") or not found or name not in DEFAULTS:
             raise BadCommand(f"start-zookeeper: unknown flag {word}")
         flags[name] = value
