@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import AsyncGenerator, Callable, Coroutine
+from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any
 
@@ -23,6 +24,22 @@ def begin(
     task = asyncio.create_task(work, name=name)
     task.add_done_callback(partial(_ended, failed=failed))
     return task
+
+
+@asynccontextmanager
+async def cancel_leftover_tasks() -> AsyncGenerator[None]:
+    """On exit, cancel and await every task that was started inside the block and is still running.
+
+    `asyncio.run` does the same, but only after the connections that those tasks use have been closed.
+    """
+    before = asyncio.all_tasks()
+    try:
+        yield
+    finally:
+        while leftovers := asyncio.all_tasks() - before:
+            for task in leftovers:
+                task.cancel()
+            await asyncio.wait(leftovers)
 
 
 def contained(error: Exception, where: str) -> str:

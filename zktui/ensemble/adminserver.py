@@ -110,6 +110,11 @@ def parse_stats(text: bytes) -> ServerStatus:
     )
 
 
+def parse_client_port(text: bytes) -> int | None:
+    """Return the client port in a reply to `configuration`, or None if it names none."""
+    return _count(_object(text).get("client_port"))
+
+
 def parse_voting_view(text: bytes) -> EnsembleConfig | str:
     """Read `voting_view`: the voters alone. A text says why it is not understood."""
     found = _object(text)

@@ -14,12 +14,14 @@ from zktui.core.kube import Pod, PodKey
 from zktui.core.listening import ADMIN_PORT, Listening, listening
 from zktui.core.ports import Dialer, DialError
 from zktui.core.processes import Process
-from zktui.core.zookeeper import Ensemble
+from zktui.core.zookeeper import Ensemble, EnsembleKey
 
 Start = tuple[str, int, float | None]
 """One start of a server: its pod's UID, how often that restarted, and when its container began."""
 _ONCE = 1.0
 """Seconds after which AdminServer is there if it will be: the client port opens a moment earlier."""
+QUICK_RETRIES = 2
+"""How often a first TLS contact that timed out is repeated at once. A JVM's first handshakes are its slowest."""
 
 
 def start_of(ensemble: Ensemble, pod: Pod) -> Start:
@@ -44,6 +46,19 @@ class Approach:
     """It has answered within its own container, where it has a certificate."""
     inside_due: float = 0.0
     """When that may be tried again, where it has not."""
+    inside_timeouts: int = 0
+    """How many of those attempts have timed out."""
+    address: str = ""
+    """The `clientPortAddress` in its manifest or zoo.cfg, if that excludes localhost."""
+    on_localhost: bool = False
+    """The client port has answered a port-forward, so a refusal means that the server is down."""
+    bound: bool = False
+    """The server is up, yet refuses port-forwards: it listens on the pod's address only (see `pod_address`)."""
+    exec_tool: str = ""
+    """The program that last reached the pod's address from inside the container."""
+    exec_failure: Exception | None = None
+    """The outcome of the last such exec that failed. It stands until `exec_due`."""
+    exec_due: float = 0.0
     process: Process | None = None
     """The server's, once that was looked for."""
     aloof: bool = False
@@ -54,6 +69,10 @@ class Approach:
     """It has answered as a ZooKeeper server."""
     tried: bool = False
     """Whether it speaks TLS has been looked at."""
+    tls_timeouts: int = 0
+    """How many TLS handshakes have timed out, which shows nothing either way."""
+    tls_due: float = 0.0
+    """When the next handshake may be tried."""
     read_due: float = 0.0
     """When zoo.cfg may be read for its ports, while nobody answers on these."""
     first: threading.Lock = field(default_factory=threading.Lock)
@@ -65,8 +84,19 @@ class Approach:
         """For people, where it is so."""
         return f"clients are served by TLS only, on port {self.port}" if self.secured else ""
 
+    @property
+    def is_bound_by_config(self) -> bool:
+        """Whether the configuration names an address that excludes localhost, and nothing has disproved that."""
+        return bool(self.address) and not self.on_localhost
+
+    @property
+    def bound_note(self) -> str:
+        """The reason why a server that is bound to its pod's address is out of reach."""
+        return f"port {self.port} is bound to the pod's address (clientPortAddress), which port-forward cannot reach"
+
     def learn(self, found: Listening) -> bool:
         """What its zoo.cfg and its JVM's options say of its ports. Whether that is new."""
+        self.address = found.address
         port = found.client or found.secure or self.port
         secured = found.client is None and found.secure is not None
         if (port, found.admin, secured) == (self.port, self.admin, self.secured):
@@ -93,13 +123,19 @@ class Approaches:
 
     def __init__(self) -> None:
         self._known: dict[str, tuple[tuple[Start, int], Approach]] = {}
+        self._owners: dict[str, EnsembleKey] = {}
 
     def to(self, ensemble: Ensemble, pod: Pod) -> Approach:
         told = start_of(ensemble, pod), ensemble.client_port
         known = self._known.get(pod.uid)
         if known is None or known[0] != told:
             known = self._known[pod.uid] = told, _first(ensemble, pod)
+            self._owners[pod.uid] = ensemble.key
         return known[1]
+
+    def has_peer_on_localhost(self, ensemble: Ensemble) -> bool:
+        """Return whether any server of this owner has answered a port-forward to its client port."""
+        return any(known.on_localhost for uid, (_, known) in self._known.items() if self._owners[uid] == ensemble.key)
 
     def of(self, uid: str, port: int) -> Approach | None:
         """To the start of this pod's server that was asked last, on this port."""
@@ -110,6 +146,7 @@ class Approaches:
         """These pods are gone."""
         for uid in uids:
             self._known.pop(uid, None)
+            self._owners.pop(uid, None)
 
 
 class ForSessions:
@@ -123,6 +160,8 @@ class ForSessions:
         approach = self._approaches.of(pod.uid, port)
         if approach is not None and (why := approach.stranger or approach.only_tls):
             raise NoClients(why)
+        if approach is not None and approach.bound:
+            raise NoClients(approach.bound_note)
         return self._dialer.dial(pod, port, timeout)
 
 
@@ -136,4 +175,4 @@ def _first(ensemble: Ensemble, pod: Pod) -> Approach:
     found = listening(container)
     others = {number for each in containers if each is not container for _, number in each.ports}
     admin = None if found.admin in others else found.admin
-    return Approach(port, admin, secured=found.client is None and found.secure == port)
+    return Approach(port, admin, secured=found.client is None and found.secure == port, address=found.address)

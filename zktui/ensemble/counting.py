@@ -27,10 +27,11 @@ from zktui.core.timing import slowest
 from zktui.core.zookeeper import Count, Ensemble, EnsembleConfig, EnsembleKey, Seat, Server, ServerRole
 from zktui.ensemble import adminserver
 from zktui.ensemble.approach import Approach, Approaches, Start, start_of
-from zktui.ensemble.asking import NoAnswer, ask, line_of
+from zktui.ensemble.asking import NoAnswer, ask, is_nobody, line_of
 from zktui.ensemble.identity import UNTOLD, Identity, of_session, parse_configuration
 from zktui.ensemble.keeping import KeptSessions
 from zktui.ensemble.logged import read_id
+from zktui.ensemble.pod_address import Inconclusive, PodAddressFallback
 from zktui.ensemble.session import NotForUs, Refusal, Session, SessionLost
 from zktui.ensemble.words import (
     NOT_SERVING,
@@ -99,9 +100,12 @@ class Counting:
         approaches: Approaches,
         written: WrittenMembership | None = None,
         logs: LogSource | None = None,
+        fallback: PodAddressFallback | None = None,
     ) -> None:
         """With `written` zoo.cfg is read where nothing else tells; with `logs` they tell who serves nobody."""
         self._logs = logs
+        self._fallback = fallback
+        self._closed = False
         self._logs_due: dict[Start, float] = {}
         self._approaches = approaches
         self._dialer = dialer
@@ -121,6 +125,12 @@ class Counting:
         self._differ: dict[EnsembleKey, float] = {}
         """Since when members of an ensemble differ."""
 
+    def close(self) -> None:
+        """Cancel the questions that are in flight, and start no more."""
+        self._closed = True
+        for task in self._asking.values():
+            task.cancel()
+
     def take_sessions(self) -> list[Session]:
         """Those that are open, to be closed by the caller. A question under way closes its own from now on."""
         return self._sessions.end()
@@ -134,7 +144,7 @@ class Counting:
         for pod in pods:
             start = starts[pod.uid]
             known = self._told.get(start)
-            if start not in self._asking and (known is None or known.until <= now):
+            if not self._closed and start not in self._asking and (known is None or known.until <= now):
                 task = asyncio.ensure_future(self._learn(ensemble, pod, start))
                 self._asking[start] = task
                 task.add_done_callback(partial(self._keep, start))
@@ -214,7 +224,7 @@ class Counting:
 
     async def _learn(self, ensemble: Ensemble, pod: Pod, start: Start) -> Told:
         approach = self._approaches.to(ensemble, pod)
-        found = await self._threads.run(partial(self._ask, ensemble, pod, start, approach))
+        found = await self._ask_by_any_route(ensemble, pod, start, approach)
         if found.beside and found.who == UNTOLD and self._logs is not None:
             known = self._told.get(start, Told()).who
             found = replace(
@@ -228,6 +238,19 @@ class Counting:
         who = Identity(written.ids.get(pod.uid)).over(found.who)
         told = replace(_with_file(found, written), who=who)
         return replace(told, until=_due(told))
+
+    async def _ask_by_any_route(self, ensemble: Ensemble, pod: Pod, start: Start, approach: Approach) -> Told:
+        """Ask by port-forward. A server that is bound to its pod's address is asked by exec, else by AdminServer."""
+        if self._fallback is None or not approach.bound or approach.secured:
+            result = await self._threads.run(partial(self._ask, ensemble, pod, start, approach))
+            refused = not result.serves and is_nobody(result.why)
+            if self._fallback is None or not refused or not await self._fallback.is_bound(ensemble, pod):
+                return result
+        with contextlib.suppress(NoAnswer, Inconclusive, Unreadable):
+            reply = await self._fallback.ask(ensemble, pod, "conf", _EACH)
+            if (result := _read_conf(reply.value)) is not None:
+                return result
+        return await self._threads.run(partial(self._by_admin, pod, start, approach, approach.bound_note))
 
     async def _logged(self, logs: LogSource, ensemble: Ensemble, pod: Pod, start: Start) -> Identity:
         """Seldom looked for: the log of one that serves nobody says little new."""
@@ -262,17 +285,10 @@ class Counting:
             text = ask(self._dialer, pod.key, approach.port, "conf", _EACH)
             if text.startswith(NOT_SERVING):
                 return self._by_admin(pod, start, approach, "it does not serve")
-            conf = parse_conf(text)
+            result = _read_conf(text)
         except (NoAnswer, OSError, Unreadable) as error:
             return Told(why=line_of(error))
-        who = Identity(conf.server_id if conf is not None else None)
-        if conf is not None and conf.config is not None:
-            return Told(replace(conf.config, source="conf"), counts=True, who=who)
-        if conf is not None and "electionPort=" not in text:
-            return Told(why="a standalone server has no membership")
-        if conf is not None:
-            return Told(why=f"{_OLD} does not report its voters", serves=True, who=who)
-        return self._without_conf(ensemble, pod, start, approach)
+        return result or self._without_conf(ensemble, pod, start, approach)
 
     def _without_conf(self, ensemble: Ensemble, pod: Pod, start: Start, approach: Approach) -> Told:
         deadline = time.monotonic() + _EACH
@@ -357,6 +373,19 @@ class Counting:
 _OLD = "ZooKeeper 3.4.x"
 _WEIGHTLESS = f"{adminserver.SOURCE} reports no groups and weights"
 _CLOSED = "conf is closed (4lw.commands.whitelist opens it)"
+
+
+def _read_conf(text: str) -> Told | None:
+    """Interpret a reply to `conf`. Return None if the server did not run the command. Raises Unreadable."""
+    conf = parse_conf(text)
+    if conf is None:
+        return None
+    identity = Identity(conf.server_id)
+    if conf.config is not None:
+        return Told(replace(conf.config, source="conf"), counts=True, who=identity)
+    if "electionPort=" not in text:
+        return Told(why="a standalone server has no membership")
+    return Told(why=f"{_OLD} does not report its voters", serves=True, who=identity)
 
 
 def _reasons(pods: Sequence[Pod], told: Mapping[str, Told]) -> str:

@@ -9,9 +9,9 @@ from __future__ import annotations
 import time
 
 from zktui.core.kube import Pod
-from zktui.core.ports import Answer, Clock, Executor
+from zktui.core.ports import Answer, Clock, Executor, Unanswered
 from zktui.core.zookeeper import Ensemble
-from zktui.ensemble.approach import Approach
+from zktui.ensemble.approach import QUICK_RETRIES, Approach
 from zktui.ensemble.words import is_zookeeper
 from zktui.ensemble.written import WrittenMembership
 
@@ -43,7 +43,9 @@ class Inside:
         self._executor = executor
         self._written = written
 
-    async def ask(self, ensemble: Ensemble, pod: Pod, approach: Approach, timeout: float) -> tuple[str, float] | None:
+    async def ask(
+        self, ensemble: Ensemble, pod: Pod, approach: Approach, timeout: float, host: str = "127.0.0.1"
+    ) -> tuple[str, float] | None:
         """What it answers, and when that was asked. None: it can't be asked so, or gave no answer in time."""
         now = time.monotonic()
         if not approach.inside and now < approach.inside_due:
@@ -54,10 +56,14 @@ class Inside:
             if isinstance(found, str):
                 return None
             approach.process = found
-        server, address = approach.process, f"127.0.0.1:{approach.port}"
+        server = approach.process
+        address = f"[{host}]:{approach.port}" if ":" in host else f"{host}:{approach.port}"
         command = ("sh", "-c", SCRIPT, "zktui", "srvr", address, server.path(server.operand), str(server.pid))
         asked = self._clock.now()
         ran = await self._executor.run(pod.key, ensemble.container, command, timeout=timeout)
+        if isinstance(ran, Unanswered) and approach.inside_timeouts < QUICK_RETRIES:
+            approach.inside_timeouts += 1
+            approach.inside_due = now
         if not isinstance(ran, Answer) or not is_zookeeper(ran.value.out):
             return None
         approach.inside = True

@@ -15,7 +15,7 @@ from zktui.core.ports.ways import WayLost
 from zktui.core.zookeeper import EVIDENCE_MAX_AGE, MemberReport, Mode
 from zktui.ensemble import adminserver, secured
 from zktui.ensemble.ahead import Ahead
-from zktui.ensemble.approach import Approach
+from zktui.ensemble.approach import QUICK_RETRIES, Approach
 from zktui.ensemble.asking import Ended, NoAnswer, ask, exchange, is_nobody, line_of
 from zktui.ensemble.words import (
     Monitor,
@@ -43,6 +43,9 @@ _ASIDE = 0.8
 """Seconds for AdminServer where `srvr` has answered: that answer grows old meanwhile."""
 _KNOCK = 0.2
 """Seconds for a refusal to come back."""
+_TLS_AGAIN = 30.0
+"""Seconds between TLS handshakes with a server that has never answered, once the quick retries are used up."""
+REFUSED = "connection refused"
 NO_CLIENTS = "it leads, and serves no clients by itself (leaderServes=no)"
 # Failures of a dial by which the pod was reached; after any other one can't know.
 _THEIRS = frozenset({errno.ECONNREFUSED, errno.ECONNRESET})
@@ -81,6 +84,8 @@ class Looker:
         began, port = self._clock.now(), approach.port
         if approach.stranger:
             return Look(MemberReport(pod, began, error=approach.stranger, source="srvr"), reached=True)
+        if approach.bound:  # A port-forward would be refused again; `pod_address` takes over.
+            return Look(MemberReport(pod, began, Mode.SILENT, error=REFUSED), reached=True)
         if approach.secured:
             return self._secured(approach, pod, timeout or TIMEOUT)
         try:
@@ -95,7 +100,7 @@ class Looker:
                 report = replace(report, error=f"{report.error}; it takes {took:.1f} s to connect to it")
             return Look(report, reached=theirs)
         except (NoAnswer, OSError) as error:
-            if not approach.known and self._speaks_tls(approach, pod, timeout or TIMEOUT):
+            if not (approach.known or is_nobody(str(error))) and self._speaks_tls(approach, pod, timeout or TIMEOUT):
                 return self._secured(approach, pod, timeout or TIMEOUT)
             return Look(self._unheard(pod, began, Mode.SILENT, error), reached=True)
         if is_zookeeper(text):
@@ -118,16 +123,23 @@ class Looker:
 
     def _speaks_tls(self, approach: Approach, pod: PodKey, timeout: float) -> bool:
         """Looked at once, where nobody has answered yet: to a word without TLS such a port says nothing."""
-        if approach.tried:
+        if approach.tried or self._clock.now() < approach.tls_due:
             return False
-        approach.tried = True
         try:
             self._by_tls(approach, pod, timeout)
         except secured.CertificateWanted:
             approach.certificates = True
-        except (secured.NoTls, NoAnswer, OSError):
+        except NoAnswer:
+            pass  # The handshake succeeded, and only the reply is late.
+        except (secured.HandshakeTimeout, OSError):
+            approach.tls_timeouts += 1
+            if approach.tls_timeouts > QUICK_RETRIES:
+                approach.tls_due = self._clock.now() + _TLS_AGAIN
             return False
-        approach.secured = True
+        except secured.NoTls:
+            approach.tried = True
+            return False
+        approach.secured = approach.tried = True
         return True
 
     def _by_tls(self, approach: Approach, pod: PodKey, timeout: float) -> MemberReport:
@@ -140,22 +152,40 @@ class Looker:
         """What a server has answered to `srvr`, by whatever way."""
         return self._made(pod, asked, parse_srvr(text), "srvr")
 
+    def ask_admin_server(self, approach: Approach, pod: PodKey, timeout: float) -> MemberReport:
+        """Return the status of a server whose client port refuses connections. Raises Mute.
+
+        The server may still be starting, so a failure does not mark AdminServer as absent.
+        """
+        trial = Approach(approach.port, approach.admin, approach.admin_told)
+        if not (approach.admin_told or approach.secured):
+            # With hostNetwork, the AdminServer on this port can be another server's.
+            reply, _ = adminserver.ask(self._ahead, self._clock, pod, trial, "configuration", timeout)
+            if (port := adminserver.parse_client_port(reply)) not in (None, approach.port):
+                raise adminserver.Mute(f"its client port is {port}")
+        report = self._by_admin(trial, pod, timeout)
+        if report.mode is Mode.UNKNOWN:
+            raise adminserver.Mute(report.error)
+        approach.admin_told = True
+        return report
+
     def _secured(self, approach: Approach, pod: PodKey, timeout: float) -> Look:
+        look = self._ask_tls_only(approach, pod, timeout)
+        return look._replace(report=replace(look.report, tls_only=True))
+
+    def _ask_tls_only(self, approach: Approach, pod: PodKey, timeout: float) -> Look:
         began = self._clock.now()
         try:
             report = self._by_admin(approach, pod, timeout)
             approach.known = True
-            return Look(replace(report, note=approach.only_tls, tls_only=approach.secured), reached=True)
+            return Look(replace(report, note=approach.only_tls), reached=True)
         except adminserver.Mute as mute:
             why = f"{approach.only_tls}, and {adminserver.SOURCE} does not tell: {mute}"
         try:
             if approach.certificates:
                 self._knock(approach, pod)
             else:
-                return Look(
-                    replace(self._by_tls(approach, pod, timeout), note=approach.only_tls, tls_only=approach.secured),
-                    reached=True,
-                )
+                return Look(replace(self._by_tls(approach, pod, timeout), note=approach.only_tls), reached=True)
         except secured.CertificateWanted:
             approach.certificates = True
         except secured.NoTls as error:

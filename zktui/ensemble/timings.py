@@ -7,6 +7,7 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 
 from zktui.core.kube import Pod
+from zktui.core.tasks import begin
 from zktui.core.timing import UNTOLD, Timing, declared, slowest
 from zktui.core.zookeeper import Ensemble, EnsembleConfig
 
@@ -31,6 +32,13 @@ class Timings:
         self._told: dict[str, tuple[Start, Timing, float]] = {}
         """By pod UID, with when it may be asked again."""
         self._asking: dict[tuple[str, Start], asyncio.Task[None]] = {}
+        self._closed = False
+
+    def close(self) -> None:
+        """Cancel the reads that are in flight, and start no more."""
+        self._closed = True
+        for task in self._asking.values():
+            task.cancel()
 
     async def read(self, ensemble: Ensemble, pods: Sequence[Pod], config: EnsembleConfig) -> Timing | None:
         """The slowest that these have told; None where the manifest tells, or nobody does."""
@@ -42,8 +50,9 @@ class Timings:
         for pod in pods:
             start = (pod.restarts, pod.started(ensemble.container))
             known, key = self._told.get(pod.uid), (pod.uid, start)
-            if key not in self._asking and (known is None or known[0] != start or known[2] <= time.monotonic()):
-                self._asking[key] = asyncio.ensure_future(self._ask(ensemble, pod, start))
+            due = known is None or known[0] != start or known[2] <= time.monotonic()
+            if due and key not in self._asking and not self._closed:
+                self._asking[key] = begin(self._ask(ensemble, pod, start), f"timing of {pod.name}")
             if key in self._asking:
                 asked.append(self._asking[key])
         if asked and self._known(pods) is None:

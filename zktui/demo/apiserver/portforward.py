@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import os
 from collections.abc import Awaitable, Callable
 
@@ -21,6 +22,7 @@ from aiohttp import WSMsgType, web
 from zktui.demo.apiserver import spdy
 from zktui.demo.apiserver.podlogs import check_host
 from zktui.demo.apiserver.requests import RequestInfo
+from zktui.demo.node.own_config import refuses_localhost
 from zktui.demo.node.runtime import PodRuntime
 from zktui.demo.objects.errors import bad_request
 from zktui.demo.objects.reading import Object
@@ -66,7 +68,7 @@ class _Forward:
     async def run(self, info: RequestInfo, pod: Object, runtime: PodRuntime) -> None:
         """Connect and copy both ways until one is done, and the other or its time is; a failure is told at the end."""
         try:
-            reader, writer = await runtime.dial(info.namespace, info.name, self._port)
+            reader, writer = await _dial_localhost(info, pod, runtime, self._port)
         except OSError as why:
             await self._fail(pod, _refused(self._port, why))
             return
@@ -104,6 +106,15 @@ class _Forward:
     async def _fail(self, pod: Object, why: str) -> None:
         if not self._socket.closed:
             await self._socket.send_bytes(self._error + _failure(pod, self._port, why))
+
+
+async def _dial_localhost(
+    info: RequestInfo, pod: Object, runtime: PodRuntime, port: int
+) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    """Connect as a container runtime does, which dials localhost inside the pod. Raises OSError."""
+    if refuses_localhost(pod, port):
+        raise ConnectionRefusedError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED))
+    return await runtime.dial(info.namespace, info.name, port)
 
 
 def _refused(port: int, why: OSError) -> str:
@@ -224,7 +235,7 @@ class _Pairs:
         # Who is gone needs no answer.
         with contextlib.suppress(ConnectionResetError):
             try:
-                reader, writer = await self._runtime.dial(self._info.namespace, self._info.name, port)
+                reader, writer = await _dial_localhost(self._info, self._pod, self._runtime, port)
             except OSError as refused:
                 why = _refused(port, refused)
             else:

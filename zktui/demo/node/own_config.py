@@ -13,6 +13,7 @@
 =============  ==========================================================================================
 
 Each begins with ``zktui.demo/`` (or ``play/``). Folders, files and addresses mean the pod's own, as in a container.
+A port that zoo.cfg binds to another address than localhost (``clientPortAddress={ip}``) refuses port-forwards.
 Certificates that zoo.cfg names and no volume holds are made at the start: see :mod:`zktui.demo.node.tls`.
 """
 
@@ -115,6 +116,19 @@ def read(pod: Object, ip: str) -> OwnConfig:
         if key and not key.startswith("#"):
             settings.append((key, _own_line(pod, value) if key == f"server.{myid}" else value))
     return OwnConfig(tuple(settings), myid, _note(pod, "conf") or "/conf/zoo.cfg", _note(pod, "title") or "")
+
+
+def refuses_localhost(pod: Object, port: int) -> bool:
+    """Return whether the pod's zoo.cfg binds this port to an address that excludes localhost."""
+    try:
+        config = read(pod, str(child(pod, "status").get("podIP") or ""))
+    except BadCommand:
+        return False
+    settings = dict(config.settings)
+    addresses = {settings.get(key): settings.get(name, "") for key, name in LISTENS.items()}
+    addresses[settings.get("admin.serverPort", "8080")] = settings.get(ADMIN, "")
+    host, _, own_port = settings.get(f"server.{config.myid}", "").partition(";")[2].rpartition(":")
+    return (host if host and own_port == str(port) else addresses.get(str(port), "")) not in ANY
 
 
 def _number(pod: Object) -> int:

@@ -5,6 +5,7 @@ The rehearsal cluster's shell runs single commands; of pipelines it knows this o
 
 from __future__ import annotations
 
+import asyncio
 import re
 import shlex
 from collections.abc import Sequence
@@ -12,6 +13,7 @@ from pathlib import PurePosixPath
 
 from zktui.demo.node import four_letter
 from zktui.demo.node.container import Answer, Container
+from zktui.demo.node.own_config import refuses_localhost
 
 LOCAL = ("localhost", "127.0.0.1", "0.0.0.0", "::1")  # noqa: S104  # names of the pod itself: nothing is bound
 _WITH_VALUE = "wqi"
@@ -48,20 +50,30 @@ async def run(container: Container, commands: Sequence[Sequence[str]]) -> Answer
     """What the last of them prints, and its exit code."""
     said, asked, *filters = commands
     words = list(asked[1:])
+    timeout = None
     while words and words[0].startswith("-"):
         option = words.pop(0)
-        if option[-1] in _WITH_VALUE and words:
-            words.pop(0)
+        value = words.pop(0) if option[-1] in _WITH_VALUE and words else ""
+        if option[-1] == "w" and value.isdigit():
+            timeout = int(value) or None
     if len(words) != 2 or not words[1].isdigit():
         return Answer(err="nc: missing port number\n", code=1)
-    host, port = (container.ip if words[0] in LOCAL else words[0]), int(words[1])
-    try:
-        answer = Answer(await four_letter.ask(host, port, " ".join(word for word in said[1:] if word != "-n")))
-    except OSError:
-        answer = Answer(code=1)
+    answer = await _nc(container, words[0], int(words[1]), " ".join(word for word in said[1:] if word != "-n"), timeout)
     for each in filters:
         answer = _grep(answer.out, each[1:])
     return answer
+
+
+async def _nc(container: Container, host: str, port: int, text: str, timeout: int | None) -> Answer:
+    if host in LOCAL and refuses_localhost(container.pod, port):
+        return Answer(code=1)
+    try:
+        async with asyncio.timeout(timeout):
+            return Answer(await four_letter.ask(container.ip if host in LOCAL else host, port, text))
+    except TimeoutError:
+        return Answer()
+    except OSError:
+        return Answer(code=1)
 
 
 def _grep(text: str, words: Sequence[str]) -> Answer:
