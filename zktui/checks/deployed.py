@@ -18,6 +18,8 @@ from zktui.core.documents import Document, child, mapping, number, objects, text
 from zktui.core.kube import Pod
 from zktui.core.labels import Requirement, Selector
 from zktui.core.listening import listening
+from zktui.core.quorum import members_of
+from zktui.core.separate_servers import describe_separate_servers
 from zktui.core.text import count, listed
 from zktui.core.votes import in_words, left, majority
 from zktui.core.zookeeper import Count, Member, Mode
@@ -46,7 +48,8 @@ def _members(inventory: Inventory) -> Check:
             words += f"any {spared} may be lost" if spared > 0 else "there is one that can't be spared"
             yield Evidence("", Result.PASS if spared > 0 else Result.WARN, words)
         elif not voters:
-            yield Evidence("", Result.UNKNOWN, inventory.config.why or "the configuration names no voter")
+            separate = describe_separate_servers(members_of(inventory.pods, inventory.reports, config))
+            yield Evidence("", Result.UNKNOWN, separate or inventory.config.why or "the configuration names no voter")
         else:
             even = voters % 2 == 0
             words = f"{count(voters, 'voter')}, {majority(voters)} {'is' if voters < 2 else 'are'} a quorum"

@@ -13,6 +13,7 @@ from zktui.core.deltas import Kind
 from zktui.core.kube import Budget, Node
 from zktui.core.ports import Answer
 from zktui.core.quorum import Health, count_of, heard
+from zktui.core.separate_servers import describe_separate_data, describe_separate_servers
 from zktui.core.text import listed, printable, span
 from zktui.core.view import EnsembleView, SourceState, View
 from zktui.core.zookeeper import EnsembleConfig, Member, Mode
@@ -46,6 +47,8 @@ RENEWED = 5.0
 """Seconds more for new answers where some have expired: on a slow line that happens while the membership is read."""
 STALLED = 1.5
 """Seconds from which on a question that did not reach its member has timed out."""
+TLS_ATTEMPTS = 3
+"""How many timeouts a member gets that may be slow over TLS, before it is reported as not answering."""
 
 
 async def status(session: Session, output: str = "text", *, explain: bool = False) -> int:
@@ -60,6 +63,7 @@ async def status(session: Session, output: str = "text", *, explain: bool = Fals
         return settled(view)
 
     await settle(session, "what is missing is shown as unknown", asked)
+    await _retry_slow_members(session)
     with suppress(TimeoutError):
         await session.store.until(_led, LEADERLESS)
     evidence = await _evidence(session) if explain else None
@@ -81,6 +85,35 @@ async def status(session: Session, output: str = "text", *, explain: bool = Fals
         warn(f"Information about {kinds} is old or missing: {printable(why)}. Try again.")
     healthy = all(e.quorum.health is Health.QUORUM for e in view.ensembles)
     return EXIT_DONE if healthy and not lost else EXIT_BLOCKED
+
+
+async def _retry_slow_members(session: Session) -> None:
+    """Wait for further attempts at members that timed out: a JVM's first TLS handshakes can take seconds."""
+    timeouts: dict[str, set[float]] = {}
+
+    def is_finished(view: View) -> bool:
+        waiting = False
+        for ensemble in view.ensembles:
+            for member in ensemble.members:
+                if _may_be_slow_tls(member, ensemble):
+                    attempts = timeouts.setdefault(member.pod.uid, set())
+                    attempts.add(member.report.at)
+                    waiting |= len(attempts) < TLS_ATTEMPTS
+                elif member.pod.uid in timeouts and member.role in (Mode.LEADER, Mode.FOLLOWER):
+                    waiting |= ensemble.config is None  # Reading the membership timed out as well, and is repeated.
+        return not waiting
+
+    with suppress(TimeoutError):
+        await session.store.until(is_finished, SETTLE)
+
+
+def _may_be_slow_tls(member: Member, ensemble: EnsembleView) -> bool:
+    """Return whether the member timed out, and no answer from its ensemble has ruled out TLS."""
+    report = member.report
+    if report.mode not in (Mode.SILENT, Mode.UNKNOWN) or report.took < STALLED or not member.pod.ready:
+        return False
+    reports = [other.report for other in ensemble.members]
+    return any(other.tls_only for other in reports) or not any(other.source for other in reports)
 
 
 async def _with_causes(session: Session, view: View) -> View:
@@ -236,8 +269,9 @@ def _ensemble(view: EnsembleView, whole: View) -> Document:
             "canLose": quorum.can_lose,
             "mayGo": [*quorum.weighed.may_go] if quorum.weighed is not None else None,
             "epoch": quorum.epoch,
-            "message": quorum.phrase(),
+            "message": describe_separate_servers(view.members) or quorum.phrase(),
         },
+        "warnings": [warning] if (warning := describe_separate_data(view.members)) else [],
         "leader": quorum.leader or None,
         "members": [_member(m, view.config) for m in view.members] if pods else None,
         "budgets": [_budget(b) for b in view.budgets] if pods and budgets else None,
@@ -292,13 +326,8 @@ def _text(view: View, session: Session) -> str:
 
 
 def _ensemble_text(view: EnsembleView, whole: View) -> str:
-    quorum = view.quorum
     nodes = {node.name: node for node in whole.nodes}
-    counted = f"{quorum.serving}/{quorum.voters} voters serve" if quorum.voters else "voters not known"
-    if quorum.voters and quorum.health is Health.UNKNOWN:
-        counted = f"{quorum.voters} voters"  # those that were not heard are not known not to serve
-    lines = [f"{printable(view.ensemble.namespace)}/{printable(view.ensemble.name)}   {quorum.health.value}, {counted}"]
-    lines[0] += f", {quorum.phrase()}" + (f", leader {printable(quorum.leader)}" if quorum.leader else "")
+    lines = [f"{printable(view.ensemble.namespace)}/{printable(view.ensemble.name)}   {_format_headline(view)}"]
     header = ("MEMBER", "ROLE", "ID", "NODE", "READY", "ZXID", "LAG", "CONNS", "RST", "AGE")
     rows = [_member_row(m, nodes, whole.wall) for m in view.members]
     pods, budgets = never_listed(whole, Kind.PODS), never_listed(whole, Kind.BUDGETS)
@@ -307,6 +336,8 @@ def _ensemble_text(view: EnsembleView, whole: View) -> str:
     )
     if refused := next((member.report.error for member in view.members if _refused(member)), ""):
         lines.append(f"? who serves is not known: {printable(refused)}")
+    if warning := describe_separate_data(view.members):
+        lines.append(f"! {printable(warning)}")
     lines += notes(view.members)
     lines += [f"! {printable(words)}" for words in afar.in_words(view.afar)]
     if view.differences:
@@ -323,6 +354,26 @@ def _ensemble_text(view: EnsembleView, whole: View) -> str:
     if never_listed(whole, Kind.NODES) is not None:
         lines.append("? which of the nodes are cordoned is not known")
     return "\n".join(lines)
+
+
+def _format_headline(view: EnsembleView) -> str:
+    """Format the health and the count of voters. A voter whose state is unknown is never counted as down."""
+    quorum = view.quorum
+    if describe_separate_servers(view.members):
+        return f"{quorum.health.value}, separate standalone servers"
+    voters = {server.myid for server in view.config.voters} if view.config is not None else set[int]()
+    members = (*view.members, *(remote.member for remote in view.afar if remote.member is not None))
+    unknown = len({member.myid for member in members if member.role is Mode.UNKNOWN} & voters)
+    if not quorum.voters:
+        counted = "voters not known"
+    elif quorum.health is Health.UNKNOWN:
+        counted = f"{quorum.voters} voters"
+    elif unknown and not quorum.serving:
+        counted = f"{quorum.voters} voters ({unknown} unknown)"
+    else:
+        counted = f"{quorum.serving}/{quorum.voters} voters serve" + (f" ({unknown} unknown)" if unknown else "")
+    leader = f", leader {quorum.leader}" if quorum.leader else ""
+    return printable(f"{quorum.health.value}, {counted}, {quorum.phrase()}{leader}")
 
 
 def notes(members: Sequence[Member]) -> list[str]:

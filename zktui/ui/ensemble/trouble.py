@@ -8,13 +8,14 @@ from msgspec import Struct
 
 from zktui.core.deltas import Kind
 from zktui.core.quorum import Health
+from zktui.core.separate_servers import describe_separate_data, describe_separate_servers
 from zktui.core.text import listed
 from zktui.core.view import EnsembleView, SourceState, View
 from zktui.core.zookeeper import Mode
 from zktui.maintenance.model.run import Run
 from zktui.ui.ensemble.alarm import taken_by
 from zktui.ui.kit.missing import Help, Missing, missing, told
-from zktui.ui.kit.onsets import COUNTS, Onsets
+from zktui.ui.kit.onsets import COUNTS, SEPARATE_DATA, Onsets
 
 PATIENCE = 3.0
 """Seconds for which something must last that is not grave: a single lost answer moves no line."""
@@ -83,7 +84,14 @@ def troubles(view: View, shown: EnsembleView, helpers: Helpers) -> Iterator[Trou
     others = [each for each in view.ensembles if each.key != shown.key]
     yield from _without_quorum(view, shown, others, helpers)
     yield from _of_sources(view)
+    for each in (shown, *others):
+        if warning := describe_separate_data(each.members):
+            whose = "" if each is shown else f"{label(each, view)}: "
+            yield Trouble(
+                whose + warning, ((each.key, SEPARATE_DATA),), help=Help.LOGS if each is shown else Help.ENSEMBLES
+            )
     unknown = [each for each in (shown, *others) if each.quorum.health is Health.UNKNOWN]
+    unknown = [each for each in unknown if not describe_separate_servers(each.members)]
     for each in unknown:
         why = f": {each.quorum.why}" if each.quorum.why else ""
         help_ = Help.LOGS if each is shown else Help.ENSEMBLES

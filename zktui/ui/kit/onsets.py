@@ -8,6 +8,7 @@ from collections.abc import Hashable
 from msgspec import Struct
 
 from zktui.core.quorum import Health
+from zktui.core.separate_servers import describe_separate_data
 from zktui.core.text import clock
 from zktui.core.view import SourceState, View
 from zktui.ui.kit.missing import seats
@@ -16,6 +17,8 @@ LONG = 20 * 3600.0
 """Seconds after which a time of day alone would be taken for today's."""
 COUNTS = ("counts",)
 """With an ensemble's key: its members count different voters."""
+SEPARATE_DATA = "separate data"
+"""With an ensemble's key, the subject for standalone members that hold separate data."""
 
 
 class Onset(Struct, frozen=True):
@@ -59,6 +62,7 @@ class Onsets:
         for ensemble in view.ensembles:
             note(ensemble.key, ensemble.quorum.health is Health.QUORUM)
             note((ensemble.key, COUNTS), not ensemble.differences)
+            note((ensemble.key, SEPARATE_DATA), not describe_separate_data(ensemble.members))
             for name, member in seats(ensemble):
                 note((ensemble.key, name), member is not None and member.report.mode.serving)
 
