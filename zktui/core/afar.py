@@ -11,7 +11,7 @@ from zktui.core.joining import Joined, same_ensemble, united
 from zktui.core.quorum import Health, Quorum, judge, members_of
 from zktui.core.text import listed
 from zktui.core.votes import left
-from zktui.core.zookeeper import Count, EnsembleConfig, Member, MemberReport, Server
+from zktui.core.zookeeper import Count, Ensemble, EnsembleConfig, Member, MemberReport, Server
 
 
 class Afar(Struct, frozen=True):
@@ -28,17 +28,46 @@ def judge_afar(
 ) -> tuple[tuple[Afar, ...], Quorum] | None:
     """Its quorum with those of other namespaces; None where it has none. `everybody`: all that are seen."""
     config = joined.config
-    there = {s.myid: (s, place) for s, place in _places(config) if place != joined.ensemble.namespace}
-    if config is None or not there:
+    if config is None or not _has_remote_voters(joined):
         return None
-    kin = [joined, *(other for other in everybody if other is not joined and same_ensemble(joined, other))]
+    kin = [joined, *find_remote_parts(joined, everybody)]
     whole = united([crew for each in kin for crew in each.crews]) or config
     members = members_of([pod for each in kin for pod in each.pods], reports, whole)
     mine = {pod.uid for pod in joined.pods}
     seen = {member.myid: member for member in members if member.pod.uid not in mine}
+    there = {s.myid: (s, place) for s, place in _places(config) if place != joined.ensemble.namespace}
+    there |= {s.myid: (s, seen[s.myid].pod.namespace) for s in config.voters if s.myid in seen}
+    if not there:
+        return None
     afar = tuple(Afar(server, place, seen.get(myid)) for myid, (server, place) in there.items())
     unseen = {each.server.myid for each in afar if each.member is None}
     return afar, _without(judge(members, whole, now), members, whole, unseen, now)
+
+
+def find_remote_parts(joined: Joined, everybody: Iterable[Joined]) -> list[Joined]:
+    """Return the ensembles of other namespaces whose servers are voters of this one."""
+    if not _has_remote_voters(joined):
+        return []
+    namespace = joined.ensemble.namespace
+    return [other for other in everybody if other.ensemble.namespace != namespace and same_ensemble(joined, other)]
+
+
+def allow_for_unseen_voters(
+    quorum: Quorum, ensemble: Ensemble, members: Iterable[Member], config: EnsembleConfig | None, now: float
+) -> Quorum:
+    """Turn "no quorum" into "unknown" if voters in namespaces that were not read could make up the quorum."""
+    namespaces = {part.namespace for part in ensemble.parts}
+    unseen = {server.myid for server, namespace in _places(config) if namespace not in namespaces}
+    return quorum if config is None else _without(quorum, members, config, unseen, now)
+
+
+def _has_remote_voters(joined: Joined) -> bool:
+    """Return whether a voter's host names another namespace, or there are more voters than replicas."""
+    if joined.config is None:
+        return False
+    if len(joined.config.voters) > joined.ensemble.statefulset.replicas:
+        return True
+    return any(namespace != joined.ensemble.namespace for _, namespace in _places(joined.config))
 
 
 def in_words(afar: Iterable[Afar]) -> list[str]:
@@ -69,7 +98,7 @@ def _without(
 ) -> Quorum:
     """Who is not looked at may serve, and lead."""
     serving = {member.myid for member in members if member.myid is not None and member.report.serving(now)}
-    if quorum.health is not Health.NO_QUORUM or left(Count(config.servers), serving | {*unseen}) < 0:
+    if not unseen or quorum.health is not Health.NO_QUORUM or left(Count(config.servers), serving | {*unseen}) < 0:
         return quorum
     ids = [str(myid) for myid in sorted(unseen)]
     why = f"{_servers(ids)} {_run(ids)} in another namespace (--all-namespaces shows them)"

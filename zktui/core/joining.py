@@ -84,8 +84,18 @@ def same_ensemble(one: Joined, other: Joined) -> bool:
             told = _lines(crew, crew.config) if crew.config is not None else {}
             yield from ((myid, line) for myid, line in told.items() if line is not None)
 
+    if one.config is None or other.config is None:
+        return _names_pod_of(one, other) or _names_pod_of(other, one)
     mine = [*lines(one)]
     return any(myid == its and line.same(theirs) for its, theirs in lines(other) for myid, line in mine)
+
+
+def _names_pod_of(one: Joined, other: Joined) -> bool:
+    """Return whether a server line of `one` names a pod of `other` together with its namespace."""
+    servers = one.config.servers if one.config is not None else ()
+    names = (full_name(server.host, one.ensemble.namespace).split(".") for server in servers)
+    qualified = {(labels[0], labels[2]) for labels in names if len(labels) == 3}
+    return any((pod.name, pod.namespace) in qualified for pod in other.pods)
 
 
 class _Line(NamedTuple):

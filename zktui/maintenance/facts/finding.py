@@ -1,6 +1,7 @@
 """Which ensembles a maintenance has to do with: those on the screen, and any with a server on one of its nodes.
 
-Who belongs together is asked of the servers now, where a namespace has more than one owner of such pods.
+Who belongs together is asked of the servers now, where there is more than one owner of such pods. Voters in
+several namespaces become one ensemble, so that they move one at a time and share one quorum.
 """
 
 from __future__ import annotations
@@ -8,8 +9,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Sequence
 
+from zktui.core.afar import find_remote_parts
 from zktui.core.crews import crews_in
-from zktui.core.joining import Crew, Joined, join
+from zktui.core.joining import Crew, Joined, join, of_crews, united
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Cluster, Members
 from zktui.core.zookeeper import Ensemble, Mode
@@ -40,9 +42,41 @@ async def find_ensembles(
     crews.update((crew.key, crew) for crew, pods in crews_in(found) if not _owned(pods[0], crews.values()))
     joined = await _joined(cluster, members, known, tuple(crews.values()))
     keys = {crew.key for ensemble in known for crew in ensemble.parts}
-    return tuple(
+    involved = tuple(
         each for each in joined if any(crew.key in keys for crew in each.parts) or any(each.owns(pod) for pod in here)
     )
+    return await _join_namespaces(cluster, members, involved)
+
+
+async def _join_namespaces(cluster: Cluster, members: Members, ensembles: tuple[Ensemble, ...]) -> tuple[Ensemble, ...]:
+    """Merge the ensembles that are parts of one ensemble in several namespaces. It takes the key of the first part."""
+    if len({ensemble.namespace for ensemble in ensembles}) < 2:
+        return ensembles
+
+    async def read_part(ensemble: Ensemble) -> Joined:
+        crews = await asyncio.gather(*(_ask(cluster, members, crew) for crew in ensemble.parts))
+        return Joined(ensemble, tuple(crews), united(crews))
+
+    parts = await asyncio.gather(*map(read_part, ensembles))
+    groups = {part.ensemble.key: {part.ensemble.key: part} for part in parts}
+    for part in parts:
+        for remote in find_remote_parts(part, parts):
+            group = groups[part.ensemble.key] | groups[remote.ensemble.key]
+            if not _has_duplicate_ids(group.values()):
+                groups.update(dict.fromkeys(group, group))
+    merged = {min(group): _merge([group[key].ensemble for key in sorted(group)]) for group in groups.values()}
+    return tuple(merged.values())
+
+
+def _has_duplicate_ids(parts: Iterable[Joined]) -> bool:
+    """Return whether two pods claim one server id, as in a namespace that holds a copy of another's manifest."""
+    crews = [crew for part in parts for crew in part.crews]
+    config = united(crews)
+    return config is not None and bool(config.doubled(pod for crew in crews for pod in crew.pods))
+
+
+def _merge(parts: Sequence[Ensemble]) -> Ensemble:
+    return of_crews([crew for part in parts for crew in part.parts], parts[0].name) if parts[1:] else parts[0]
 
 
 def _owned(pod: Pod, crews: Iterable[Ensemble]) -> bool:

@@ -70,5 +70,5 @@ def learned(line: Lineage, pod: PodKey, pods: Sequence[Pod]) -> Lineage:
 
 def successors(gone: PodKey, line: Lineage | None, pods: Sequence[Pod]) -> list[Pod]:
     if line is None:
-        return [pod for pod in pods if pod.name == gone.name and pod.uid != gone.uid]
+        return [pod for pod in pods if (pod.namespace, pod.name) == (gone.namespace, gone.name) and pod.uid != gone.uid]
     return [pod for pod in pods if pod.uid not in line.kin and related(gone, line, pod)]

@@ -175,11 +175,11 @@ def _foresee(
 async def pods_of(cluster: Cluster, ensemble: Ensemble, *, waiting: bool = False) -> Reading[Pods]:
     """The pods of all its crews, and whatever else their selectors find. Unknown as soon as those of one crew are."""
 
-    async def read(selector: str) -> Reading[Pods]:
-        return reading_of(await cluster.pods(ensemble.namespace, selector, waiting=waiting), "pods")
+    async def read(namespace: str, selector: str) -> Reading[Pods]:
+        return reading_of(await cluster.pods(namespace, selector, waiting=waiting), "pods")
 
-    selectors = dict.fromkeys(str(crew.statefulset.selector or "") for crew in ensemble.parts)
-    found = await asyncio.gather(*(read(selector) for selector in selectors))
+    selectors = dict.fromkeys((crew.namespace, str(crew.statefulset.selector or "")) for crew in ensemble.parts)
+    found = await asyncio.gather(*(read(*selector) for selector in selectors))
     if len(found) == 1 or any(reading.value is None for reading in found):
         return next((reading for reading in found if reading.value is None), found[0])
     pods = {pod.uid: pod for reading in found for pod in reading.value or ()}
@@ -207,6 +207,7 @@ async def _plain(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
         on_node = group.create_task(_keyed({n: _read(cluster.pods_on(n), f"pods on {n}") for n in scope.nodes}))
         own = {e.namespace for e in scope.ensembles}
         node_lease = group.create_task(_node_lease(cluster, scope.node_lease))
+        own = {part.namespace for e in scope.ensembles for part in e.parts}
         budgets = group.create_task(_budgets(cluster, own | scope.namespaces, waiting=scope.waits))
         decided = group.create_task(_decisive(cluster, own, facts, waiting=scope.waits)) if scope.decide else None
     facts = replace(
@@ -324,9 +325,10 @@ async def _permissions(cluster: Cluster, scope: Scope, facts: Facts) -> dict[str
     """What a run will need, asked for by SelfSubjectAccessReview."""
     asked = {"patch nodes": cluster.allowed("patch", "nodes")}
     pods = {p.namespace for name in scope.nodes for p in facts.on_node[name].value or () if p.owner is not None}
-    for namespace in sorted(pods | {e.namespace for e in scope.ensembles}):
+    own = {part.namespace for e in scope.ensembles for part in e.parts}
+    for namespace in sorted(pods | own):
         asked[f"create pods/eviction in {namespace}"] = cluster.allowed("create", "pods", namespace, "eviction")
-    for namespace in sorted({e.namespace for e in scope.ensembles}):
+    for namespace in sorted(own):
         for verb in ("create", "update"):
             words = f"{verb} leases.coordination.k8s.io in {namespace}"
             asked[words] = cluster.allowed(verb, "leases.coordination.k8s.io", namespace)

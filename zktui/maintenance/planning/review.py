@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from zktui.core.afar import allow_for_unseen_voters
 from zktui.core.disruption import budgets_of
 from zktui.core.kube import Pod
 from zktui.core.quorum import Health, differences, needed
+from zktui.core.separate_servers import describe_separate_servers
 from zktui.core.zookeeper import Ensemble, Member
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.facts.remaking import remaking_findings
@@ -28,7 +30,8 @@ def ensemble_findings(facts: Facts, ensemble: Ensemble, options: Options, *, mov
     yield from _quorum_findings(facts, ensemble, options, name)
     yield from (found for crew in ensemble.parts if (found := update_finding(facts, ensemble, crew)) is not None)
     yield from remaking_findings(ensemble)
-    yield from _budget_findings(facts, ensemble, name, moves=moves)
+    for namespace in sorted({part.namespace for part in ensemble.parts}):
+        yield from _budget_findings(facts, ensemble, namespace, moves=moves)
     pods = facts.members_pods(ensemble)
     for term in (pods[0].spec if pods else ensemble.statefulset.template).anti_affinity:
         if pods and not any(term.selector is not None and term.selector.matches(p.labels) for p in pods):
@@ -75,8 +78,11 @@ def worth_another_look(facts: Facts, ensemble: Ensemble) -> bool:
 def _quorum_findings(facts: Facts, ensemble: Ensemble, options: Options, name: str) -> Iterator[Finding]:
     config = facts.configs.get(ensemble.key)
     quorum = facts.quorum(ensemble, _moment(facts))
+    members = facts.members(ensemble)
+    quorum = allow_for_unseen_voters(quorum, ensemble, members, facts.config(ensemble), _moment(facts))
     if quorum.health is Health.UNKNOWN:
         why = config.why if config is not None and config.value is None else quorum.why
+        why = describe_separate_servers(members) or why
         yield Finding(Level.STOP, f"{name}: quorum is not known: {why}", code="quorum-unknown")
         return
     if quorum.health is Health.NO_QUORUM:
@@ -97,12 +103,13 @@ def _quorum_findings(facts: Facts, ensemble: Ensemble, options: Options, name: s
         yield Finding(Level.WARN, text, "the others serve", "degraded")
 
 
-def _budget_findings(facts: Facts, ensemble: Ensemble, name: str, *, moves: bool) -> Iterator[Finding]:
-    listed = facts.budgets_in(ensemble.namespace)
+def _budget_findings(facts: Facts, ensemble: Ensemble, namespace: str, *, moves: bool) -> Iterator[Finding]:
+    name = f"{namespace}/{next(part for part in (ensemble, *ensemble.parts) if part.namespace == namespace).name}"
+    listed = facts.budgets_in(namespace)
     if listed.value is None:
         yield Finding(Level.STOP, listed.why, code="budgets-unknown")
         return
-    pods = facts.members_pods(ensemble)
+    pods = [pod for pod in facts.members_pods(ensemble) if pod.namespace == namespace]
     covering = {b.name: b for p in pods for b in budgets_of(p, listed.value)}
     if pods and not covering:
         text = f"{name}: no budget covers it, so the server grants every eviction to everyone"

@@ -3,7 +3,7 @@ none of them is there."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, cast
 
 from zktui.core.joining import of_crews
@@ -17,10 +17,10 @@ def crews_to_json(ensemble: Ensemble) -> JsonValue:
     """Empty for one StatefulSet, which its key tells."""
     if ensemble.is_statefulset:
         return []
-    return [_crew(crew) for crew in ensemble.parts]
+    return [_crew(crew, ensemble.namespace) for crew in ensemble.parts]
 
 
-def _crew(crew: Ensemble) -> JsonValue:
+def _crew(crew: Ensemble, namespace: str) -> JsonValue:
     kind, _, name = crew.owners[0].partition("/")
     labels: dict[str, JsonValue] = {**crew.statefulset.template_labels}
     return {
@@ -32,6 +32,7 @@ def _crew(crew: Ensemble) -> JsonValue:
         "replicas": crew.statefulset.replicas,
         "ticks": [crew.tick_time, crew.init_limit, crew.sync_limit],
         "labels": labels if crew.maker is not None else {},
+        **({"namespace": crew.namespace} if crew.namespace != namespace else {}),
     }
 
 
@@ -40,7 +41,7 @@ def crews_from_json(key: EnsembleKey, found: Any, sets: Mapping[str, Ensemble]) 
 
     Raises ValueError, KeyError, TypeError or AttributeError for what `crews_to_json` has not written.
     """
-    crews = [_read(key.namespace, each, sets) for each in found]
+    crews = [_read(str(each.get("namespace", key.namespace)), each, sets) for each in found]
     there = [crew for crew in crews if crew is not None]
     return of_crews(there, key.name) if there and len(there) == len(crews) else None
 
@@ -50,6 +51,13 @@ def crews_in_record(found: Any) -> dict[str, str]:
     crews = cast("list[Any]", found) if isinstance(found, list) else []
     mine = (cast("dict[str, Any]", crew) for crew in crews if isinstance(crew, dict))
     return {str(crew.get("uid")): str(crew.get("name")) for crew in mine if crew.get("kind") == "statefulset"}
+
+
+def list_namespaces(keys: Iterable[EnsembleKey], crews: Iterable[object]) -> frozenset[str]:
+    """Return every namespace of a record's ensembles. `crews` is what `crews_to_json` wrote for each of them."""
+    entries = (entry for value in crews if isinstance(value, list) for entry in cast("list[object]", value))
+    others = (cast("dict[str, object]", entry).get("namespace") for entry in entries if isinstance(entry, dict))
+    return frozenset({key.namespace for key in keys} | {name for name in others if isinstance(name, str)})
 
 
 def _read(namespace: str, found: Mapping[str, Any], sets: Mapping[str, Ensemble]) -> Ensemble | None:

@@ -22,8 +22,8 @@ class Timeline:
 
     def sample(self, facts: Facts, ensembles: Sequence[Ensemble]) -> None:
         """Take what was just read of every budget that covers a member."""
-        for ensemble in ensembles:
-            listed = facts.budgets_in(ensemble.namespace)
+        for ensemble, namespace in ((e, n) for e in ensembles for n in sorted({part.namespace for part in e.parts})):
+            listed = facts.budgets_in(namespace)
             for budget in listed.value or ():
                 if any(budgets_of(pod, (budget,)) for pod in facts.members_pods(ensemble)):
                     name = f"{budget.namespace}/{budget.name}"

@@ -33,7 +33,7 @@ from zktui.maintenance.record.earlier import evicted_in
 from zktui.maintenance.record.journal import Fate, fate_of, journals_of, path_for
 from zktui.maintenance.record.lease_record import Record
 from zktui.maintenance.record.state import State
-from zktui.maintenance.record.stored import crews_from_json, crews_in_record
+from zktui.maintenance.record.stored import crews_from_json, crews_in_record, list_namespaces
 from zktui.maintenance.resume.resuming import Circumstances, names_left, restore, unplanned
 from zktui.maintenance.resume.unfinished import Found, can_be_ended, left_cordoned
 
@@ -93,7 +93,7 @@ class TakeUp:
         ensembles = await self._ensembles(record, stubs=True)
         now = self._clock.now()
         nodes = Reading(now, found.nodes, "" if found.nodes is not None else "nodes can't be read")
-        leases = await self._leases({e.namespace for e in ensembles})
+        leases = await self._leases({part.namespace for e in ensembles for part in e.parts})
         facts = Facts(now, self._clock.wall(), nodes=nodes)
         fresh = unplanned(record.options, facts.wall)
         return self._state(found, record, Circumstances(ensembles, facts, fresh, "", now, winding_up=True), leases)
@@ -127,7 +127,7 @@ class TakeUp:
     async def _ensembles(self, record: Record, *, stubs: bool) -> tuple[Ensemble, ...]:
         """The very ensembles of the run, as they are now; with `stubs`, those that are gone by name only."""
         keys = record.ensembles
-        namespaces = sorted({key.namespace for key in keys})
+        namespaces = sorted(list_namespaces(keys, record.crews))
         replies = await asyncio.gather(*(self._cluster.statefulsets(n) for n in namespaces))
         known: dict[EnsembleKey, Ensemble] = {}
         for namespace, reply in zip(namespaces, replies, strict=True):

@@ -94,9 +94,10 @@ def judge_member(turn: Turn, pod: PodRun) -> tuple[Gate, ...]:
     run, node = turn.run, turn.node
     moved: dict[tuple[str, str], Moved] = {}
     for other in (p for n in run.nodes for p in n.pods if p.member and p.ensemble is not None):
-        if (other.step is PodStep.LEAVING or other.step.left) and other.pod.name != pod.pod.name and other.ensemble:
+        same = (other.pod.namespace, other.pod.name) == (pod.pod.namespace, pod.pod.name)
+        if (other.step is PodStep.LEAVING or other.step.left) and not same and other.ensemble:
             successor = other.successor.uid if other.successor is not None else ""
-            key = (other.ensemble.uid, other.pod.name)
+            key = (other.ensemble.uid, f"{other.pod.namespace}/{other.pod.name}")
             moved[key] = Moved(other.pod.name, other.ensemble.uid, other.step, successor)
     asked = Asked(
         ensemble,

@@ -45,7 +45,9 @@ def newest(view: EnsembleView | None, read: Sequence[Member]) -> tuple[Member, .
 
 def quorum(view: EnsembleView | None, members: Sequence[Member], now: float) -> Quorum | None:
     """The ensemble judged at this moment; None when there is no ensemble to judge."""
-    return None if view is None else judge(members, view.config, now)
+    if view is None:
+        return None
+    return view.quorum if view.afar else judge(members, view.config, now)  # `members` lacks other namespaces' voters.
 
 
 def ensemble(members: Sequence[Member], run: Run | None, now: float, width: int) -> list[Row]:
