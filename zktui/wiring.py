@@ -269,6 +269,9 @@ async def open_session(
             witness=probe,
             announcer=connection.announcer,
             store_changes=store.changes,
+            executor=connection.executor,
+            logs=connection.logs,
+            objects=connection.objects,
         )
 
     def inspector() -> Inspector:
