@@ -6,8 +6,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from msgspec.structs import replace
-
 from zktui.core import afar
 from zktui.core.deltas import Kind
 from zktui.core.kube import Budget, Node
@@ -26,6 +24,7 @@ from zktui.errors import (
     NotPermitted,
     ZktuiError,
 )
+from zktui.headless.causes import add_causes
 from zktui.headless.output import say, say_json, table, warn
 from zktui.maintenance.model.unread import never_listed
 from zktui.session import Session
@@ -67,7 +66,7 @@ async def status(session: Session, output: str = "text", *, explain: bool = Fals
     with suppress(TimeoutError):
         await session.store.until(_led, LEADERLESS)
     evidence = await _evidence(session) if explain else None
-    view = await _with_causes(session, await current(session, answered))
+    view = await add_causes(session, await current(session, answered))
     if not view.ensembles:
         if evidence is not None:
             _say(view, session, output, evidence)
@@ -114,17 +113,6 @@ def _may_be_slow_tls(member: Member, ensemble: EnsembleView) -> bool:
         return False
     reports = [other.report for other in ensemble.members]
     return any(other.tls_only for other in reports) or not any(other.source for other in reports)
-
-
-async def _with_causes(session: Session, view: View) -> View:
-    """What the logs of members say that do not serve is told with them."""
-    if all(member.role.serving for ensemble in view.ensembles for member in ensemble.members):
-        return view
-    from zktui.core.causes import with_causes  # noqa: PLC0415  # a plain status does not pay for it
-
-    members = [await with_causes(session.logs, each.ensemble, each.members) for each in view.ensembles]
-    told = (replace(each, members=mine) for each, mine in zip(view.ensembles, members, strict=True))
-    return replace(view, ensembles=tuple(told))
 
 
 async def _evidence(session: Session) -> Evidence:
@@ -274,6 +262,7 @@ def _ensemble(view: EnsembleView, whole: View) -> Document:
         "warnings": [warning] if (warning := describe_separate_data(view.members)) else [],
         "leader": quorum.leader or None,
         "members": [_member(m, view.config) for m in view.members] if pods else None,
+        "creationFailures": [{"name": name, "message": cause} for name, cause in view.creation_failures],
         "budgets": [_budget(b) for b in view.budgets] if pods and budgets else None,
     }
 
@@ -339,6 +328,7 @@ def _ensemble_text(view: EnsembleView, whole: View) -> str:
     if warning := describe_separate_data(view.members):
         lines.append(f"! {printable(warning)}")
     lines += notes(view.members)
+    lines += [f"! {printable(name)} cannot be created: {cause}" for name, cause in view.creation_failures]
     lines += [f"! {printable(words)}" for words in afar.in_words(view.afar)]
     if view.differences:
         lines.append(f"! members count different voters: {'; '.join(map(printable, view.differences))}")
