@@ -245,14 +245,14 @@ async def open_session(
     store = Store(clock, only=lambda e: any(settings.wants(e.namespace, name) for name in e.names))
     asked = PodMembers(connection.dialer, clock, executor=connection.executor, logs=connection.logs)
     members = CrewMembers(asked)
-    watcher = MemberWatcher(asked, clock, lambda: store.view().crews, changes=store.changes)
+    watcher = MemberWatcher(asked, clock, lambda: store.view().crews, changes=store.changes, limits=asked.limits)
     namespace = None if settings.all_namespaces else connection.place.namespace
     feeds = _Feeds(store, clock, (*connection.sources(namespace), *([watcher] if poll else [])), later)
 
     def probe(writes: bool) -> SessionProbe:
         from zktui.ensemble.probe import SessionProbe
 
-        return SessionProbe(asked.for_sessions, clock, writes=writes)
+        return SessionProbe(asked.for_probe, clock, writes=writes, limits=asked.limits)
 
     def desk() -> Desk:
         from zktui.maintenance.desk import Desk
@@ -279,7 +279,7 @@ async def open_session(
         from zktui.checks.inspector import Inspector
         from zktui.ensemble.rounds import MemberRounds
 
-        rounds = MemberRounds(asked.for_sessions, clock)
+        rounds = MemberRounds(asked.for_sessions, clock, asked.limits)
         ports = Ports(
             connection.cluster,
             members,
@@ -297,7 +297,7 @@ async def open_session(
         from zktui.drills.model import DrillPorts
         from zktui.ensemble.rounds import MemberRounds
 
-        rounds = MemberRounds(asked.for_sessions, clock)
+        rounds = MemberRounds(asked.for_sessions, clock, asked.limits)
         return Drills(
             DrillPorts(connection.cluster, members, connection.objects, connection.executor, rounds, clock),
             state_folder=settings.state,
@@ -310,7 +310,7 @@ async def open_session(
     def links() -> PodLinks:
         from zktui.ensemble.links import PodLinks
 
-        return PodLinks(asked.for_sessions, connection.dialer, connection.place.server)
+        return PodLinks(asked.for_sessions, asked.limiter, connection.place.server, asked.limits)
 
     session = Session(
         settings=settings,
@@ -335,6 +335,7 @@ async def open_session(
             yield session
     finally:
         await feeds.stop()
+        await asked.limits.stop()
         asked.close(GOODBYE)
         connection.close()
 

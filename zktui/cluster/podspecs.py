@@ -52,6 +52,10 @@ def container(item: wire.Container) -> Container:
         env=tuple((e.name, e.value) for e in item.env or () if e.value),
         readiness=_probe(item.readiness_probe),
         mounts=tuple((m.name, m.mount_path) for m in item.volume_mounts or ()),
+        has_exec_probe=any(
+            probe is not None and probe.exec is not None
+            for probe in (item.startup_probe, item.readiness_probe, item.liveness_probe)
+        ),
     )
 
 

@@ -126,6 +126,8 @@ class Container(Struct, frozen=True):
     """The readiness probe in one line, for people; empty when there is none."""
     mounts: tuple[tuple[str, str], ...] | None = None
     """(volume name, mountPath). None: only those of all containers together are known."""
+    has_exec_probe: bool = False
+    """A startup, readiness or liveness probe runs a command in the container."""
 
 
 class PodSpec(Struct, frozen=True):

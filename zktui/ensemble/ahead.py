@@ -3,6 +3,8 @@
 A port-forward takes three to four round trips to the API server before the first byte, and a server closes the
 connection after each four-letter word. Where that takes long, the next connection is opened while the last one is in
 use: then a question costs one round trip, and its answer is as old as the moment at which it left.
+
+Nothing is dialled ahead while a member's connection limit is unknown or leaves no room for that.
 """
 
 from __future__ import annotations
@@ -12,12 +14,15 @@ import select
 import socket
 import threading
 from collections import deque
+from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from zktui.core.kube import PodKey
 from zktui.core.ports import Clock, Dialer, DialError
 from zktui.core.ports.ways import Holding
+from zktui.ensemble.limiter import ConnectionLimiter
+from zktui.ensemble.slots import Purpose, Slot
 
 KEPT = 7.0
 """Seconds for which a connection may wait: ZooKeeper closes one that says nothing after 10 s at the earliest
@@ -31,6 +36,8 @@ PATIENCE = 4.0
 MOST = 4
 """Connections to one port that are kept or dialled for questions to come."""
 MOST_DIALS = 5
+_UNSPARED = 3
+"""Connections within a member's limit that are never dialled ahead: for a question, the probe and the user."""
 _LATE = 1.0
 _FIRST_LATE = 3.0
 """Seconds after which a dial may be hanging, and another is begun beside it; the second while nobody knows how long
@@ -83,6 +90,9 @@ class _Way:
         missing = self.waiting + min(most, self.ahead(now)) - len(self.spares) - lively
         return max(0, min(missing, MOST_DIALS - len(self.dials)))
 
+    def note_dial(self, seconds: float) -> None:
+        self.took = (self.took + seconds) / 2 if self.dialled else seconds
+
     @property
     def dialled(self) -> bool:
         return not math.isnan(self.took)
@@ -94,6 +104,7 @@ class Ahead:
     def __init__(self, dialer: Dialer, clock: Clock, most: int = MOST) -> None:
         """With `most` = 0 nothing is dialled ahead: only the patience follows what dialling takes."""
         self._dialer = dialer
+        self._limiter = dialer if isinstance(dialer, ConnectionLimiter) else None
         self._most = most
         self._now = clock.now
         self._ways: dict[tuple[PodKey, int], _Way] = {}
@@ -109,6 +120,8 @@ class Ahead:
         Raises DialError after `timeout` seconds, or as many as dialling is known to take, up to `PATIENCE`. Only who is
         `patient` waits so long for a port that was never reached, or again.
         """
+        if self._limiter is not None and self._count_spare_room(pod, port) <= 0:
+            return Taken(self._dial_now(self._limiter, pod, port, timeout, patient, fresh), kept=False)
         began = self._now()
         with self._changed:
             way = self._way(pod, port, began)
@@ -142,6 +155,51 @@ class Ahead:
         with self._changed:
             self._closed = True
             self._changed.notify_all()
+
+    def _count_spare_room(self, pod: PodKey, port: int) -> int:
+        """Return how many connections the member's limit allows to be dialled ahead."""
+        if self._limiter is None or not self._limiter.is_counted(pod, port):
+            return MOST
+        return self._limiter.get_slots(pod).limit.capacity - _UNSPARED
+
+    def _dial_now(
+        self, limiter: ConnectionLimiter, pod: PodKey, port: int, timeout: float, patient: bool, fresh: bool
+    ) -> socket.socket:
+        """Wait for a slot, then dial for this caller alone. A connection that comes too late is closed at once."""
+        with self._changed:
+            if self._closed:
+                raise DialError("zktui is closing its connections")
+            way = self._way(pod, port, self._now())
+            while way.spares:  # from before the limit was known to be low
+                way.spares.pop().sock.close()
+            timeout = max(timeout, self._patience(way, patient, fresh))
+        slots, slot = limiter.get_slots(pod), Slot(port, Purpose.BRIEF)
+        if way.took >= WORTH_IT:
+            slots.request_lookup()
+        slots.acquire(slot, timeout)
+        began = self._now()
+        outcome: Future[socket.socket] = Future()
+
+        def connect() -> None:
+            try:
+                sock = limiter.connect(slot, pod, DIALLING)
+            except OSError as error:
+                outcome.set_exception(error if isinstance(error, DialError) else DialError(error.errno, str(error)))
+                return
+            with self._changed:
+                way.note_dial(self._now() - began)
+            outcome.set_result(sock)
+
+        try:
+            threading.Thread(target=connect, name=f"zk-dial-{pod.name}", daemon=True).start()
+        except RuntimeError as error:
+            slot.release(0.0)
+            raise DialError(str(error)) from error
+        try:
+            return outcome.result(timeout)
+        except TimeoutError as error:
+            outcome.add_done_callback(lambda late: late.exception() or late.result().close())
+            raise DialError(f"no connection to it in {self._now() - began:.1f} s") from error
 
     def _way(self, pod: PodKey, port: int, now: float) -> _Way:
         for key, old in list(self._ways.items()):
@@ -184,7 +242,7 @@ class Ahead:
     def _dial(self, pod: PodKey, port: int, way: _Way) -> None:
         """Begin what is missing."""
         now = self._now()
-        for _ in range(way.wanted(now, self._most)):
+        for _ in range(way.wanted(now, max(0, min(self._most, self._count_spare_room(pod, port))))):
             work = threading.Thread(target=self._open, args=(pod, port, way, way.begun + 1), name=f"zk-dial-{pod.name}")
             work.daemon = True
             way.begun += 1
@@ -208,8 +266,7 @@ class Ahead:
             return
         spare = _Spare(sock, self._now())
         with self._changed:
-            took = spare.since - way.dials.pop(number)
-            way.took = (way.took + took) / 2 if way.dialled else took
+            way.note_dial(spare.since - way.dials.pop(number))
             way.spares.append(spare)
             self._changed.notify_all()
             self._changed.wait_for(lambda: self._closed or spare not in way.spares, KEPT)

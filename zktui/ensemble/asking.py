@@ -16,6 +16,8 @@ from zktui.ensemble.words import printable
 
 MAX_REPLY = 4 * 1024 * 1024
 """Bytes. `mntr` has 17 to 19 kB; what is longer than this is no ZooKeeper."""
+RETRY_PAUSE = 0.1
+"""Seconds for a probe to finish that may have taken the server's last connection."""
 
 _NOBODY = re.compile(r"connection refused|failed to connect to localhost", re.IGNORECASE)
 _COMPLETE = {
@@ -55,8 +57,12 @@ def ask(
 ) -> str:
     """The reply to a four-letter word, as `exchange` has it. Blocks; for worker threads.
 
-    Raises DialError when the way to the port could not be had or was lost, and NoAnswer as `exchange` does.
+    Raises DialError when the way to the port could not be had or was lost, and NoAnswer as `exchange` does. A server
+    at its connection limit closes without an answer, so the word is sent once more in that case.
     """
+    with contextlib.suppress(Ended):
+        return exchange(dialer.dial(pod, port, timeout), word, timeout, enough)
+    time.sleep(RETRY_PAUSE)
     return exchange(dialer.dial(pod, port, timeout), word, timeout, enough)
 
 
@@ -97,7 +103,7 @@ def exchange(
     except WayLost:
         raise
     except DialError as error:  # a forwarded port: what the pod's side found comes with the reply
-        raise NoAnswer(_refused(str(error))) from error
+        raise (NoAnswer if is_nobody(str(error)) else Ended)(_refused(str(error))) from error
     except ConnectionError as error:
         raise Ended(f"the connection was lost: {error.strerror or error}") from error
     except OSError as error:

@@ -29,7 +29,10 @@ class KeptSessions(Generic[K]):
         return None
 
     def keep(self, key: K, session: Session) -> None:
-        """In the place of the one that is there; closed at once when the end came in the meantime."""
+        """Replace the kept session. It is closed instead after `end`, or if the connection limit has no room."""
+        if not session.make_lasting():
+            session.close()
+            return
         with self._lock:
             unwanted = session if self._over else self._open.pop(key, None)
             if not self._over:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import base64
 import hashlib
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple, TypeVar, cast
 
 from zktui.core.ports.znodes import (
@@ -28,6 +28,7 @@ from zktui.ensemble import bulk
 from zktui.ensemble.frames import MOST, Many, Record, Refused
 from zktui.ensemble.sasl import Impostor
 from zktui.ensemble.session import Refusal, Session, SessionLost
+from zktui.ensemble.user_session import PinRefused, UserDialer, UserSession
 
 DEFAULT_TIMEOUT = 120.0
 """Seconds to wait for one reply. The heartbeat detects a dead connection much sooner."""
@@ -58,6 +59,8 @@ class LinkSetup(NamedTuple):
     place: str
     chroot: str
     list_clients: Callable[[], Mapping[str, str]]
+    user_dialer: UserDialer | None = None
+    """The dialer beneath `open_session`, if the member's connection limit applies."""
 
 
 class SessionLink:
@@ -65,12 +68,12 @@ class SessionLink:
 
     def __init__(self, setup: LinkSetup) -> None:
         self._setup = setup
-        self._session = setup.open_session()
+        self._session = UserSession(setup.open_session, setup.user_dialer)
         self._multi_read: bool | None = None
 
     @property
     def through(self) -> str:
-        return self._session.pod.name
+        return self._session.current.pod.name
 
     @property
     def place(self) -> str:
@@ -82,11 +85,12 @@ class SessionLink:
 
     @property
     def read_only(self) -> bool:
-        return self._session.past
+        return self._session.current.past
 
     @property
     def session(self) -> int:
-        return self._session.id[0] if self._session.id is not None else 0
+        session_id = self._session.current.id
+        return session_id[0] if session_id is not None else 0
 
     @property
     def alive(self) -> bool:
@@ -135,14 +139,26 @@ class SessionLink:
         return self._pipeline([bulk.GetAcl(self._server_path(path)) for path in paths], paths, timeout)
 
     def sync(self, path: str = "/") -> None:
-        self._wait(self._send(lambda client: client.sync_async(self._server_path(path))), path)
+        with self._send(lambda client: client.sync_async(self._server_path(path))) as pending:
+            self._wait(pending, path)
 
     def watch(self, path: str, listener: Listener) -> None:
         def forward(event: Happening, server_path: str) -> None:
             listener(event, self._client_path(server_path) if server_path else path)
 
-        self._session.listen(forward)
+        self._pin(path, "a watch")
+        with self._reporting_loss():
+            self._session.current.listen(forward)
         self._request(bulk.AddWatch(self._server_path(path)), path)
+
+    def _pin(self, path: str, need: str) -> None:
+        """Keep this very session open from now on. Raises ZnodeError if the connection limit has no room."""
+        try:
+            with self._reporting_loss():
+                self._session.pin()
+        except PinRefused as refusal:
+            cause = f"{need} would take a connection that probes or safety reads need; on {self.through}, {refusal}"
+            raise ZnodeError(path, Why.LIMIT, f"{cause}; raise maxClientCnxns or use --connect") from None
 
     def _server_path(self, path: str) -> str:
         chroot = self._setup.chroot
@@ -162,15 +178,11 @@ class SessionLink:
 
         An older server closes the connection on an unknown request, so the session is replaced in that case.
         """
-        pending = self._send(lambda client: client.request(request))
-        with suppress(LinkLost, ZnodeError):
+        with self._send(lambda client: client.request(request)) as pending, suppress(LinkLost, ZnodeError):
             return self._wait(pending, "/")
-        self._session.close()
-        try:
-            self._session = self._setup.open_session()
-        except (SessionLost, Refusal, Impostor) as error:
-            raise LinkLost(f"{self.through}: {error}") from None
-        return None
+        self._session.discard()
+        with self._reporting_loss(), self._session.use():
+            return None
 
     def _pipeline(self, records: Sequence[Record], paths: Sequence[str], timeout: float | None) -> list[Any]:
         """Send one request for each record, up to MOST at a time, and return the replies."""
@@ -180,18 +192,26 @@ class SessionLink:
         return _with_errors(replies, paths)
 
     def _request(self, request: object, path: str = "/", timeout: float | None = None) -> Any:
-        return self._wait(self._send(lambda client: client.request(request)), path, timeout)
+        with self._send(lambda client: client.request(request)) as pending:
+            return self._wait(pending, path, timeout)
 
-    def _send(self, request: Callable[[Any], Any]) -> Any:
+    @contextmanager
+    def _send(self, request: Callable[[Any], Any]) -> Generator[Any]:
+        """Send a request, and keep the session open while its reply is awaited."""
+        with self._reporting_loss(), self._session.use() as session:
+            yield session.send(request)
+
+    @contextmanager
+    def _reporting_loss(self) -> Generator[None]:
         try:
-            return self._session.send(request)
-        except SessionLost as lost:
-            raise LinkLost(f"{self.through}: {lost}") from None
+            yield
+        except (SessionLost, Refusal, Impostor) as error:
+            raise LinkLost(f"{self.through}: {error}") from None
 
     def _wait(self, pending: Any, path: str, timeout: float | None = None) -> Any:
         """Return the reply. Raises ZnodeError if the server refused the request, and LinkLost."""
         try:
-            return self._session.answer(pending, timeout or DEFAULT_TIMEOUT)
+            return self._session.current.answer(pending, timeout or DEFAULT_TIMEOUT)
         except Refusal as refusal:
             raise _error(path, refusal.code) from None
         except SessionLost as lost:
@@ -203,6 +223,9 @@ class WritableSessionLink(SessionLink):
 
     def commit(self, changes: Sequence[Change]) -> list[Done]:
         plain, first = not self._has_multi_read(), changes[0]
+        for change in changes:
+            if isinstance(change, Create) and change.mode.is_ephemeral:
+                self._pin(change.path, "an ephemeral znode")
         if len(changes) == 1 and isinstance(first, Create | Write):
             request = Many([bulk.SingleChange(first, self._change_path(first), plain=plain)])
         else:
@@ -234,11 +257,11 @@ class WritableSessionLink(SessionLink):
                 results[index] = Done(results[index].path, stat)
 
     def _request_change(self, request: object, path: str) -> Any:
-        pending = self._send(lambda client: client.request(request))
-        try:
-            return self._wait(pending, path)
-        except LinkLost as lost:
-            raise LinkLost(lost.reason, sent=True) from None
+        with self._send(lambda client: client.request(request)) as pending:
+            try:
+                return self._wait(pending, path)
+            except LinkLost as lost:
+                raise LinkLost(lost.reason, sent=True) from None
 
 
 def _error(path: str, code: int) -> ZnodeError:

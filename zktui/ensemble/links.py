@@ -7,17 +7,21 @@ import socket
 import ssl
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import cast
 
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Dialer, DialError
 from zktui.core.ports.znodes import Access, Link, LinkLost, Tls
 from zktui.core.zookeeper import DEFAULT_CLIENT_PORT, Ensemble
 from zktui.ensemble import bulk
+from zktui.ensemble.approach import ForSessions
 from zktui.ensemble.asking import NoAnswer, ask
 from zktui.ensemble.frames import Framed
+from zktui.ensemble.limit_lookup import LimitLookup
 from zktui.ensemble.link import LinkSetup, SessionLink, WritableSessionLink
 from zktui.ensemble.sasl import DigestMd5, Impostor
 from zktui.ensemble.session import Refusal, Session, SessionLost
+from zktui.ensemble.user_session import UserDialer
 from zktui.ensemble.words import parse_clients
 
 CONNECT_TIMEOUT = 4.0
@@ -32,7 +36,9 @@ class NotAnAddress(ValueError):
 class PodLinks:
     """core.ports.Links. `plain` refuses servers that speak TLS alone, `dialer` none. `server` tells clusters apart."""
 
-    def __init__(self, plain: Dialer, dialer: Dialer, server: str) -> None:
+    def __init__(self, plain: Dialer, dialer: Dialer, server: str, limits: LimitLookup | None = None) -> None:
+        """With `limits`, sessions give way to safety reads."""
+        self._limits = limits
         self._server = server
         self._plain = plain
         self._dialer = dialer
@@ -42,7 +48,15 @@ class PodLinks:
         dialer = self._plain if access.tls is None else Secured(self._dialer, access.tls)
         members = [(pod.key, access.port or ensemble.crew_of(pod).client_port) for pod in pods]
         place = f"{ensemble.namespace}/{ensemble.name} at {self._server}"
-        return _first(dialer, members, access, place)
+        if (limits := self._limits) is None:
+            return _first(dialer, members, access, place)
+        users = {pod.key: UserDialer(limits, ensemble.crew_of(pod), pod) for pod in pods}
+
+        def get_session_dialer(pod: PodKey) -> tuple[Dialer, UserDialer]:
+            user = users[pod]
+            return ForSessions(user, limits.approaches) if access.tls is None else Secured(user, access.tls), user
+
+        return _first(dialer, members, access, place, get_session_dialer=get_session_dialer)
 
     def connect(self, address: str, access: Access, member: str = "") -> Link:
         try:
@@ -96,6 +110,17 @@ def _host(pod: PodKey) -> str:
     return pod.name.rpartition(":")[0].strip("[]")
 
 
+class _TlsSocket(ssl.SSLSocket):
+    """Also closes the socket whose descriptor it took over, so that the connection is no longer counted."""
+
+    plain: socket.socket | None = None
+
+    def close(self) -> None:
+        super().close()
+        if self.plain is not None:
+            self.plain.close()
+
+
 class Secured:
     """core.ports.Dialer with TLS over another one.
 
@@ -113,6 +138,7 @@ class Secured:
                 self._context.load_cert_chain(tls.cert, tls.key or None, lambda: tls.password)
         except (OSError, ValueError) as error:  # a file that is no PEM, or a wrong password
             raise LinkLost(f"the certificates can't be used: {getattr(error, 'reason', None) or error}") from None
+        self._context.sslsocket_class = _TlsSocket
         if named is None:
             self._context.check_hostname = False
             if not tls.ca:
@@ -122,7 +148,7 @@ class Secured:
         plain = self._dialer.dial(pod, port, timeout)
         try:
             plain.settimeout(timeout)
-            return self._context.wrap_socket(plain, server_hostname=self._named(pod) if self._named else None)
+            tls = self._context.wrap_socket(plain, server_hostname=self._named(pod) if self._named else None)
         except ssl.SSLCertVerificationError as error:
             plain.close()
             raise DialError(0, f"its certificate is not trusted: {error.verify_message}") from error
@@ -130,16 +156,27 @@ class Secured:
             plain.close()
             why = getattr(error, "reason", "") or str(error)
             raise DialError(0, f"no TLS connection: {why}") from error
+        cast("_TlsSocket", tls).plain = plain
+        return tls
 
 
-def _first(dialer: Dialer, members: Sequence[tuple[PodKey, int]], access: Access, place: str, chroot: str = "") -> Link:
+def _first(
+    dialer: Dialer,
+    members: Sequence[tuple[PodKey, int]],
+    access: Access,
+    place: str,
+    chroot: str = "",
+    *,
+    get_session_dialer: Callable[[PodKey], tuple[Dialer, UserDialer]] | None = None,
+) -> Link:
     """Raises LinkLost when none of them serves."""
     told: list[str] = []
     past: Link | None = None
     for pod, port in members:
-        open_session = partial(_session, dialer, pod, port, access)
+        session_dialer, user = get_session_dialer(pod) if get_session_dialer is not None else (dialer, None)
+        open_session = partial(_session, session_dialer, pod, port, access)
         try:
-            link = _open(LinkSetup(open_session, access, place, chroot, partial(_clients, dialer, members)))
+            link = _open(LinkSetup(open_session, access, place, chroot, partial(_clients, dialer, members), user))
         except (SessionLost, Refusal, Impostor) as error:
             told.append(f"{pod.name}: {error}")
             continue

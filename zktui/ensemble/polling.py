@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -28,10 +30,12 @@ from zktui.core.zookeeper import (
 from zktui.ensemble import adminserver
 from zktui.ensemble.ahead import PATIENCE, Ahead
 from zktui.ensemble.approach import Approach, Approaches, ForSessions
-from zktui.ensemble.asking import NoAnswer, ask, line_of
+from zktui.ensemble.asking import RETRY_PAUSE, NoAnswer, ask, line_of
 from zktui.ensemble.counting import Counting
 from zktui.ensemble.data_dirs import DataDirReader
 from zktui.ensemble.inside import Inside
+from zktui.ensemble.limit_lookup import LimitLookup
+from zktui.ensemble.limiter import BackgroundDialer, ConnectionLimiter, CountedExecutor
 from zktui.ensemble.logged import LastRoles
 from zktui.ensemble.looking import TIMEOUT, Look, Looker
 from zktui.ensemble.session import Refusal, Session, SessionLost
@@ -51,6 +55,11 @@ _PORTS_AGAIN = 15.0
 """Seconds until zoo.cfg is read again for the ports of a server that nobody has heard."""
 _AGAIN = 5.0
 """Seconds until it is asked again after there was no answer."""
+_RETRIES = 2
+"""How often a poll is repeated whose connection the server closed without an answer."""
+_QUEUE_THREADS = 64
+
+T = TypeVar("T")
 
 
 @dataclass
@@ -100,11 +109,18 @@ class PodMembers:
         logs: LogSource | None = None,
     ) -> None:
         """With an `executor` zoo.cfg is read of servers that tell their membership to nobody; with `logs` their log."""
-        self._dialer = Ahead(dialer, clock)
+        self.limiter = ConnectionLimiter(dialer)
+        """Every connection to a client port has to be dialled through this."""
+        self._dialer = Ahead(self.limiter, clock)
         self._clock = clock
         self._threads = Threads("zk-ask", threads)
+        self._queue_threads = Threads("zk-queue", _QUEUE_THREADS)
+        """For questions that have to wait for a connection, so that they take no thread from other members."""
+        self._questions = Counter[str]()
+        """The number of questions in progress, by pod UID."""
         self._approaches = Approaches()
-        self.for_sessions = ForSessions(dialer, self._approaches)
+        self.for_probe = ForSessions(BackgroundDialer(self.limiter), self._approaches)
+        self.for_sessions = ForSessions(self.limiter, self._approaches)
         """For sessions of others: it opens none where they would be none, and a log line at the server."""
         self._looker = Looker(self._dialer, clock)
         self._vouching = Vouching(ForSessions(self._dialer, self._approaches), clock)
@@ -112,7 +128,9 @@ class PodMembers:
         self._missed: dict[str, float] = {}
         """By namespace, when a member could not be reached last, or did not serve: it may be a leader of any crew."""
         self._written = WrittenMembership(executor) if executor is not None else None
-        self._inside = Inside(clock, executor, self._written) if executor is not None and self._written else None
+        self.limits = LimitLookup(self.limiter, self._approaches, clock, self._written)
+        counted = CountedExecutor(executor, self.limiter) if executor is not None else None
+        self._inside = Inside(clock, counted, self._written) if counted is not None and self._written else None
         self._timings = Timings(self._written.read) if self._written is not None else None
         self._standing = Standing(dialer, clock, self._threads)
         self._data_dirs = DataDirReader(self._dialer, clock, self._threads, self._approaches, self._written)
@@ -122,6 +140,7 @@ class PodMembers:
     def close(self, patience: float = 0.0) -> None:
         """End threads and sessions; wait for them at most `patience` seconds."""
         self._dialer.close()
+        self.limits.close()
         self._standing.close()
         sessions = [*self._counting.take_sessions(), *self._vouching.take_sessions()]
         deadline = time.monotonic() + patience
@@ -129,6 +148,7 @@ class PodMembers:
             session.close()
         for session in sessions:
             session.close(max(0.0, deadline - time.monotonic()))
+        self._queue_threads.close()
         self._threads.close(max(0.0, deadline - time.monotonic()))
 
     async def poll(
@@ -150,6 +170,7 @@ class PodMembers:
         """
         if not not_there(pod):
             began = self._clock.now()
+            self.limits.track(ensemble, pod).polled_at = time.monotonic()
             if (same := await self._standing.confirm(pod.key)) is not None:
                 leader = self._leaders.setdefault(ensemble.key, _Leader())
                 return await self._vouched(ensemble, pod, Look(same, reached=True), leader)
@@ -162,11 +183,59 @@ class PodMembers:
             found = found._replace(report=replace(found.report, figures_age=FIGURES))
         return found
 
-    async def _ask(self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool) -> Look:
-        asked = self._clock.now()
-        if reason := not_there(pod):
-            return Look(MemberReport(pod.key, asked, Mode.SILENT, error=reason), reached=True)
+    def _track(self, ensemble: Ensemble, pod: Pod) -> Approach:
+        """Make the pod's limit and ports known to the limiter, and return how the pod is asked."""
         approach = self._approaches.to(ensemble, pod)
+        self.limits.track(ensemble, pod)
+        self.limiter.set_approach(pod.key, approach)
+        return approach
+
+    async def _run(self, ensemble: Ensemble, pod: Pod, work: Callable[[], T]) -> T:
+        """Run a question to a member in a thread. It is counted until it ends, also if its caller is cancelled."""
+        has_to_wait = self._questions[pod.uid] >= self.limits.track(ensemble, pod).limit.capacity
+        outcome = (self._queue_threads if has_to_wait else self._threads).submit(work)
+        self._questions[pod.uid] += 1
+
+        def finish(done: asyncio.Future[T]) -> None:
+            self._questions -= Counter((pod.uid,))
+            done.exception()  # Its caller may be gone, and asyncio would log an error that was never retrieved.
+
+        outcome.add_done_callback(finish)
+        return await asyncio.shield(outcome)
+
+    async def _ask(self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool) -> Look:
+        """Ask the member. A connection that failed because of the limit says nothing about whether it is up."""
+        if reason := not_there(pod):
+            return Look(MemberReport(pod.key, self._clock.now(), Mode.SILENT, error=reason), reached=True)
+        slots = self.limits.track(ensemble, pod)
+        retries = _RETRIES
+        while True:
+            started = slots.polled_at = time.monotonic()
+            found = await self._ask_once(ensemble, pod, timeout, detail=detail)
+            report = found.report
+            if not found.reached and slots.stalled_at >= started:
+                return Look(replace(report, mode=Mode.SILENT, error="no answer to an earlier question"), reached=True)
+            is_rejected = report.mode is Mode.SILENT and slots.rejected_at >= started
+            if not is_rejected or not self._may_be_at_limit(ensemble, pod):
+                return found._replace(report=self.limits.annotate(report))
+            if not retries:
+                slots.request_lookup()
+                limit = "" if slots.limit.value is None else f" ({slots.limit.value})"
+                error = f"{report.error}; localhost has probably reached maxClientCnxns{limit}"
+                return found._replace(report=replace(report, mode=Mode.UNKNOWN, error=error))
+            retries -= 1
+            await asyncio.sleep(RETRY_PAUSE)
+
+    def _may_be_at_limit(self, ensemble: Ensemble, pod: Pod) -> bool:
+        """Return whether anything suggests a ZooKeeper with a limit behind a port that closes without an answer."""
+        limit = self.limits.track(ensemble, pod).limit
+        if limit.value is not None:
+            return limit.value > 0
+        return limit.exec_probes or self._approaches.to(ensemble, pod).known
+
+    async def _ask_once(self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool) -> Look:
+        asked = self._clock.now()
+        approach = self._track(ensemble, pod)
         work = partial(self._looker.look, approach, pod.key, timeout, detail)
         leader = self._leaders.setdefault(ensemble.key, _Leader())
         leader.asked[pod.uid] = asked
@@ -175,9 +244,9 @@ class PodMembers:
             async with asyncio.timeout(limit):
                 found = await self._within(ensemble, pod, approach, timeout)
                 if found is None:
-                    found = await self._threads.run(work)
+                    found = await self._run(ensemble, pod, work)
                     if found.reached and not approach.known and await self._learn_ports(ensemble, pod, approach):
-                        found = await self._threads.run(work)
+                        found = await self._run(ensemble, pod, work)
                     if found.report.mode is Mode.UNKNOWN:
                         found = await self._within(ensemble, pod, approach, timeout) or found
         except TimeoutError:
@@ -257,6 +326,8 @@ class PodMembers:
         there = [pod for pod in pods if not not_there(pod)]
         if not there:
             return Unanswered("no pod of the ensemble runs", self._clock.now(), sent=False)
+        for pod in there:
+            self._track(ensemble, pod)
         told = await self._counting.read(ensemble, there)
         if self._timings is None or not isinstance(told, Answer):
             return told
@@ -270,7 +341,8 @@ class PodMembers:
             return Unanswered(reason, asked, sent=False)
         try:
             async with asyncio.timeout(timeout + PATIENCE + _GRACE):
-                text = await self._threads.run(partial(ask, self._dialer, pod.key, ensemble.client_port, word, timeout))
+                work = partial(ask, self._dialer, pod.key, ensemble.client_port, word, timeout)
+                text = await self._run(ensemble, pod, work)
         except TimeoutError:
             return Unanswered(f"no answer in {timeout:g} s", asked)
         except (NoAnswer, OSError, RuntimeError) as error:
@@ -286,7 +358,7 @@ class PodMembers:
             return Unanswered(reason, asked, sent=False)
         try:
             async with asyncio.timeout(timeout + PATIENCE + _GRACE):
-                return await self._threads.run(partial(self._synced_read, ensemble, pod.key, timeout))
+                return await self._run(ensemble, pod, partial(self._synced_read, ensemble, pod.key, timeout))
         except TimeoutError:
             return Unanswered(f"no answer in {timeout:g} s", asked)
         except RuntimeError as error:
@@ -298,7 +370,7 @@ class PodMembers:
         try:
             async with asyncio.timeout(2 * timeout + PATIENCE + _GRACE):
                 work = partial(self._vouching.ask, ensemble, pod.key, timeout)
-                return Answer(await self._threads.run(work), asked)
+                return Answer(await self._run(ensemble, pod, work), asked)
         except TimeoutError:
             return Unanswered(f"no answer in {timeout:g} s", asked)
         except (SessionLost, RuntimeError) as error:
@@ -310,7 +382,7 @@ class PodMembers:
             return MemberSessions()
         try:
             words = [
-                self._threads.run(partial(self._word, ensemble.client_port, pod.key, word, timeout))
+                self._run(ensemble, pod, partial(self._word, ensemble.client_port, pod.key, word, timeout))
                 for word in ("conf", "cons", "dump")
             ]
             async with asyncio.timeout(timeout + PATIENCE + _GRACE):
@@ -320,6 +392,7 @@ class PodMembers:
         return _sessions_of(conf, cons, dump)
 
     async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+        self._track(ensemble, pod)
         try:
             return await self._data_dirs.read(ensemble, pod)
         except RuntimeError:  # The thread pool is closed, because the program is exiting.
@@ -331,7 +404,7 @@ class PodMembers:
             return {}
         try:
             async with asyncio.timeout(2 * (timeout + PATIENCE) + _GRACE):
-                return await self._threads.run(partial(self._clients, ensemble, pod, timeout))
+                return await self._run(ensemble, pod, partial(self._clients, ensemble, pod, timeout))
         except (TimeoutError, RuntimeError):
             return {}
 
@@ -339,7 +412,7 @@ class PodMembers:
         if told := self._word(ensemble.client_port, pod.key, "cons", timeout):
             return parse_clients(told)
         try:
-            approach = self._approaches.to(ensemble, pod)
+            approach = self._track(ensemble, pod)
             told, _ = adminserver.ask(self._dialer, self._clock, pod.key, approach, "connections", timeout)
         except adminserver.Mute:
             return {}

@@ -17,9 +17,11 @@ from dataclasses import dataclass, field
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Clock, Dialer, ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.tasks import contained
+from zktui.core.text import listed
 from zktui.core.threads import aside
 from zktui.core.zookeeper import Ensemble, EnsembleKey
 from zktui.ensemble.ahead import Ahead
+from zktui.ensemble.limit_lookup import LimitLookup
 from zktui.ensemble.session import Client, NotForUs, Pending, Refusal, Session, SessionExpired, SessionId, SessionLost
 
 PATH = "/zookeeper"
@@ -50,6 +52,8 @@ class _Group:
     port: int
     pods: dict[str, PodKey] = field(default_factory=dict[str, PodKey])
     readers: dict[str, _Reader] = field(default_factory=dict[str, "_Reader"])
+    off: dict[str, str] = field(default_factory=dict[str, str])
+    """By pod name, why its connection limit allows no session, or "" if it allows one."""
 
 
 class SessionProbe:
@@ -58,7 +62,11 @@ class SessionProbe:
     With `writes` each session also has an ephemeral znode of its own in the root, which goes with the session.
     """
 
-    def __init__(self, dialer: Dialer, clock: Clock, *, writes: bool = False) -> None:
+    def __init__(
+        self, dialer: Dialer, clock: Clock, *, writes: bool = False, limits: LimitLookup | None = None
+    ) -> None:
+        """With `limits`, a member gets a session only once its connection limit is known to have room for one."""
+        self._limits = limits
         self.dialer = Ahead(dialer, clock, most=0)
         self.clock = clock
         self.writes = writes
@@ -74,9 +82,24 @@ class SessionProbe:
         if self.over.is_set():
             return
         group = self._groups.setdefault(ensemble.key, _Group(ensemble.client_port))
-        group.pods = {pod.name: pod.key for pod in pods if pod.phase == "Running" and not pod.terminating}
-        for name in group.pods:
-            if name not in group.readers:
+        running = [pod for pod in pods if pod.phase == "Running" and not pod.terminating]
+        for pod in running:
+            if self._limits is not None and (lookup := self._limits.start(ensemble.crew_of(pod), pod)) is not None:
+                lookup.add_done_callback(lambda _: self._start_readers(ensemble, group))
+        group.pods = {pod.name: pod.key for pod in running}
+        self._start_readers(ensemble, group)
+
+    def has_room(self, pod: PodKey, port: int) -> bool:
+        """Return whether the member's connection limit has room for another session."""
+        return self._limits is None or self._limits.limiter.get_slots(pod).has_background_room(port)
+
+    def _start_readers(self, ensemble: Ensemble, group: _Group) -> None:
+        if self.over.is_set():
+            return
+        for name, pod in group.pods.items():
+            if self._limits is not None:
+                group.off[name] = self._limits.limiter.get_slots(pod).limit.reason
+            if name not in group.readers and self.has_room(pod, group.port):
                 reader = _Reader(name, self, group, ensemble.namespace)
                 # Without a thread (none to be had) the member has no session, and the summary shows none.
                 with contextlib.suppress(RuntimeError):
@@ -100,7 +123,19 @@ class SessionProbe:
             by_member=by_member,
             sessions=tuple(sessions),
             gaps=tuple(sorted((gap for reader in readers for gap in reader.gaps()), key=lambda gap: gap.wall)),
+            off=self._describe_off(),
         )
+
+    def _describe_off(self) -> str:
+        names: dict[str, list[str]] = {}
+        for group in self._groups.values():
+            for name, reason in sorted(group.off.items()):
+                if reason:
+                    names.setdefault(reason, []).append(name)
+        if not names:
+            return ""
+        causes = "; ".join(f"on {listed(members)}, where {reason}" for reason, members in names.items())
+        return f"The client probe is off {causes}. Its sessions could make liveness probes fail."
 
     async def stop(self) -> ProbeSummary:
         """End all sessions, in at most a second, and say what was felt up to now."""
@@ -158,6 +193,12 @@ class _Reader:
         try:
             while not (self._over.is_set() or self.unwanted):
                 began = self._clock.now()
+                if not self._find_room():
+                    # A real client would connect here, so this wait is neither a failure nor a gap.
+                    self._id = None
+                    self._over.wait(PERIOD)
+                    self._tally.skip(self._clock.now() - began)
+                    continue
                 why = self._operate()
                 now = self._clock.now()
                 self._tally.count(why, self._at, now, now - began)
@@ -172,6 +213,17 @@ class _Reader:
                 # Waited for: what is still on its way when the program ends would be cut, and the session with its
                 # znode stay at the server until it expires.
                 self._session.close(GOODBYE)
+
+    def _find_room(self) -> bool:
+        """Move past members whose connection limit has no room, and return whether there is one to try."""
+        if self._session is not None and self._session.alive:
+            return True
+        for _ in range(len(self._group.pods) + 1):
+            pod = self._group.pods.get(self._at)
+            if pod is None or self._probe.has_room(pod, self._group.port):
+                return True
+            self._move_on()
+        return False
 
     def _operate(self) -> str:
         """One read, and a write when it is due; why it failed, or empty."""
@@ -269,6 +321,10 @@ class _Tally:
     def overslept(self, seconds: float) -> None:
         if seconds > HELD_UP:
             self._since += seconds
+
+    def skip(self, seconds: float) -> None:
+        """Take time in which nothing was measured off the gap."""
+        self._since += seconds
 
     def longest_gap(self) -> float:
         """In seconds, with the one that lasts until now."""

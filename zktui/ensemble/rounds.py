@@ -16,12 +16,15 @@ from zktui.core.ports import Answer, Clock, Dialer, Refused, Reply, Unanswered
 from zktui.core.rounds import Found, Read, Round, Trouble, Write
 from zktui.core.threads import Threads
 from zktui.core.zookeeper import Ensemble, Zxid
+from zktui.ensemble.limit_lookup import LimitLookup
 from zktui.ensemble.session import SESSION_TIMEOUT, Refusal, Session, SessionLost
 
 PREFIX = "/zktui-sanity-"
 DATA = b"zktui check: written and deleted by its sanity round"
 GOODBYE = 1.0
 """Seconds for a session to close: what it has left behind is gone with it."""
+LIMITED_TIMEOUT = 2.0
+"""Seconds for each step of a round that holds zktui's only connection to a member while it waits for the others."""
 # Failures of a dial by which the pod was reached; after any other one can't know.
 _THEIRS = frozenset({errno.ECONNREFUSED, errno.ECONNRESET, errno.ETIMEDOUT})
 
@@ -31,13 +34,18 @@ T = TypeVar("T")
 class MemberRounds:
     """core.ports.Rounds over a Dialer, with threads of its own that exist only while there is work."""
 
-    def __init__(self, dialer: Dialer, clock: Clock) -> None:
+    def __init__(self, dialer: Dialer, clock: Clock, limits: LimitLookup | None = None) -> None:
+        self._limits = limits
         self._dialer = dialer
         self._clock = clock
 
     async def play(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float = 10.0) -> Round:
         if not pods:
             return Round()
+        if (limits := self._limits) is not None:
+            await limits.look_up(ensemble, pods, LIMITED_TIMEOUT)
+            if any(limits.track(ensemble, pod).limit.reason for pod in pods):
+                timeout = min(timeout, LIMITED_TIMEOUT)
         threads = Threads("zk-round", len(pods))
         name = f"{PREFIX}{secrets.token_hex(4)}"
         members = [_Member(self._dialer, pod.key, ensemble.client_port, f"{name}-{pod.name}") for pod in pods]

@@ -15,6 +15,7 @@ from zktui.core import ours
 from zktui.core.kube import PodKey
 from zktui.core.ports import Dialer
 from zktui.core.zookeeper import Stat
+from zktui.ensemble.limiter import make_lasting
 
 if TYPE_CHECKING:
     from zktui.core.ports.znodes import Listener
@@ -190,6 +191,10 @@ class Session:
     @property
     def alive(self) -> bool:
         return self._client is not None and not self._closed and self._client.connected
+
+    def make_lasting(self) -> bool:
+        """Return whether the member's connection limit lets the session stay open between requests."""
+        return self._handler is not None and make_lasting(self._handler.sock)
 
     @property
     def past(self) -> bool:

@@ -23,6 +23,7 @@ from zktui.core.zookeeper import (
     MemberReport,
     Mode,
 )
+from zktui.ensemble.limit_lookup import LimitLookup
 from zktui.ensemble.polling import Look, not_there
 
 Population = Callable[[], Sequence[tuple[Ensemble, Sequence[Pod]]]]
@@ -36,6 +37,8 @@ DETAIL_EVERY = 5.0
 _LOOK = 0.25
 """Seconds at least between two looks at who is there, unless an answer comes or a question is due."""
 _TOGETHER = 0.02
+_LIMIT_WAIT = 1.0
+"""Seconds for which a configuration waits for the connection limits, so that `status` can report a low one."""
 _MARGIN = 0.5
 """Seconds by which an answer is to come before the one before it is too old to be evidence."""
 
@@ -113,6 +116,7 @@ class MemberWatcher:
         *,
         interval: float = INTERVAL,
         changes: Callable[[], AbstractAsyncContextManager[asyncio.Event]] | None = None,
+        limits: LimitLookup | None = None,
     ) -> None:
         """`changes`: an event that is set whenever the population may have changed. Without it that is looked up."""
         self._members = members
@@ -121,6 +125,7 @@ class MemberWatcher:
         self.interval = interval
         """Seconds from question to question; can be set at any time (0.5 during a maintenance)."""
         self._changes = changes
+        self._limits = limits
 
     @property
     def kinds(self) -> tuple[Kind, ...]:
@@ -255,6 +260,8 @@ class MemberWatcher:
             reply = await self._members.config(ensemble, sorted(pods, key=preference))
         except Exception as error:  # noqa: BLE001 - as above
             reply = Unanswered(contained(error, f"the configuration of {ensemble.name}"), self._clock.now())
+        if self._limits is not None:
+            await self._note_limits(now, ensemble, pods, self._limits)
         match reply:
             case Answer(config):
                 told = Configured(ensemble.key, config, "", reply.at)
@@ -264,6 +271,15 @@ class MemberWatcher:
                 told = Configured(ensemble.key, None, why, reply.at, isinstance(reply, Unanswered) and reply.pending)
                 configuration.due = self._clock.now() + CONFIG_RETRY
         now.configured[ensemble.key] = told
+
+    async def _note_limits(self, now: _Round, ensemble: Ensemble, pods: Sequence[Pod], limits: LimitLookup) -> None:
+        """Look up the limits of the members that are up, and add a low one to the reports that were already sent."""
+        members = [(pod, now.members[pod.uid]) for pod in pods if pod.uid in now.members]
+        up = [pod for pod, asked in members if asked.mode.serving or (asked.report is None and not asked.absent)]
+        await limits.look_up(ensemble, up, _LIMIT_WAIT)
+        for pod, asked in members:
+            if asked.report is not None and (report := limits.annotate(asked.report)) is not asked.report:
+                asked.report = now.reports.setdefault(ensemble.key, {})[pod.uid] = report
 
     def _collect(self, now: _Round) -> Batch:
         seen = self._clock.now()

@@ -32,6 +32,7 @@ class Why(enum.StrEnum):
     READ_ONLY = "this member has no quorum: it answers reads alone"
     ARGUMENTS = "ZooKeeper does not take this name or value"
     UNKNOWN = "ZooKeeper does not know this request"
+    LIMIT = "zktui refuses to keep a session open for it"
     OTHER = "ZooKeeper refused it"
 
 
@@ -181,7 +182,9 @@ Listener = Callable[[Happening, str], None]
 class Link(Protocol):
     """One read-only session, through one member. Thread-safe. Paths are below the chroot, if there is one.
 
-    Every call raises LinkLost when there is no answer. It never reconnects: who holds it decides what is next.
+    Every call raises LinkLost when there is no answer. It never reconnects after that: who holds it decides what is
+    next. Under a low connection limit the session may be replaced between two calls, unless it has a watch or an
+    ephemeral znode.
     """
 
     @property
@@ -235,7 +238,10 @@ class Link(Protocol):
         ...
 
     def watch(self, path: str, listener: Listener) -> None:
-        """Everything that happens to it and below it, until the session ends (ZooKeeper 3.6 and later)."""
+        """Everything that happens to it and below it, until the session ends (ZooKeeper 3.6 and later).
+
+        Raises ZnodeError if the member's connection limit has no room for a session that stays open.
+        """
         ...
 
     def who(self) -> list[tuple[str, str]]:
