@@ -299,7 +299,15 @@ async def open_session(
 
         rounds = MemberRounds(asked.for_sessions, clock, asked.limits)
         return Drills(
-            DrillPorts(connection.cluster, members, connection.objects, connection.executor, rounds, clock),
+            DrillPorts(
+                connection.cluster,
+                members,
+                connection.objects,
+                connection.executor,
+                rounds,
+                clock,
+                logs=connection.logs,
+            ),
             state_folder=settings.state,
             holder=holder(),
             place=connection.place,
@@ -324,6 +332,7 @@ async def open_session(
         make_desk=desk,
         make_inspector=inspector,
         objects=connection.objects,
+        executor=connection.executor,
         make_drills=drills,
         make_links=links,
         probe=probe,
