@@ -74,7 +74,15 @@ class Session:
 
         if self.objects is None:
             return None
-        ports = Ports(self.cluster, self.members, self.objects, self.clock, self.desk.holder)
+        ports = Ports(
+            self.cluster,
+            self.members,
+            self.objects,
+            self.clock,
+            self.desk.holder,
+            logs=self.logs,
+            executor=self.executor,
+        )
         return Workloads(ports, read_only=self.settings.read_only, read_only_reason=self.settings.read_only_reason)
 
     @cached_property

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import TYPE_CHECKING
 
+from zktui.commands.rollout import add_acknowledge
 from zktui.parsing import Parser, add_output, add_place, command
 
 if TYPE_CHECKING:
@@ -39,6 +40,7 @@ def add_flags(target: Parser) -> None:
     storage.add_argument("--finish", action="store_true", help="finish a drill that was interrupted")
     for each in (process, storage):
         each.add_argument("-y", "--yes", action="store_true", help="do not ask for the name; no gate is skipped")
+        add_acknowledge(each)
         add_output(each, "jsonl")
 
 
@@ -48,7 +50,7 @@ def run(given: argparse.Namespace, settings: Settings) -> int:
     if given.drill == "process":
         from zktui.headless.drill import ProcessRequest, drill_process
 
-        process = ProcessRequest(given.member, given.yes, given.output)
+        process = ProcessRequest(given.member, given.yes, given.output, frozenset(given.acknowledged))
         return with_session(settings, lambda session: drill_process(session, process))
     from zktui.headless.drill import StorageRequest, drill_storage
 
@@ -59,5 +61,6 @@ def run(given: argparse.Namespace, settings: Settings) -> int:
         finish=given.finish,
         yes=given.yes,
         output=given.output,
+        acknowledged=frozenset(given.acknowledged),
     )
     return with_session(settings, lambda session: drill_storage(session, storage))

@@ -6,7 +6,7 @@ import argparse
 from typing import TYPE_CHECKING
 
 from zktui.errors import UsageError
-from zktui.parsing import Parser, add_output, add_place, command, duration
+from zktui.parsing import Parser, add_output, add_place, command, duration, not_negative
 
 if TYPE_CHECKING:
     from zktui.headless.rollout import Request
@@ -74,6 +74,8 @@ def add_name(target: Parser) -> None:
 
 
 def add_changing(target: Parser) -> None:
+    from zktui.maintenance.model.options import BY_FIELD
+
     target.add_argument("-y", "--yes", action="store_true", help="do not ask before beginning; no gate is skipped")
     target.add_argument(
         "--override", default="", metavar="NAME", help="name of the StatefulSet: begin although a gate is closed"
@@ -87,7 +89,19 @@ def add_changing(target: Parser) -> None:
         metavar="DURATION",
         help="how long a member must be back before the next (default: syncLimit)",
     )
+    spare = BY_FIELD["spare"]
+    target.add_argument(spare.flag, type=not_negative, metavar=spare.metavar, help=spare.help)
+    add_acknowledge(target)
     add_output(target)
+
+
+def add_acknowledge(target: Parser) -> None:
+    from zktui.maintenance.model.options import BY_FIELD
+
+    option = BY_FIELD["acknowledged"]
+    target.add_argument(
+        option.flag, dest=option.field, action="append", default=[], metavar=option.metavar, help=option.help
+    )
 
 
 def request_of(given: argparse.Namespace, verb: str) -> Request:
@@ -113,6 +127,7 @@ def request_of(given: argparse.Namespace, verb: str) -> Request:
 
 def changing_of(given: argparse.Namespace) -> Changing:
     from zktui.headless.workload import Changing
+    from zktui.workload.obstacles import Waivers
 
     told = vars(given)
     return Changing(
@@ -121,6 +136,7 @@ def changing_of(given: argparse.Namespace) -> Changing:
         timeout=told.get("timeout", 300.0),
         dwell=told.get("dwell"),
         output=given.output,
+        waivers=Waivers(told.get("spare"), frozenset(told.get("acknowledged", ()))),
     )
 
 

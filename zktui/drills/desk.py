@@ -11,6 +11,7 @@ from zktui.drills.model import DrillPorts, ProcessOutcome, ProcessReview, Storag
 from zktui.drills.process import ProcessDrill
 from zktui.drills.swapping import StorageDrill
 from zktui.drills.undo import Undo, unfinished
+from zktui.maintenance.gates.stops import require_acknowledged
 from zktui.maintenance.model.refusals import READ_ONLY_REASON, CannotBegin, ReadOnlyError, WordMissing
 
 
@@ -40,17 +41,20 @@ class Drills:
         """Whether this member's server could be ended now. Changes and raises nothing."""
         return await process.review(self._ports, ensemble, member)
 
-    async def process(self, reviewed: ProcessReview, typed: str, tell: Tell) -> ProcessOutcome:
+    async def process(
+        self, reviewed: ProcessReview, typed: str, tell: Tell, *, acknowledged: frozenset[str] = frozenset()
+    ) -> ProcessOutcome:
         """End it, and follow it until it is back. Every gate is asked again before; those that wait are waited for.
 
         Raises CannotBegin (nothing was done), ReadOnlyError, WordMissing when `typed` is not the review's word.
         """
         self._may(typed, reviewed.word)
+        require_acknowledged(reviewed.findings, acknowledged)
         if not reviewed.go:
             gate = next(iter(reviewed.blocked), None)
             why = reviewed.refusals[0] if reviewed.refusals else gate.evidence if gate is not None else ""
             raise CannotBegin(f"Not now: {why}.", gate.unblock if gate is not None else "")
-        return await ProcessDrill(self._ports, reviewed, self._folder, self._holder, tell).carry_out()
+        return await ProcessDrill(self._ports, reviewed, self._folder, self._holder, tell, acknowledged).carry_out()
 
     async def review_storage(
         self, ensemble: Ensemble, *, orphan: bool = True, accept_outage: bool = False
@@ -59,7 +63,13 @@ class Drills:
         return await storage.review(self._ports, ensemble, orphan=orphan, accept_outage=accept_outage)
 
     async def storage(
-        self, reviewed: StorageReview, typed: str, tell: Tell, *, accept_outage: bool = False
+        self,
+        reviewed: StorageReview,
+        typed: str,
+        tell: Tell,
+        *,
+        accept_outage: bool = False,
+        acknowledged: frozenset[str] = frozenset(),
     ) -> StorageOutcome:
         """Delete it, create it again, find the data. The way back is on disk before anything is deleted, and once it is
         deleted a cancellation waits until it is there again.
@@ -69,12 +79,13 @@ class Drills:
         self._may(typed, reviewed.word)
         if not reviewed.go:
             raise CannotBegin(f"Not now: {reviewed.refusals[0]}.", "Nothing was deleted.")
+        require_acknowledged(reviewed.findings, acknowledged)
         key = reviewed.ensemble.key
         other = next((u for u in self.unfinished() if (u.namespace, u.name) == (key.namespace, key.name)), None)
         if other is not None:
             raise CannotBegin(f"An earlier drill of it was interrupted: {other.folder}.", other.finish)
         drill = StorageDrill.prepared(self._ports, reviewed, self._folder, self._holder, self._place, tell)
-        return await drill.carry_out(reviewed, accept_outage=accept_outage)
+        return await drill.carry_out(reviewed, acknowledged, accept_outage=accept_outage)
 
     def unfinished(self) -> tuple[Undo, ...]:
         """Storage drills of this cluster that were cut off, oldest first. Reads the state folder; raises nothing."""

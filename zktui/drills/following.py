@@ -14,14 +14,16 @@ from zktui.checks.gather import PODS
 from zktui.core.documents import Document, child, mapping, number, objects, text
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer
-from zktui.core.quorum import Health, caught_up, judge, members_of
-from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, Mode
+from zktui.core.quorum import Health
+from zktui.core.standalone import find_standalone_members
+from zktui.core.zookeeper import Mode
 from zktui.drills.model import DrillPorts, ProcessOutcome
+from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.model.refusals import CannotBegin
+from zktui.maintenance.run.monitor import MemberMonitor
 
 STEP = 0.2
 """Seconds from one look at the members to the next: what the times are worth."""
-POLL = 1.0
 LONGEST = 300.0
 """Seconds for which a member is followed: as long as the kubelet's longest pause before a restart."""
 
@@ -34,62 +36,61 @@ class Following:
     """Looks at all members a few times a second, and at the member's pod. `start` sets the zero of all times."""
 
     def __init__(
-        self, ports: DrillPorts, ensemble: Ensemble, pod: Pod, say: Say, keep: Callable[[], Awaitable[None]]
+        self, ports: DrillPorts, monitor: MemberMonitor, pod: Pod, say: Say, keep: Callable[[], Awaitable[None]]
     ) -> None:
         """`keep` renews what has to be kept meanwhile."""
         self._ports = ports
-        self._ensemble = ensemble
+        self._monitor = monitor
+        self._ensemble = monitor.ensemble
         self._pod = pod
         self._say = say
         self._keep = keep
-        self._pods: tuple[Pod, ...] = (pod,)
-        self._config: EnsembleConfig | None = None
         self._was = ""
         """ID of the container that runs before."""
         self._restarts = 0
         self._led_by = ""
-        self._leader: MemberReport | None = None
-        """As it answered in an earlier look than the one that it is compared with."""
         self._zero = self._looked = 0.0
         self._found = ProcessOutcome(pod.name, False, Path())
 
     async def before(self) -> None:
-        """Read what all else is compared with. Raises CannotBegin when it can't be read."""
-        selector = str(self._ensemble.statefulset.selector or "")
-        listed = await self._ports.cluster.pods(self._ensemble.namespace, selector)
+        """Read the container's state, to recognise its restart later. Raises CannotBegin when it can't be read."""
         document = await self._document()
-        if not isinstance(listed, Answer) or document is None:
-            raise CannotBegin("The members' pods can't be read.", "Nothing was changed.")
-        self._pods = tuple(sorted((p for p in listed.value if self._ensemble.owns(p)), key=lambda p: p.name))
-        config = await self._ports.members.config(self._ensemble, self._pods)
-        self._config = config.value if isinstance(config, Answer) else None
+        if document is None:
+            raise CannotBegin(f"The pod {self._pod.name} can't be read.", "Nothing was changed.")
         status = self._status(document)
         self._was, self._restarts = text(status, "containerID"), number(status, "restartCount") or 0
-        for report in (await self._reports()).values():
-            if report.mode is Mode.LEADER:
-                self._led_by, self._leader = report.pod.name, report
 
     def start(self) -> None:
         self._zero = self._looked = self._ports.clock.now()
+        leader = self._monitor.facts.leader(self._ensemble)
+        self._led_by = leader.pod.name if leader is not None else ""
 
     async def until_back(self) -> ProcessOutcome:
-        """Until the member serves again and has caught up, or LONGEST is over."""
+        """Follow the member until it passes the rejoin check, starts in standalone mode, or LONGEST is over."""
         while self._since() < LONGEST:
-            reports, document = await asyncio.gather(self._reports(), self._document())
-            self._judge(reports)
+            restarted = self._found.restarted is not None
+            facts, document = await asyncio.gather(self._monitor.poll(decide=False), self._document())
+            self._judge(facts)
             if document is not None:
                 self._follow_container(document)
-                if await self._is_back(document, reports):
-                    self._note(rejoined=self._since())
-                    self._say("rejoined", f"{self._pod.name} serves and has caught up", seconds=self._found.rejoined)
-                    return self._found
+                self._follow_pod(document)
+            # Only a poll that began after the restart was seen is known to have reached the new server.
+            if not restarted:
+                self._monitor.forget(self._pod)
+            elif self._found.ready is not None and self._monitor.is_back(self._pod):
+                self._note(rejoined=self._since())
+                self._say("rejoined", f"{self._pod.name} serves and has caught up", seconds=self._found.rejoined)
+                return self._found
+            elif any(m.pod.uid == self._pod.uid for m in find_standalone_members(facts.members(self._ensemble))):
+                self._note(why=f"{self._pod.name} restarted in standalone mode, and has not joined the ensemble")
+                return self._found
             try:
                 await self._keep()
             except CannotBegin as lost:
                 self._say("note", lost.message)  # nothing is left to be done but to look on
             await self._ports.clock.sleep(STEP)
         lacks = "end" if self._found.stopped is None else "start again" if self._found.restarted is None else "rejoin"
-        self._note(why=f"{self._pod.name} did not {lacks} within {LONGEST:.0f} s")
+        self._note(why=self._monitor.add_causes(f"{self._pod.name} did not {lacks} within {LONGEST:.0f} s"))
         return self._found
 
     def _since(self) -> float:
@@ -97,11 +98,6 @@ class Following:
 
     def _note(self, **changes: object) -> None:
         self._found = replace(self._found, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
-
-    async def _reports(self) -> dict[str, MemberReport]:
-        """By pod UID."""
-        polls = (self._ports.members.poll(self._ensemble, pod, POLL) for pod in self._pods)
-        return {report.pod.uid: report for report in await asyncio.gather(*polls)}
 
     async def _document(self) -> Document | None:
         reply = await self._ports.objects.read(PODS, self._pod.namespace, self._pod.name)
@@ -112,19 +108,19 @@ class Following:
         statuses = objects(document, "status", "containerStatuses")
         return next((s for s in statuses if text(s, "name") == self._ensemble.container), nothing)
 
-    def _judge(self, reports: dict[str, MemberReport]) -> None:
+    def _judge(self, facts: Facts) -> None:
         """Quorum and leader, by everybody's own answers."""
         now = self._ports.clock.now()
-        mine = reports.get(self._pod.uid)
-        if self._found.stopped is None and (mine is None or not mine.mode.serving):
+        mine = facts.reports.get(self._pod.uid)
+        if self._found.stopped is None and mine is not None and not mine.mode.serving:
             self._note(stopped=self._since())
             self._say("stopped", f"{self._pod.name} does not serve any more", seconds=self._found.stopped)
-        quorum = judge(members_of(self._pods, reports, self._config), self._config, now)
+        quorum = facts.quorum(self._ensemble, now)
         # What is not known, as on a slow machine, is no outage.
         if quorum.health is Health.NO_QUORUM:
             self._note(below=self._found.below + now - self._looked)
         self._looked = now
-        leaders = [r for r in reports.values() if r.mode is Mode.LEADER and r.serving(now)]
+        leaders = [r for r in facts.reports.values() if r.mode is Mode.LEADER and r.serving(now)]
         leader = leaders[0] if len(leaders) == 1 else None
         if leader is not None and leader.pod.name != self._led_by:
             if self._found.elected is None:
@@ -152,35 +148,18 @@ class Following:
     def _another(self, document: Document) -> bool:
         return text(document, "metadata", "uid") != self._pod.uid
 
-    async def _is_back(self, document: Document, reports: dict[str, MemberReport]) -> bool:
+    def _follow_pod(self, document: Document) -> None:
+        """Note when the restarted member becomes Ready, and follow its successor if its pod was replaced."""
         if self._found.restarted is None:
-            return False
+            return
         if self._another(document):
-            found = await self._ports.cluster.pod(self._pod.namespace, self._pod.name)
-            if isinstance(found, Answer):
-                self._pods = tuple(found.value if p.name == self._pod.name else p for p in self._pods)
-                self._say(
-                    "note", f"{self._pod.name} is another pod now: it was deleted by someone else", uid=found.value.uid
-                )
-                self._pod = found.value
-            return False
+            pod = self._monitor.find_pod(self._pod.name)
+            if pod is not None and pod.uid != self._pod.uid:
+                self._say("note", f"{pod.name} is another pod now: it was deleted by someone else", uid=pod.uid)
+                self._pod = pod
+            return
         conditions = objects(document, "status", "conditions")
         ready = any(text(c, "type") == "Ready" and text(c, "status") == "True" for c in conditions)
         if ready and self._found.ready is None:
             self._note(ready=self._since())
             self._say("ready", f"{self._pod.name} is Ready", seconds=self._found.ready)
-        caught = await self._caught_up(reports)
-        return ready and caught
-
-    async def _caught_up(self, reports: dict[str, MemberReport]) -> bool:
-        """As a maintenance judges a member that came back."""
-        earlier, mine = self._leader, reports.get(self._pod.uid)
-        self._leader = next((r for r in reports.values() if r.pod.name == self._led_by), None)
-        if mine is None or not mine.mode.serving:
-            return False
-        if mine.pod.name == self._led_by or mine.mode is Mode.STANDALONE:
-            return True
-        if earlier is not None and earlier.pod.name == self._led_by and caught_up(mine, earlier):
-            return True
-        synced = await self._ports.members.synced_read(self._ensemble, self._pod)
-        return isinstance(synced, Answer) and synced.value

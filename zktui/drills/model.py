@@ -12,7 +12,7 @@ from zktui.core.kube import Pod
 from zktui.core.ports import Clock, Cluster, Executor, LogSource, Members, Objects, Rounds
 from zktui.core.processes import Process
 from zktui.core.zookeeper import Ensemble
-from zktui.maintenance.model.run import Event, Gate, Standing
+from zktui.maintenance.model.run import Event, Finding, Gate, Standing
 from zktui.maintenance.record.lease import Sightings
 
 Tell = Callable[[Event], None]
@@ -45,6 +45,8 @@ class ProcessReview(Struct, frozen=True):
     """The server in its container."""
     refusals: tuple[str, ...] = ()
     """Why it can't be done, whatever the gates say."""
+    findings: tuple[Finding, ...] = ()
+    """Warnings, and the stops that have to be acknowledged by their codes."""
 
     @property
     def waits(self) -> tuple[Gate, ...]:
@@ -107,6 +109,10 @@ class StorageReview(Struct, frozen=True):
     refusals: tuple[str, ...] = ()
     remarks: tuple[str, ...] = ()
     """What one should know before."""
+    findings: tuple[Finding, ...] = ()
+    """Warnings, and the stops that have to be acknowledged by their codes."""
+    gates: tuple[Gate, ...] = ()
+    """The settled and alone gates of every member. Those that are blocked are among the refusals too."""
 
     @property
     def go(self) -> bool:

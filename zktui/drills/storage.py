@@ -8,20 +8,25 @@ from __future__ import annotations
 
 import shlex
 
+from msgspec.structs import replace
+
 from zktui.checks.gather import STATEFULSETS
 from zktui.core import shell
 from zktui.core.documents import Document, child, flag, mapping, objects, text
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Place, why_not
 from zktui.core.quorum import Health
-from zktui.core.storage import find_volatile_dirs
+from zktui.core.standalone import find_standalone_members
 from zktui.core.zookeeper import Ensemble
 from zktui.drills.model import DrillPorts, StorageReview
+from zktui.drills.monitoring import create_monitor, review_certificates
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.survey import Scope, survey
+from zktui.maintenance.gates.data_loss import find_volatile_data
+from zktui.maintenance.gates.stops import check_restarts
 from zktui.maintenance.gates.updating import held_update, under_way
-from zktui.maintenance.record.holder import anybody_else
-from zktui.maintenance.record.lease import holds
+from zktui.maintenance.model.run import GateName, Options, Standing
+from zktui.maintenance.record.holder import Holder, anybody_else
+from zktui.maintenance.run.monitor import MemberMonitor
 
 MANAGER = "zktui"
 """Field manager of what zktui applies."""
@@ -30,37 +35,53 @@ TRIES, PAUSE = 10, 1.0
 """How often it is asked whether there is a quorum, until that is known, and the seconds in between."""
 
 
-async def review(
-    ports: DrillPorts, ensemble: Ensemble, *, orphan: bool, accept_outage: bool, ours: str = ""
+async def review(ports: DrillPorts, ensemble: Ensemble, *, orphan: bool, accept_outage: bool) -> StorageReview:
+    """Read everything fresh, and evaluate the gates and the stops. Changes and raises nothing."""
+    busy = await anybody_else(ports.cluster, ports.clock, ensemble.namespace, seen=ports.seen)
+    monitor = create_monitor(ports, ensemble)
+    reviewed = await evaluate(ports, monitor, None, orphan=orphan, accept_outage=accept_outage)
+    if not orphan:
+        reviewed = replace(reviewed, findings=(*reviewed.findings, *await review_certificates(ports, monitor)))
+    return replace(reviewed, refusals=(*reviewed.refusals, busy)) if busy else reviewed
+
+
+async def evaluate(
+    ports: DrillPorts, monitor: MemberMonitor, lease: Holder | None, *, orphan: bool, accept_outage: bool
 ) -> StorageReview:
-    """Read everything fresh. `ours` is who may hold the lease: this very drill. Changes and raises nothing."""
-    busy = "" if ours else await anybody_else(ports.cluster, ports.clock, ensemble.namespace, seen=ports.seen)
-    facts = await _facts(ports, ensemble)
+    """Poll the monitor and review the drill. `lease` is the drill's own, once it has taken it."""
+    ensemble = monitor.ensemble
     read = await ports.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-    pods = facts.members_pods(ensemble)
+    facts = await _facts(ports, monitor)
+    # A standalone member comes last, so that the drill's znode is written to the ensemble.
+    pods = tuple(m.pod for m in sorted(facts.members(ensemble), key=lambda m: m.report.separate))
     if not isinstance(read, Answer):
         return StorageReview(ensemble, orphan, None, pods, (f"the StatefulSet can't be read: {why_not(read)}",))
     document = read.value
+    standalone = () if orphan else tuple(m.pod for m in find_standalone_members(facts.members(ensemble)))
+    # The drill stops either no member, or all of them under --accept-outage, which is the way past the quorum gate.
+    judged = (gate for pod in pods for gate in monitor.judge(pod, Options(), lease))
+    gates = tuple(gate for gate in judged if gate.name is not GateName.QUORUM)
     refusals = (
         *_of_object(document, ensemble),
-        *_of_members(facts, ensemble, ports.clock.now()),
-        *_of_lease(facts, ensemble, ours, busy),
-        *_of_data(pods, ensemble, orphan=orphan),
+        *_of_members(facts, ensemble, standalone, ports.clock.now()),
+        *dict.fromkeys(gate.evidence for gate in gates if gate.standing is Standing.BLOCKED),
+        *_of_data(facts, ensemble, orphan=orphan),
     )
     remarks = _remarks(document, pods, orphan=orphan)
     if not orphan and not accept_outage:
         refusals = (*refusals, "all members stop at once: that needs --accept-outage, or --cascade orphan")
-    return StorageReview(ensemble, orphan, document, pods, refusals, remarks)
+    findings = () if orphan else check_restarts(facts, ensemble, pods)
+    return StorageReview(ensemble, orphan, document, pods, refusals, remarks, findings, gates)
 
 
-async def _facts(ports: DrillPorts, ensemble: Ensemble) -> Facts:
+async def _facts(ports: DrillPorts, monitor: MemberMonitor) -> Facts:
     """A reading that can tell whether there is a quorum; the last one where none could."""
-    facts = Facts(ports.clock.now(), ports.clock.wall())
-    for _ in range(TRIES):
-        facts = await survey(ports.cluster, ports.members, ports.clock, Scope((ensemble,), decide=True))
-        if facts.quorum(ensemble, ports.clock.now()).health is not Health.UNKNOWN:
+    facts = await monitor.poll()
+    for _ in range(TRIES - 1):
+        if facts.quorum(monitor.ensemble, ports.clock.now()).health is not Health.UNKNOWN:
             break
         await ports.clock.sleep(PAUSE)
+        facts = await monitor.poll()
     return facts
 
 
@@ -77,7 +98,8 @@ def _of_object(document: Document, ensemble: Ensemble) -> tuple[str, ...]:
     return tuple(found)
 
 
-def _of_members(facts: Facts, ensemble: Ensemble, now: float) -> tuple[str, ...]:
+def _of_members(facts: Facts, ensemble: Ensemble, standalone: tuple[Pod, ...], now: float) -> tuple[str, ...]:
+    """Require every member to be up, except the `standalone` ones, which the data-loss stop covers."""
     pods, quorum = facts.members_pods(ensemble), facts.quorum(ensemble, now)
     owner = facts.statefulset(ensemble).value
     if owner is not None and (why := under_way(owner, pods) or held_update(owner, pods)):
@@ -86,27 +108,22 @@ def _of_members(facts: Facts, ensemble: Ensemble, now: float) -> tuple[str, ...]
     if quorum.health is not Health.QUORUM:
         return (f"it is not whole: {quorum.why or quorum.phrase()}",)
     wanted = owner.replicas if owner is not None else 0
-    lame = [m.pod.name for m in facts.members(ensemble) if not (m.report.serving(now) and m.pod.ready)]
+    lame = [
+        m.pod.name
+        for m in facts.members(ensemble)
+        if m.pod not in standalone and not (m.report.serving(now) and m.pod.ready)
+    ]
     if lame or len(pods) != wanted:
         return (f"it is not whole: {', '.join(lame) or f'{len(pods)} of {wanted} pods'}",)
     return ()
 
 
-def _of_lease(facts: Facts, ensemble: Ensemble, ours: str, busy: str) -> tuple[str, ...]:
-    read = facts.leases[ensemble.namespace]
-    if busy:
-        return (busy,)
-    if read.value is None and not read.absent:
-        return (read.why,)
-    lost = ours and (read.value is None or read.value.holder != ours)
-    return (holds(read.value) or "the lease was taken away meanwhile",) if lost else ()
-
-
-def _of_data(pods: tuple[Pod, ...], ensemble: Ensemble, *, orphan: bool) -> tuple[str, ...]:
+def _of_data(facts: Facts, ensemble: Ensemble, *, orphan: bool) -> tuple[str, ...]:
     """With its pods goes what is on no claim."""
     if orphan:
         return ()
-    loose = [p.name for p in pods if not p.spec.claims or find_volatile_dirs(p, ensemble.crew_of(p).container)]
+    pods = facts.members_pods(ensemble)
+    loose = [p.name for p in pods if not p.spec.claims or find_volatile_data(facts, ensemble, p, leaves_node=True)]
     return (f"the data of {', '.join(loose)} is on no claim: it would be lost",) if loose else ()
 
 

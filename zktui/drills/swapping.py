@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
+from contextlib import AsyncExitStack
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -15,13 +17,16 @@ from zktui.core.ports import Answer, Place, Refused, Reply, why_not
 from zktui.core.zookeeper import Ensemble
 from zktui.drills import undo as written
 from zktui.drills.model import DrillPorts, StorageOutcome, StorageReview, Tell
-from zktui.drills.storage import kubectl_for, made_by_zktui, replicas_of, review
+from zktui.drills.monitoring import create_monitor
+from zktui.drills.storage import evaluate, kubectl_for, made_by_zktui, replicas_of
 from zktui.drills.undo import Undo
+from zktui.maintenance.gates.stops import require_acknowledged
 from zktui.maintenance.model.refusals import CannotBegin
-from zktui.maintenance.model.run import Event
+from zktui.maintenance.model.run import Event, Gate
 from zktui.maintenance.record.holder import Holder
 from zktui.maintenance.record.journal import MAKE_ROOM, FileJournal, JournalError
 from zktui.maintenance.record.lease import LEASE_SECONDS, Work, new_number, signed
+from zktui.maintenance.run.monitor import MemberMonitor
 
 STEP = 0.5
 GONE = 120.0
@@ -82,11 +87,13 @@ class StorageDrill:
             ports, undo, journal, Holder(ports.cluster, ports.clock, undo.namespace, mine, seen=ports.seen), tell
         )
 
-    async def carry_out(self, reviewed: StorageReview, *, accept_outage: bool) -> StorageOutcome:
+    async def carry_out(
+        self, reviewed: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool
+    ) -> StorageOutcome:
         """Raises CannotBegin as long as nothing was deleted."""
         try:
             await self._lease.take()
-            fresh = await self._again(reviewed, accept_outage=accept_outage)
+            fresh = await self._again(reviewed, acknowledged, accept_outage=accept_outage)
             assert fresh.document is not None, "it may go"
             self._undo = replace(self._undo, manifest=written.manifest_of(fresh.document))
             written.write(self._undo)
@@ -132,16 +139,23 @@ class StorageDrill:
 
     # --- before ---------------------------------------------------------------------------------------------------
 
-    async def _again(self, reviewed: StorageReview, *, accept_outage: bool) -> StorageReview:
-        fresh = await review(
-            self._ports,
-            reviewed.ensemble,
-            orphan=reviewed.orphan,
-            accept_outage=accept_outage,
-            ours=self._lease.holder,
-        )
-        if not fresh.go:
-            raise CannotBegin(f"Not now: {fresh.refusals[0]}.", "Nothing was deleted.")
+    async def _again(
+        self, reviewed: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool
+    ) -> StorageReview:
+        """Wait until every gate is open, and return the review of that moment. Raises CannotBegin."""
+        monitor, fresh = create_monitor(self._ports, reviewed.ensemble), reviewed
+
+        async def read_gates() -> Sequence[Gate]:
+            nonlocal fresh
+            fresh = await evaluate(
+                self._ports, monitor, self._lease, orphan=reviewed.orphan, accept_outage=accept_outage
+            )
+            if not fresh.go:
+                raise CannotBegin(f"Not now: {fresh.refusals[0]}.", "Nothing was deleted.")
+            require_acknowledged(fresh.findings, acknowledged)
+            return [gate for gate in fresh.gates if not gate.open][:1]  # The members' gates repeat each other.
+
+        await monitor.wait_for_gates(self._lease, read_gates, lambda text: self._say("wait", text))
         return fresh
 
     async def _leave_mark(self, fresh: StorageReview) -> None:
@@ -259,27 +273,25 @@ class StorageDrill:
         return f"it was made by another transaction (zxid {reply.value.zxid})" if other else ""
 
     async def _until_whole(self) -> tuple[Ensemble | None, tuple[Pod, ...]]:
-        """Every member Ready and serving, as a member of the StatefulSet that is there now."""
+        """Wait until every member of the StatefulSet that exists now passes the rejoin check."""
         deadline = self._ports.clock.now() + WHOLE
-        while self._ports.clock.now() < deadline:
-            await self._keep()
-            owner = await self._ports.cluster.statefulset(self._undo.namespace, self._undo.name)
-            ensemble = recognise(owner.value) if isinstance(owner, Answer) else None
-            if ensemble is not None and (pods := await self._serving(ensemble)):
-                self._found = replace(self._found, whole=self._since())
-                self._say("whole", f"all {len(pods)} members serve", seconds=self._found.whole)
-                return ensemble, pods
-            await self._ports.clock.sleep(STEP)
+        monitor: MemberMonitor | None = None
+        async with AsyncExitStack() as stack:
+            while self._ports.clock.now() < deadline:
+                await self._keep()
+                owner = await self._ports.cluster.statefulset(self._undo.namespace, self._undo.name)
+                ensemble = recognise(owner.value) if isinstance(owner, Answer) else None
+                if ensemble is not None:
+                    if monitor is None or monitor.ensemble.key != ensemble.key:
+                        monitor = create_monitor(self._ports, ensemble)
+                        await stack.enter_async_context(monitor.reporting_causes(lambda text: self._say("note", text)))
+                    pods = (await monitor.poll()).members_pods(ensemble)
+                    if len(pods) == replicas_of(self._undo.manifest) and monitor.are_all_back():
+                        self._found = replace(self._found, whole=self._since())
+                        self._say("whole", f"all {len(pods)} members serve", seconds=self._found.whole)
+                        return ensemble, tuple(sorted(pods, key=lambda pod: pod.name))
+                await self._ports.clock.sleep(STEP)
         return None, ()
-
-    async def _serving(self, ensemble: Ensemble) -> tuple[Pod, ...]:
-        """Its pods, if all of them are there and serve."""
-        listed = await self._ports.cluster.pods(ensemble.namespace, str(ensemble.statefulset.selector or ""))
-        mine = [p for p in listed.value if ensemble.owns(p)] if isinstance(listed, Answer) else []
-        if len(mine) != replicas_of(self._undo.manifest) or not all(p.ready and not p.terminating for p in mine):
-            return ()
-        reports = await asyncio.gather(*(self._ports.members.poll(ensemble, pod) for pod in mine))
-        return tuple(sorted(mine, key=lambda p: p.name)) if all(r.mode.serving for r in reports) else ()
 
     async def _remove_mark(self, ensemble: Ensemble, pods: tuple[Pod, ...]) -> bool:
         for pod in pods:

@@ -21,6 +21,7 @@ from zktui.errors import (
 from zktui.headless.output import say, say_json, warn
 from zktui.headless.workload import (
     Changing,
+    check_findings,
     confirmed,
     ended,
     exit_code,
@@ -70,6 +71,8 @@ async def deploy(session: Session, request: Request) -> int:
         say(preview_text(planned.outcomes, full=request.diff))
     if not all(outcome.verdict.goes for outcome in planned.outcomes):
         return _refused(planned, request)
+    if planned.final is None:
+        check_findings(planned.findings, changing.waivers.acknowledged)
     typed = await pass_gate(planned.obstacles, planned.wanted.name, changing.override, quiet=request.json)
     if request.diff:
         if request.json:
@@ -89,6 +92,7 @@ async def deploy(session: Session, request: Request) -> int:
             stopped,
             timeout=changing.timeout,
             dwell=changing.dwell,
+            waivers=changing.waivers,
         )
     )
     return _ended(planned, done, request)

@@ -17,6 +17,7 @@ from zktui.headless.choosing import chosen
 from zktui.headless.console import interactive, interrupts, read_line
 from zktui.headless.output import say, say_json, warn
 from zktui.headless.where import left_words
+from zktui.headless.workload import check_findings
 from zktui.maintenance.model.refusals import CannotBegin
 from zktui.maintenance.model.run import Event, Standing
 from zktui.maintenance.record.journal import to_json
@@ -32,6 +33,7 @@ class ProcessRequest(Struct, frozen=True):
     member: str
     yes: bool = False
     output: Output = "text"
+    acknowledged: frozenset[str] = frozenset()
 
 
 async def drill_process(session: Session, request: ProcessRequest) -> int:
@@ -43,11 +45,14 @@ async def drill_process(session: Session, request: ProcessRequest) -> int:
         say(review_words(reviewed))
     if not reviewed.go:
         raise Blocked(f"The server of {printable(request.member)} was not ended.", _closed(reviewed))
+    check_findings(reviewed.findings, request.acknowledged)
     question = f"\nThis ends the ZooKeeper server in {printable(request.member)}. Type its name to go on: "
     typed = await confirmed(question, reviewed.word, yes=request.yes)
     if typed is None:
         return EXIT_FAILED
-    outcome = await told(lambda: drills.process(reviewed, typed, teller(request.output)))
+    outcome = await told(
+        lambda: drills.process(reviewed, typed, teller(request.output), acknowledged=request.acknowledged)
+    )
     if request.output == "text":
         say(outcome_words(outcome))
     return EXIT_DONE if outcome.well else EXIT_FAILED
@@ -85,7 +90,7 @@ async def told(work: Callable[[], Awaitable[T]]) -> T:
         try:
             return await work()
         except CannotBegin as refused:
-            raise Blocked(refused.message, refused.hint) from refused
+            raise Blocked(printable(refused.message), printable(refused.hint)) from refused
 
 
 def teller(output: Output) -> Callable[[Event], None]:
@@ -147,6 +152,7 @@ class StorageRequest(Struct, frozen=True):
     finish: bool = False
     yes: bool = False
     output: Output = "text"
+    acknowledged: frozenset[str] = frozenset()
 
 
 async def drill_storage(session: Session, request: StorageRequest) -> int:
@@ -168,6 +174,7 @@ async def drill_storage(session: Session, request: StorageRequest) -> int:
         say(_review(reviewed))
     if not reviewed.go:
         raise Blocked("Nothing was deleted.", f"Not now: {printable(reviewed.refusals[0])}.")
+    check_findings(reviewed.findings, request.acknowledged)
     question = (
         f"\nThis deletes the StatefulSet {printable(reviewed.word)} and creates it again. Type its name to go on: "
     )
@@ -175,7 +182,11 @@ async def drill_storage(session: Session, request: StorageRequest) -> int:
     if typed is None:
         return EXIT_FAILED
     tell = teller(request.output)
-    outcome = await told(lambda: drills.storage(reviewed, typed, tell, accept_outage=request.accept_outage))
+    outcome = await told(
+        lambda: drills.storage(
+            reviewed, typed, tell, accept_outage=request.accept_outage, acknowledged=request.acknowledged
+        )
+    )
     return _conclude(outcome, request)
 
 

@@ -16,6 +16,7 @@ from zktui.headless.console import interrupts
 from zktui.headless.output import say, say_json, table, warn
 from zktui.headless.workload import (
     Changing,
+    check_findings,
     confirmed,
     document,
     ended,
@@ -228,6 +229,8 @@ async def _change(session: Session, ensemble: Ensemble, request: Request, update
     if reviewed.final is not None and reviewed.final.code is Code.NOTHING:
         say(printable(f"{reviewed.final.text}: nothing was changed."))
         return EXIT_DONE
+    if reviewed.final is None:
+        check_findings(reviewed.findings, changing.waivers.acknowledged)
     typed = await pass_gate(reviewed.obstacles, ensemble.name, changing.override, quiet=request.json)
     if update.verb is Verb.PAUSE:  # it only keeps members from being stopped: nobody is asked
         end = await followed(lambda _: workloads.carry_out(reviewed, typed, teller(changing.output)))
@@ -240,7 +243,13 @@ async def _change(session: Session, ensemble: Ensemble, request: Request, update
         return EXIT_FAILED
     end = await followed(
         lambda stopped: workloads.carry_out(
-            reviewed, typed, teller(changing.output), stopped, timeout=changing.timeout, dwell=changing.dwell
+            reviewed,
+            typed,
+            teller(changing.output),
+            stopped,
+            timeout=changing.timeout,
+            dwell=changing.dwell,
+            waivers=changing.waivers,
         )
     )
     if request.json:

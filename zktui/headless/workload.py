@@ -32,11 +32,12 @@ from zktui.errors import (
 from zktui.headless.console import interactive, interrupts, read_line
 from zktui.headless.output import say, warn
 from zktui.headless.status import nothing_found, settle
-from zktui.maintenance.model.refusals import CannotBegin, LeaseDenied
-from zktui.maintenance.model.run import JsonValue
+from zktui.maintenance.gates.stops import require_acknowledged
+from zktui.maintenance.model.refusals import CannotBegin, LeaseDenied, Unacknowledged
+from zktui.maintenance.model.run import Finding, JsonValue
 from zktui.session import Session
 from zktui.workload.desk import Workloads
-from zktui.workload.obstacles import Code, Obstacle
+from zktui.workload.obstacles import NO_WAIVERS, Code, Obstacle, Waivers
 from zktui.workload.obstacles import unread as unread_obstacle
 from zktui.workload.rolling import End, Status, Told
 
@@ -61,6 +62,7 @@ class Changing(Struct, frozen=True):
     """Seconds for each member."""
     dwell: float | None = None
     output: Output = "text"
+    waivers: Waivers = NO_WAIVERS
 
 
 def workloads_of(session: Session) -> Workloads:
@@ -116,6 +118,16 @@ def refusal(obstacle: Obstacle) -> ZktuiError:
     """What no typed word goes past, as an error with its exit code."""
     text = f"{printable(obstacle.text)}. Nothing was changed."
     return ERRORS.get(obstacle.code, Blocked)(text, printable(obstacle.hint))
+
+
+def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str]) -> None:
+    """Print the warnings and the acknowledged stops. Raises Blocked for a stop that was not acknowledged."""
+    try:
+        require_acknowledged(findings, acknowledged)
+    except Unacknowledged as stop:
+        raise Blocked(f"{printable(stop.message)} Nothing was changed.", printable(stop.hint)) from stop
+    for finding in findings:
+        warn(printable(f"{'Acknowledged' if finding.acknowledge else 'Warning'}: {finding.text.rstrip('.')}."))
 
 
 async def pass_gate(obstacles: Sequence[Obstacle], name: str, override: str, *, quiet: bool = False) -> str:
@@ -196,7 +208,7 @@ def ended(end: End, name: str, namespace: str = "") -> str:
             f"On the old template still: {', '.join(end.left)}. The update is held: no other member is touched."
         )
         onward, back = (shell.zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo"))
-        words.append(f"To continue: {onward}. To undo: {back}")
+        words.append(f"To continue: {onward}" + ("" if end.rollback else f". To undo: {back}"))
     return printable(" ".join(words))
 
 

@@ -13,9 +13,11 @@ from zktui.core.ports import Answer, Refused, why_not
 from zktui.core.text import count
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.model.refusals import CannotBegin
+from zktui.maintenance.model.run import Finding
 from zktui.workload.applying import Outcome, Verdict, apply, preview
+from zktui.workload.findings import review_replacements
 from zktui.workload.manifest import Wanted, manifest
-from zktui.workload.obstacles import Code, Obstacle, obstacles, unread
+from zktui.workload.obstacles import NO_WAIVERS, Code, Obstacle, Waivers, obstacles, unread
 from zktui.workload.partition import holding
 from zktui.workload.reading import Ports, Snapshot, read_steady
 from zktui.workload.rolling import MEMBER_TIMEOUT, STATEFULSETS, End, Rolling, Told, hold_of
@@ -33,6 +35,8 @@ class Deployment(Struct, frozen=True):
     """Of each object, by a dry run."""
     obstacles: tuple[Obstacle, ...] = ()
     force: bool = False
+    findings: tuple[Finding, ...] = ()
+    """Warnings, and the stops that have to be acknowledged by their codes."""
 
     @property
     def rolls(self) -> bool:
@@ -104,7 +108,9 @@ async def review(
     planned = Deployment(wanted, ensemble, outcomes, tuple(_not_taken(outcomes)), force)
     if only_look or planned.obstacles or not planned.rolls or ensemble is None:
         return planned
-    return replace(planned, obstacles=await obstacles(await read_steady(ensemble, ports), ports, tell))
+    reading = await read_steady(ensemble, ports)
+    against = await obstacles(reading, ports, tell)
+    return replace(planned, obstacles=against, findings=await review_replacements(ports, reading, partition=0))
 
 
 def another_size(wanted: Wanted, there: StatefulSet | None) -> Obstacle | None:
@@ -131,6 +137,7 @@ async def carry_out(
     *,
     timeout: float = MEMBER_TIMEOUT,
     dwell: float | None = None,
+    waivers: Waivers = NO_WAIVERS,
 ) -> Deployed:
     """Where members are replaced for it, with the lease from before anything is held until after the last of them.
 
@@ -151,7 +158,9 @@ async def carry_out(
             return done
         after = await ports.cluster.statefulset(planned.wanted.namespace, planned.wanted.name)
         ensemble = (recognise(after.value) if isinstance(after, Answer) else None) or planned.there
-        rolling = Rolling(ensemble, ports, tell, timeout=timeout, dwell=dwell, lease=lease, stopped=stopped)
+        rolling = Rolling(
+            ensemble, ports, tell, timeout=timeout, dwell=dwell, lease=lease, stopped=stopped, waivers=waivers
+        )
         return replace(done, end=await rolling.run(None))
     finally:
         await lease.release()

@@ -11,13 +11,15 @@ from msgspec.structs import replace
 from zktui.core import shell
 from zktui.core.ports import Answer, Refused, Reply, why_not
 from zktui.core.zookeeper import Ensemble
+from zktui.maintenance.gates.stops import require_acknowledged
 from zktui.maintenance.model.refusals import READ_ONLY_REASON, CannotBegin, ReadOnlyError, WordMissing
 from zktui.workload import deploying
 from zktui.workload.applying import Outcome
 from zktui.workload.deploying import Deployed, Deployment
+from zktui.workload.findings import review_replacements
 from zktui.workload.manifest import Wanted
-from zktui.workload.obstacles import Code, Obstacle, obstacles, unread
-from zktui.workload.partition import is_held
+from zktui.workload.obstacles import NO_WAIVERS, Code, Obstacle, Waivers, obstacles, unread
+from zktui.workload.partition import is_held, original_partition
 from zktui.workload.reading import Ports, Snapshot, read_steady
 from zktui.workload.revisions import Revision, history
 from zktui.workload.rolling import MEMBER_TIMEOUT, STATEFULSETS, End, Rolling, Status, Told
@@ -64,7 +66,8 @@ class Workloads:
         if not isinstance(found, Answer):
             return Review(ensemble, update, obstacles=(unread(found, f"StatefulSet {ensemble.name}"),))
         past = look.past if look is not None else None
-        if past is None and verb is Verb.UNDO:
+        ends_update = verb in (Verb.UNDO, Verb.RESUME)
+        if past is None and ends_update:
             past = await history(objects, ensemble.statefulset)
         reading = look.reading if look is not None else None
         if reading is None and verb is not Verb.PAUSE:
@@ -76,12 +79,12 @@ class Workloads:
             return replace(planned, obstacles=(self._read_only_obstacle,))
         if reading is None or verb is Verb.PAUSE:
             return planned  # it only keeps members from being stopped
-        ends_update = verb in (Verb.UNDO, Verb.RESUME)
         against = await obstacles(reading, self.ports, tell, update_may_be_open=ends_update)
         if is_held(found.value) and not ends_update and not is_open(reading):
             resume = shell.zktui("rollout", "resume", ensemble.name, namespace=ensemble.namespace)
             against = (*against, Obstacle(Code.HELD, f"its updates are held: resume them first, with {resume}"))
-        return replace(planned, obstacles=against)
+        findings = await review_replacements(self.ports, reading, original_partition(found.value), planned.revision)
+        return replace(planned, obstacles=against, findings=findings)
 
     async def carry_out(
         self,
@@ -92,16 +95,28 @@ class Workloads:
         *,
         timeout: float = MEMBER_TIMEOUT,
         dwell: float | None = None,
+        waivers: Waivers = NO_WAIVERS,
     ) -> End:
         """Member by member, until all are back; what is left once it was `stopped` stays held.
 
-        Raises CannotBegin where nothing was begun: WordMissing when `typed` is not the review's word.
+        Raises CannotBegin where nothing was begun: WordMissing when `typed` is not the review's word, and
+        Unacknowledged when `waivers` lacks the code of a stop.
         """
         self._may(reviewed.final, typed, reviewed.word)
+        require_acknowledged(reviewed.findings, waivers.acknowledged)
         if reviewed.update.verb is Verb.PAUSE:
             # Never cancelled: a change that is on its way is awaited.
             return await asyncio.shield(self._pause(reviewed))
-        rolling = Rolling(reviewed.ensemble, self.ports, tell, timeout=timeout, dwell=dwell, stopped=stopped)
+        rolling = Rolling(
+            reviewed.ensemble,
+            self.ports,
+            tell,
+            timeout=timeout,
+            dwell=dwell,
+            stopped=stopped,
+            waivers=replace(waivers, overridden=reviewed.obstacles),
+            rollback=reviewed.rollback,
+        )
         return await rolling.run(reviewed.change)
 
     async def _pause(self, reviewed: Review) -> End:
@@ -140,13 +155,18 @@ class Workloads:
         *,
         timeout: float = MEMBER_TIMEOUT,
         dwell: float | None = None,
+        waivers: Waivers = NO_WAIVERS,
     ) -> Deployed:
         """Apply each object, and follow the members until they are in quorum. `applied` learns of each object.
 
         Raises as `carry_out` does.
         """
         self._may(reviewed.final, typed, reviewed.word)
-        return await deploying.carry_out(self.ports, reviewed, applied, tell, stopped, timeout=timeout, dwell=dwell)
+        require_acknowledged(reviewed.findings, waivers.acknowledged)
+        waivers = replace(waivers, overridden=reviewed.obstacles)
+        return await deploying.carry_out(
+            self.ports, reviewed, applied, tell, stopped, timeout=timeout, dwell=dwell, waivers=waivers
+        )
 
     def _may(self, final: Obstacle | None, typed: str, word: str) -> None:
         if self.read_only:

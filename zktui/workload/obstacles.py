@@ -9,6 +9,8 @@ from msgspec import Struct
 
 from zktui.core.ports import Refused, Unanswered, why_not
 from zktui.core.quorum import Health, needed
+from zktui.core.text import count
+from zktui.maintenance.gates.strangers import strangers
 from zktui.maintenance.model.refusals import CannotBegin, LeaseDenied
 from zktui.maintenance.record.holder import free
 from zktui.workload.reading import Ports, Snapshot, read_steady
@@ -37,9 +39,11 @@ class Code(enum.StrEnum):
     OUTAGE = "outage"
     UPDATE = "update"
     HELD = "held"
+    DISRUPTED = "disrupted"
+    """Another program is disrupting a member or its node, which closes the alone gate."""
 
 
-ACCEPTABLE = frozenset({Code.UNKNOWN, Code.QUORUM, Code.MEMBERS, Code.OUTAGE, Code.UPDATE, Code.HELD})
+ACCEPTABLE = frozenset({Code.UNKNOWN, Code.QUORUM, Code.MEMBERS, Code.OUTAGE, Code.UPDATE, Code.HELD, Code.DISRUPTED})
 """What the ensemble's name, typed, goes past."""
 
 
@@ -55,6 +59,20 @@ class Obstacle(Struct, frozen=True):
     def final(self) -> bool:
         """No typed word goes past it."""
         return self.code not in ACCEPTABLE
+
+
+class Waivers(Struct, frozen=True):
+    """What the user has allowed a rollout beyond the default gates."""
+
+    spare: int | None = None
+    """The value of --spare (see `Options.spare`)."""
+    acknowledged: frozenset[str] = frozenset()
+    """The codes of the stops that were acknowledged."""
+    overridden: tuple[Obstacle, ...] = ()
+    """The obstacles that the review showed, and that the StatefulSet's typed name overrode."""
+
+
+NO_WAIVERS = Waivers()
 
 
 def unread(reply: Refused | Unanswered, what: str) -> Obstacle:
@@ -85,10 +103,14 @@ async def obstacles(
 
 
 def _of_the_ensemble(reading: Snapshot, *, update_may_be_open: bool) -> Iterator[Obstacle]:
+    sts, quorum = reading.statefulset, reading.quorum
+    for disruption in strangers(reading.facts, reading.ensemble, frozenset()):
+        yield Obstacle(Code.DISRUPTED, disruption.text)
     if reading.why:
         yield Obstacle(Code.UNKNOWN, reading.why)
+        if sts.replicas == 1:
+            yield Obstacle(Code.OUTAGE, "with a single server, stopping it is an outage")
         return
-    sts, quorum = reading.statefulset, reading.quorum
     if quorum.health is not Health.QUORUM:
         yield Obstacle(Code.QUORUM, f"{quorum.health.value}: {quorum.why}")
     elif quorum.serving < quorum.voters:
@@ -103,10 +125,11 @@ def _of_the_ensemble(reading: Snapshot, *, update_may_be_open: bool) -> Iterator
     if len(reading.members) < sts.replicas:
         yield Obstacle(Code.MEMBERS, f"{len(reading.members)} of {sts.replicas} pods exist")
     if 0 < quorum.voters < 3:
-        yield Obstacle(Code.OUTAGE, f"with {quorum.voters} voters, stopping one is an outage")
+        yield Obstacle(Code.OUTAGE, f"with {count(quorum.voters, 'voter')}, stopping one is an outage")
     elif (config := reading.config) is not None and config.hierarchical:
         for name in (m.pod.name for m in reading.members if needed(config, m.myid)):
             yield Obstacle(Code.OUTAGE, f"by groups and weights, stopping {name} is an outage")
     if not update_may_be_open and (sts.is_updating or any(reading.old(m) for m in reading.members)):
         how = f", held at partition {sts.partition}" if sts.partition else ""
-        yield Obstacle(Code.UPDATE, f"an update is not finished{how}: resume it or undo it first")
+        undo = "" if sts.update_revision == sts.current_revision else " or undo it"
+        yield Obstacle(Code.UPDATE, f"an update is not finished{how}: resume it{undo} first")

@@ -57,6 +57,12 @@ def revisions_of(documents: Sequence[Document], uid: str) -> tuple[Revision, ...
     return tuple(found)
 
 
+def is_rollback(sts: StatefulSet, revisions: Sequence[Revision]) -> bool:
+    """Whether the open update goes back to an earlier template, so that undoing it would restore the rejected one."""
+    reused = len(revisions) > 1 and revisions[-1].created < revisions[-2].created
+    return reused or sts.update_revision == sts.current_revision
+
+
 def chosen(revisions: Sequence[Revision], wanted: int | None) -> Revision | Refused:
     """The one to go back to: of this number, else the one before the newest, as kubectl rollout undo takes it."""
     if wanted is not None:

@@ -2,7 +2,7 @@
 
 The StatefulSet controller asks no budget when it replaces pods, and under Parallel it deletes every old pod that is
 not Ready at once (seen on Kubernetes 1.37). So the update is held by its partition from the start, and let go by one
-ordinal at a time, each only while the other voters are a quorum by their own answer, and the member before it is back.
+ordinal at a time, each only while the shared quorum, settled and alone gates are open (`maintenance.gates`).
 Under OnDelete the members are evicted here, one after another, the leader last. All the while the lease is held, by
 which nobody else moves members.
 """
@@ -10,20 +10,26 @@ which nobody else moves members.
 from __future__ import annotations
 
 import enum
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from msgspec import Struct
 
 from zktui.core import shell
-from zktui.core.documents import Document, number, text
-from zktui.core.ports import Answer, Refused, Where, why_not
-from zktui.core.quorum import heard
+from zktui.core.availability import awaited, not_yet_available
+from zktui.core.documents import Document, text
+from zktui.core.kube import Pod, PodKey
+from zktui.core.ports import Answer, Refused, Unanswered, Where, why_not
+from zktui.core.quorum import Health, heard
 from zktui.core.text import count
-from zktui.core.zookeeper import Ensemble, Member, Mode, ordinal
-from zktui.maintenance.model.refusals import CannotBegin, LeaseDenied
+from zktui.core.zookeeper import Ensemble, Member, ordinal
+from zktui.maintenance.gates.conditions import Moved
+from zktui.maintenance.gates.stops import check_restarts, require_acknowledged
+from zktui.maintenance.model.refusals import CannotBegin, LeaseDenied, Unacknowledged
+from zktui.maintenance.model.run import Gate, GateName, Options, PodStep, Standing
 from zktui.maintenance.record.holder import Holder
 from zktui.maintenance.record.lease import Work, new_number, signed
+from zktui.workload.obstacles import NO_WAIVERS, Code, Waivers
 from zktui.workload.partition import (
     carried_out,
     holding,
@@ -33,16 +39,14 @@ from zktui.workload.partition import (
     released,
     replicas_of,
 )
-from zktui.workload.reading import Ports, Snapshot, read
+from zktui.workload.reading import Ports, Snapshot, create_monitor, take_snapshot
 from zktui.workload.turns import (
-    available,
-    back,
+    find_member_to_repair,
     gone,
     member_words,
     order,
     quorum_words,
     seen_by_controller,
-    stays,
     targets,
 )
 
@@ -50,8 +54,6 @@ STATEFULSETS = Where("/apis/apps/v1", "statefulsets")
 LOOK_EVERY = 1.0
 MEMBER_TIMEOUT = 300.0
 """Seconds for one member to be gone and back, and for the ensemble to become fit for the next."""
-LONGEST_GAP = 5.0
-"""Seconds from one good reading of a member to the next after which "without a break" can't be said any more."""
 
 
 class Status(enum.StrEnum):
@@ -86,6 +88,8 @@ class End(Struct, frozen=True):
     forbidden: bool = False
     unreached: bool = False
     """It was that low only while running members could not be asked: more may have served."""
+    rollback: bool = False
+    """The update went back to an earlier template, so an undo would restore the rejected one."""
 
     @property
     def figures(self) -> str:
@@ -114,8 +118,20 @@ class _Seen:
     lowest: tuple[int, bool] | None = None
     """The fewest voters that served, and whether a running member could not be asked then."""
     reading: Snapshot | None = None
-    well: dict[str, tuple[float, float]] = field(default_factory=dict[str, tuple[float, float]])
-    """By UID: since when it was well without a break, and when it was seen so last."""
+
+
+@dataclass
+class _Attempt:
+    """The state of replacing one member, until its pod is deleted."""
+
+    pod: PodKey | None = None
+    """The pod that was released or evicted."""
+    place: int | None = None
+    """The partition that releases this pod, once it has been set."""
+    may_evict: bool = True
+    status: str = ""
+    """What the attempt is waiting for."""
+    topic: str = ""
 
 
 class Rolling:
@@ -131,16 +147,22 @@ class Rolling:
         dwell: float | None = None,
         lease: Holder | None = None,
         stopped: Callable[[], bool] = lambda: False,
+        waivers: Waivers = NO_WAIVERS,
+        rollback: bool = False,
     ) -> None:
         """`timeout` seconds for each member; `dwell` seconds for which it has to serve before the next one goes.
 
-        `lease` where it is held already. Once `stopped`, it ends after what is in flight.
+        `lease` where it is held already. Once `stopped`, it ends after what is in flight. `rollback` says that the
+        update goes back to an earlier template.
         """
         self._ensemble = ensemble
         self._ports = ports
         self._tell = tell
         self._timeout = timeout
-        self._dwell = ensemble.dwell if dwell is None else dwell
+        self._chosen_dwell = dwell
+        self._waivers = waivers
+        self._rollback = rollback
+        self._monitor = create_monitor(ensemble, ports)
         self._stopped = stopped
         self._lease = lease or hold_of(ports, ensemble, self._say)
         self._sure = False
@@ -150,6 +172,16 @@ class Rolling:
         """The StatefulSet as the server told it last: in the answer to a patch, too."""
         self._seen = _Seen()
         self._replaced: list[str] = []
+        self._moved: set[str] = set()
+        """Names of the pods that were deleted, including those that a repair recreated at an older revision."""
+        self._evicted: set[str] = set()
+        """UIDs of the pods for which an eviction was sent."""
+        self._lowest = 0
+        """The lowest ordinal to replace. The StatefulSet's own partition keeps those below it."""
+
+    @property
+    def _dwell(self) -> float:
+        return self._monitor.ensemble.dwell if self._chosen_dwell is None else self._chosen_dwell
 
     async def run(self, change: Document | None) -> End:
         """Send `change` (a strategic merge patch of the StatefulSet; None: the update that is open) and roll it out.
@@ -162,6 +194,8 @@ class Rolling:
             status, forbidden = Status.DONE, False
         except _Ended as ended:
             message, status, forbidden = str(ended), ended.status, ended.forbidden
+            if status is Status.BLOCKED:
+                message = self._monitor.add_causes(message)
         last = self._seen.reading
         left = tuple(m.pod.name for m in last.members if last.old(m)) if last is not None else ()
         seconds = self._ports.clock.now() - begun
@@ -176,6 +210,7 @@ class Rolling:
             lowest,
             forbidden,
             unreached,
+            self._rollback,
         )
 
     async def _alone(self, change: Document) -> str:
@@ -188,7 +223,8 @@ class Rolling:
         try:
             if self._stopped():
                 raise _Ended(Status.STOPPED, "stopped on request: nothing was changed")
-            return await self._run(change)
+            async with self._monitor.reporting_causes(self._say):
+                return await self._run(change)
         finally:
             await self._lease.release()
 
@@ -208,143 +244,185 @@ class Rolling:
         else:
             await self._patch(merged(change, holding(found.value)))
             self._held = replicas_of(found.value)
-        reading = await self._observed()
-        start = number(found.value, "spec", "ordinals", "start") or 0
-        floor = 0 if by_hand else kept
-        wanted = targets(reading, start + floor)
-        if wanted:
-            self._say(order(reading, wanted, by_hand=by_hand)[1])
-        while wanted := targets(await self._observed(), start + floor):
-            await self._replace(wanted, start, by_hand=by_hand)
+        reading = await self._until("the controller to see the change", _is_current)
+        self._lowest = reading.statefulset.first_ordinal + (0 if by_hand else kept)
+        if outdated := targets(reading, self._lowest):
+            self._say(order(reading, outdated, by_hand=by_hand)[1])
+        while await self._replace_next():
+            pass
         if not by_hand:
             await self._patch(released(self._document))
         names = count(len(self._replaced), "member was replaced", "members were replaced")
         return f"{names}." if self._replaced else "No member had to be replaced."
 
-    async def _observed(self) -> Snapshot:
-        """Wait for a successful read in which the controller has observed the latest change.
+    async def _replace_next(self) -> bool:
+        """Replace the next outdated member, and wait until it is back. Return False when none is left.
 
-        Only such a read shows which pods are outdated, and so whether the partition may be released.
+        Until a pod is really deleted, the choice and the gates are evaluated again at each poll. When a gate closes,
+        the update is held again.
         """
-        what = "the controller to see the change"
-        return await self._until(what, lambda r: not r.failed and seen_by_controller(r.statefulset))
+        started, attempt = self._ports.clock.now(), _Attempt()
+        while True:
+            reading = await self._look()
+            if attempt.pod is not None and gone(reading, attempt.pod.name, attempt.pod.uid):
+                await self._release_again(reading, attempt)
+                self._moved.add(attempt.pod.name)
+                await self._wait_until_back(attempt.pod)
+                return True
+            if _is_current(reading) and not targets(reading, self._lowest):
+                return False
+            if attempt.pod is None or attempt.pod.uid not in self._evicted:
+                await self._advance(reading, attempt)
+            timeout = self._timeout + self._dwell + reading.statefulset.min_ready_seconds
+            if self._ports.clock.now() - started > timeout:
+                raise _Ended(Status.BLOCKED, f"gave up after {timeout:.0f} s: {attempt.status}")
+            await self._pause()
 
-    async def _replace(self, wanted: Sequence[Member], start: int, *, by_hand: bool) -> None:
-        """One member: gate, let go, gone and back, and serving for a while."""
-        reading = self._seen.reading
-        assert reading is not None
-        name = order(reading, wanted, by_hand=by_hand)[0][0]
-        uid = await self._fit(name)
-        self._say(f"{name} is being replaced.", name)
-        if by_hand:
-            await self._evict(name)
+    async def _release_again(self, reading: Snapshot, attempt: _Attempt) -> None:
+        """Lower the partition again if the controller deleted the pod just before the update was held.
+
+        Otherwise the pod would be recreated with the old template, and restarted twice.
+        """
+        if attempt.pod is None or attempt.place is None or attempt.place == self._held:
+            return
+        member = reading.member(attempt.pod.name)
+        if member is None or member.pod.terminating or not reading.old(member):
+            await self._hold_at(attempt.place)
+
+    async def _advance(self, reading: Snapshot, attempt: _Attempt) -> None:
+        """Act on one poll: release or evict the next member if its gates are open, and hold the update if not."""
+        member = self._choose(reading)
+        gate = self._find_closed_gate(reading, member) if member is not None else None
+        unchanged = member is not None and member.pod.key == attempt.pod and gate is None
+        if attempt.place is not None and attempt.place == self._held and not unchanged:
+            await self._hold_at(attempt.place + 1)
+        if member is not None and gate is not None:
+            remedy = f"; it needs: {gate.unblock}" if gate.unblock else ""
+            message = f"{member.pod.name} waits for the {gate.name} gate: {gate.evidence}{remedy}"
+            self._report(attempt, message, member.pod.name, topic=f"{member.pod.name} {gate.name} {gate.standing}")
+        elif member is not None and _is_current(reading):
+            await self._move(reading, member, attempt)
         else:
-            await self._let_go(name, uid, ordinal(name) - start)
-        await self._until(f"{name} to be back", lambda r: back(r, name, uid))
-        await self._caught_up(name)
-        await self._until(f"{name} to stay well for {self._dwell:.0f} s", lambda r: self._steady(r, name), self._dwell)
-        wait = float(reading.statefulset.min_ready_seconds)
-        await self._until(f"{name} to be available", lambda r: available(r, name), wait)
-        self._replaced.append(name)
+            attempt.status = reading.why or "the controller has not seen the change"
 
-    async def _fit(self, name: str) -> str:
-        """Until it may go, by a reading of this moment. Its UID."""
-        clock, why = self._ports.clock, ""
-        end = clock.now() + self._timeout + self._dwell
-        while why := self._against(reading := await self._look(), name):
-            if clock.now() > end + reading.statefulset.min_ready_seconds:
-                what = f"the others to be a quorum without {name}"
-                raise _Ended(Status.BLOCKED, f"waited {self._timeout:.0f} s in vain for {what} ({why})")
-            await self._pause()
-        member = reading.member(name)
-        return member.pod.uid if member is not None else ""
+    async def _move(self, reading: Snapshot, member: Member, attempt: _Attempt) -> None:
+        """Have a member that has just passed the gates deleted."""
+        pod, sts = member.pod, reading.statefulset
+        on_delete = self._held is None
+        repair = not on_delete and member is not targets(reading, self._lowest)[0]
+        if attempt.pod != pod.key:
+            attempt.pod, attempt.place, attempt.may_evict = pod.key, None, True
+            how = f"is down, so it is recreated first, at {sts.current_revision}" if repair else "is being replaced"
+            self._say(f"{pod.name} {how}.", pod.name)
+        if attempt.may_evict:
+            attempt.status = f"{pod.name} was not deleted"
+        if not (on_delete or repair or attempt.place == self._held):
+            attempt.place = ordinal(pod.name) - sts.first_ordinal
+            await self._hold_at(attempt.place)
+            return
+        # Under OrderedReady the controller waits for an unready pod, even for the one that it has to replace.
+        stuck = sts.pod_management == "OrderedReady" and not pod.ready
+        if (on_delete or repair or stuck) and attempt.may_evict and not pod.terminating:
+            await self._evict(pod, attempt)
 
-    def _against(self, reading: Snapshot, name: str) -> str:
-        """Why it may not go now, in words; empty when it may."""
+    def _choose(self, reading: Snapshot) -> Member | None:
+        """Return the outdated member to replace next."""
+        outdated = targets(reading, self._lowest)
+        if not outdated:
+            return None
+        if self._held is None:
+            return reading.member(order(reading, outdated, by_hand=True)[0][0])
+        highest, *lower = outdated
+        untried = [member for member in lower if member.pod.name not in self._moved]
+        return find_member_to_repair(reading, untried, rollback=self._rollback) or highest
+
+    def _find_closed_gate(self, reading: Snapshot, member: Member) -> Gate | None:
+        """Return the first gate that keeps this member from being replaced now. Raises _Ended at a data-loss stop."""
+        pod, waivers = member.pod, self._waivers
         if not self._sure:
-            return "the lease can't be renewed"
-        if why := stays(reading, name):
-            return why
-        others = [m.pod.name for m in reading.members if m.pod.name != name and reading.well(m)]
-        late = [other for other in others if not self._steady(reading, other)]
-        return f"{', '.join(late)} not well for {self._dwell:.0f} s yet" if late else ""
+            return Gate(GateName.ALONE, Standing.WAITING, "the lease can't be renewed", reading.at)
+        accept_outage = any(obstacle.code is Code.OUTAGE for obstacle in waivers.overridden)
+        gates = self._monitor.judge(
+            pod,
+            Options(accept_outage=accept_outage, spare=waivers.spare, dwell=self._dwell),
+            self._lease,
+            # A member that does not come up on the new template keeps that template from reaching healthy members.
+            moved=self._list_updated(reading) if reading.well(member) else (),
+            evicted=frozenset(self._evicted),
+            accepted_disruptions=frozenset(o.text for o in waivers.overridden if o.code is Code.DISRUPTED),
+        )
+        if closed := next((gate for gate in gates if not gate.open), None):
+            return closed
+        # The controller would wait for such a member, and then act on a decision as old as that wait.
+        if unavailable := awaited(reading.statefulset, [m.pod for m in reading.members], pod.uid):
+            return Gate(GateName.RETURN, Standing.WAITING, unavailable, reading.at)
+        try:
+            require_acknowledged(check_restarts(reading.facts, reading.ensemble, (pod,)), waivers.acknowledged)
+        except Unacknowledged as stop:
+            raise _Ended(Status.BLOCKED, f"{stop.message} {stop.hint}".rstrip(".")) from stop
+        return None
 
-    async def _let_go(self, name: str, uid: str, place: int) -> None:
-        """Lower the partition to its place. Until the controller acts the others are judged on, and it is held again
-        once they are no quorum any more."""
-        end = self._ports.clock.now() + self._timeout
-        await self._hold_at(place)
-        while not gone(reading := await self._look(), name, uid):
-            if self._ports.clock.now() > end:
-                raise _Ended(Status.BLOCKED, f"waited {self._timeout:.0f} s in vain for {name} to be replaced")
-            if why := self._against(reading, name):
-                self._say(f"{name} stays: {why}.", name)
-                await self._hold_at(place + 1)
-                uid = await self._fit(name)
-                await self._hold_at(place)
-                if self._is_new(name):  # the controller was faster
-                    return
-            await self._pause()
-
-    def _is_new(self, name: str) -> bool:
-        reading = self._seen.reading
-        member = reading.member(name) if reading is not None else None
-        return reading is not None and member is not None and not reading.old(member)
+    def _list_updated(self, reading: Snapshot) -> tuple[Moved, ...]:
+        """Return the members that have the new template, in the form that the settled gate takes."""
+        pods = [m.pod for m in reading.members if not reading.old(m)]
+        steps = {True: PodStep.REJOINED, False: PodStep.PLACED}
+        return tuple(Moved(p.name, reading.ensemble.key.uid, steps[self._monitor.is_back(p)], p.uid) for p in pods)
 
     async def _hold_at(self, place: int) -> None:
         self._held = place
         await self._patch(partitioned(place))
 
-    async def _evict(self, name: str) -> None:
-        """Through its budget; judged again before each try."""
-        end = self._ports.clock.now() + self._timeout
-        while True:
-            await self._fit(name)
-            member = self._seen.reading.member(name) if self._seen.reading is not None else None
-            if member is None or member.pod.terminating:
-                return
-            reply = await self._ports.cluster.evict(member.pod.key)
-            if isinstance(reply, Answer) or (isinstance(reply, Refused) and reply.not_found):
-                return
-            if isinstance(reply, Refused) and reply.code == 429 and self._ports.clock.now() < end:
-                self._say(f"{name} may not go yet: {reply.message}", name)
-                await self._ports.clock.sleep(max(LOOK_EVERY, reply.retry_after or 0.0))
-                continue
-            if isinstance(reply, Refused):
-                raise _Ended(Status.BLOCKED, f"{name} was not evicted: {reply.message}", forbidden=reply.forbidden)
-            self._say(f"whether {name} was evicted is not known: {reply.why}", name)
-            return  # the next readings tell, and it is not sent again
+    async def _evict(self, pod: Pod, attempt: _Attempt) -> None:
+        """Send one eviction. One whose answer is lost is not sent again, because the next polls show its outcome."""
+        reply = await self._ports.cluster.evict(pod.key)
+        if not isinstance(reply, Refused) or reply.not_found:
+            self._evicted.add(pod.uid)
+            if isinstance(reply, Unanswered):
+                self._report(attempt, f"whether {pod.name} was evicted is not known: {reply.why}", pod.name)
+            return
+        delete = shell.kubectl("delete", "pod", pod.name, namespace=pod.namespace)
+        refusal = reply.message.rstrip(".") + ("" if self._held is None else f". To delete it by hand: {delete}")
+        if reply.code == 429:
+            self._report(attempt, f"{pod.name} may not go yet: {refusal}", pod.name)
+            await self._ports.clock.sleep(max(0.0, (reply.retry_after or 0.0) - LOOK_EVERY))
+        elif reply.forbidden and self._held is not None:  # A RollingUpdate does not require the right to evict.
+            attempt.may_evict = False
+            self._report(attempt, f"{pod.name} was not evicted: {refusal}", pod.name)
+        else:
+            raise _Ended(Status.BLOCKED, f"{pod.name} was not evicted: {refusal}", forbidden=reply.forbidden)
 
-    async def _caught_up(self, name: str) -> None:
-        """By its zxid, or by a sync and a read through it where zxids can't tell."""
-        end = self._ports.clock.now() + self._timeout
-        while self._ports.clock.now() < end:
+    def _report(self, attempt: _Attempt, status: str, member: str, *, topic: str = "") -> None:
+        """Record what the attempt waits for, and print it unless the last line had the same `topic`."""
+        if not topic or topic != attempt.topic:
+            self._say(f"{status}.", member)
+        attempt.status, attempt.topic = status, topic
+
+    async def _wait_until_back(self, old: PodKey) -> None:
+        """Wait until the pod's successor passes the rejoin check, and the controller counts it as available."""
+        name, started = old.name, self._ports.clock.now()
+        while True:
             reading = await self._look()
             member = reading.member(name)
-            if member is not None and reading.well(member):
-                if reading.level(member):
-                    return
-                proof = await self._ports.members.synced_read(reading.ensemble, member.pod)
-                if isinstance(proof, Answer) and proof.value:
-                    return
+            pod = member.pod if member is not None and member.pod.uid != old.uid else None
+            unavailable = not_yet_available(reading.statefulset, [m.pod for m in reading.members])
+            if member is not None and pod and self._monitor.is_back(pod, self._dwell) and pod not in unavailable:
+                if not reading.old(member):
+                    self._replaced.append(name)
+                return
+            timeout = self._timeout
+            if pod is not None and self._monitor.is_back(pod):
+                timeout += self._dwell + reading.statefulset.min_ready_seconds
+            if self._ports.clock.now() - started > timeout:
+                state = reading.why or ("not recreated" if pod is None else self._monitor.describe_absence(pod))
+                raise _Ended(Status.BLOCKED, f"waited {timeout:.0f} s in vain for {name} to be back: {state}")
             await self._pause()
-        raise _Ended(Status.BLOCKED, f"{name} has not caught up after {self._timeout:.0f} s")
 
-    def _steady(self, reading: Snapshot, name: str) -> bool:
-        """It has been well for the dwell; each stumble began that again."""
-        member = reading.member(name)
-        if member is None or not reading.well(member):
-            return False
-        since = self._seen.well.get(member.pod.uid)
-        return since is not None and reading.at - since[0] >= self._dwell
-
-    async def _until(self, what: str, holds: Callable[[Snapshot], bool], more: float = 0.0) -> Snapshot:
-        """`more` seconds than the timeout."""
-        end = self._ports.clock.now() + self._timeout + more
+    async def _until(self, what: str, holds: Callable[[Snapshot], bool]) -> Snapshot:
+        end = self._ports.clock.now() + self._timeout
         while not holds(reading := await self._look()):
             if self._ports.clock.now() > end:
                 detail = f" ({reading.why})" if reading.why else ""
-                raise _Ended(Status.BLOCKED, f"waited {self._timeout + more:.0f} s in vain for {what}{detail}")
+                raise _Ended(Status.BLOCKED, f"waited {self._timeout:.0f} s in vain for {what}{detail}")
             await self._pause()
         return reading
 
@@ -359,7 +437,7 @@ class Rolling:
             self._sure = await self._lease.keep()
         except CannotBegin as lost:
             raise _Ended(Status.BLOCKED, lost.message.rstrip(".")) from lost
-        reading = await read(self._ensemble, self._ports)
+        reading = await take_snapshot(self._monitor, self._ports.clock)
         if reading.replaced:
             raise _Ended(Status.FAILED, reading.why)
         partition = reading.statefulset.partition
@@ -373,12 +451,11 @@ class Rolling:
 
     def _notice(self, reading: Snapshot) -> None:
         seen, quorum = self._seen, reading.quorum
-        self._note_well(reading)
         seen.reading = reading
         if quorum.epoch is not None:
             seen.elections += seen.epoch is not None and quorum.epoch > seen.epoch
             seen.epoch = quorum.epoch
-        if quorum.voters:
+        if quorum.voters and quorum.health is not Health.UNKNOWN:
             running = (m for m in reading.members if m.pod.phase == "Running" and not m.pod.terminating)
             found = quorum.serving, not all(heard(m.report, self._ports.clock.now()) for m in running)
             seen.lowest = min(seen.lowest or found, found)
@@ -390,16 +467,6 @@ class Rolling:
         if fresh == seen.lines and said != seen.quorum:
             self._say(said)
         seen.lines, seen.quorum = fresh, said
-
-    def _note_well(self, reading: Snapshot) -> None:
-        """Who was well when this began had been so before. An answer that did not come in time says nothing."""
-        well, first = self._seen.well, self._seen.reading is None
-        for member in reading.members:
-            since, last = well.get(member.pod.uid, (float("-inf") if first else reading.at, reading.at))
-            if reading.well(member):
-                well[member.pod.uid] = (since if reading.at - last <= LONGEST_GAP else reading.at, reading.at)
-            elif not (member.pod.ready and member.report.mode in (Mode.SILENT, Mode.UNKNOWN)):
-                well.pop(member.pod.uid, None)
 
     def _say(self, words: str, member: str = "") -> None:
         self._tell(Told(self._ports.clock.wall(), words, member))
@@ -421,6 +488,14 @@ class Rolling:
                 raise _Ended(Status.FAILED, why)
             reply = found
         self._document = reply.value
+
+
+def _is_current(reading: Snapshot) -> bool:
+    """Whether the read succeeded and the controller has observed the latest change.
+
+    Only such a read shows which pods are outdated, and so whether the partition may be released.
+    """
+    return not reading.failed and seen_by_controller(reading.statefulset)
 
 
 def hold_of(ports: Ports, ensemble: Ensemble, tell: Callable[[str], object]) -> Holder:

@@ -1,11 +1,11 @@
-"""Whose turn it is in a rolling update: which member goes next, when it may, and when it is back."""
+"""Whose turn it is in a rolling update: which member goes next. The shared gates decide when it may."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core.availability import awaited
 from zktui.core.kube import StatefulSet
+from zktui.core.quorum import Health
 from zktui.core.zookeeper import Member, ordinal
 from zktui.workload.reading import Snapshot
 
@@ -36,16 +36,18 @@ def order(reading: Snapshot, wanted: Sequence[Member], *, by_hand: bool) -> tupl
     return tuple(names), f"OnDelete: zktui evicts them, the leader last: {', '.join(names)}."
 
 
-def stays(reading: Snapshot, name: str) -> str:
-    """Why this member may not be stopped, in words; empty while the other voters are a quorum by their own answer, and
-    every member that has the new template is back."""
-    if why := reading.why or reading.against(name):
-        return why
-    away = [m.pod.name for m in reading.members if m.pod.name != name and not reading.old(m) and not reading.well(m)]
-    member = reading.member(name)
-    besides = member.pod.uid if member is not None else ""
-    pods = [m.pod for m in reading.members]
-    return f"{', '.join(away)} not back" if away else awaited(reading.statefulset, pods, besides)
+def find_member_to_repair(reading: Snapshot, candidates: Sequence[Member], *, rollback: bool) -> Member | None:
+    """Return a broken member that a RollingUpdate has to replace out of order, while the partition is held.
+
+    The partition releases the highest ordinal first, which a broken member below it can block for ever. A pod below the
+    partition is recreated at the current revision. That can help if it runs another revision or runs standalone, and a
+    rollback tries it in any case. The lowest ordinal goes first, because OrderedReady recreates pods in that order.
+    """
+    current = reading.statefulset.current_revision
+    for member in sorted(candidates, key=lambda m: ordinal(m.pod.name)):
+        if not reading.well(member) and (rollback or member.pod.revision != current or member.report.separate):
+            return member
+    return None
 
 
 def gone(reading: Snapshot, name: str, uid: str) -> bool:
@@ -54,18 +56,6 @@ def gone(reading: Snapshot, name: str, uid: str) -> bool:
         return False
     member = reading.member(name)
     return member is None or member.pod.terminating or member.pod.uid != uid
-
-
-def available(reading: Snapshot, name: str) -> bool:
-    member = reading.member(name)
-    return member is not None and reading.available(member)
-
-
-def back(reading: Snapshot, name: str, old_uid: str) -> bool:
-    member = reading.member(name)
-    if member is None or member.pod.uid == old_uid or reading.old(member):
-        return False
-    return reading.well(member)
 
 
 def member_words(reading: Snapshot, member: Member) -> str:
@@ -79,10 +69,12 @@ def member_words(reading: Snapshot, member: Member) -> str:
 
 def quorum_words(reading: Snapshot) -> str:
     quorum = reading.quorum
-    if not quorum.voters:
+    if quorum.health is Health.UNKNOWN or not quorum.voters:
         return f"quorum not known: {quorum.why}"
-    leader = f", leader {quorum.leader}" if quorum.leader else ", no leader"
-    return f"{quorum.serving} of {quorum.voters} voters serve{leader}"
+    leader = "leader not identified" if quorum.health is Health.QUORUM else "no leader"
+    if quorum.leader:
+        leader = f"leader {quorum.leader}"
+    return f"{quorum.serving} of {quorum.voters} voters serve, {leader}"
 
 
 def seen_by_controller(sts: StatefulSet) -> bool:

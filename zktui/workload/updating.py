@@ -13,13 +13,14 @@ from zktui.core import shell
 from zktui.core.documents import Document, mapping, text
 from zktui.core.ports import Answer, Refused, Reply
 from zktui.core.zookeeper import Ensemble
+from zktui.maintenance.model.run import Finding
 from zktui.workload.differences import differences
 from zktui.workload.obstacles import Code, Obstacle, unread
 from zktui.workload.partition import holding, is_held, partition_of, replicas_of
 from zktui.workload.reading import Snapshot
 from zktui.workload.resources import Wish, container_of, objection, patch
-from zktui.workload.revisions import Revision, chosen
-from zktui.workload.turns import order
+from zktui.workload.revisions import Revision, chosen, is_rollback
+from zktui.workload.turns import find_member_to_repair, order
 
 RESTARTED = "kubectl.kubernetes.io/restartedAt"
 """The template's annotation that kubectl rollout restart sets as well."""
@@ -62,6 +63,12 @@ class Review(Struct, frozen=True):
     reading: Snapshot | None = None
     """The members, as they were asked for it."""
     replicas: int = 0
+    revision: str = ""
+    """The name of the revision that the members get; empty if the change creates a new one."""
+    rollback: bool = False
+    """The update goes back to an earlier template."""
+    findings: tuple[Finding, ...] = ()
+    """Warnings, and the stops that have to be acknowledged by their codes."""
 
     @property
     def final(self) -> Obstacle | None:
@@ -89,7 +96,7 @@ def would(
 ) -> Review:
     """What `update` would do to the StatefulSet that is `document`, by itself alone.
 
-    PAUSE needs no reading, and only UNDO the revisions.
+    PAUSE needs no reading, and only UNDO and RESUME use the revisions.
     """
     match update.verb:
         case Verb.RESTART:
@@ -101,7 +108,9 @@ def would(
             steps = ("The members that still have the old template are replaced, one after another.",)
             unheld = reading is not None and not is_open(reading) and not is_held(document)
             nothing = (Obstacle(Code.NOTHING, "No update is open"),) if unheld else ()
-            found = Review(ensemble, update, steps, obstacles=nothing)
+            sts = reading.statefulset if reading is not None else ensemble.statefulset
+            rollback = is_rollback(sts, past.value if isinstance(past, Answer) else ())
+            found = Review(ensemble, update, steps, obstacles=nothing, revision=sts.update_revision, rollback=rollback)
         case Verb.UNDO:
             found = _undo(update, ensemble, past)
         case Verb.PAUSE:
@@ -113,7 +122,10 @@ def would(
 
 def _ordered(found: Review, reading: Snapshot) -> Review:
     by_hand = reading.statefulset.update_strategy == "OnDelete"
-    words = order(reading, tuple(reversed(reading.members)), by_hand=by_hand)[1]
+    outdated = [m for m in reversed(reading.members) if not found.revision or m.pod.revision != found.revision]
+    words = order(reading, outdated, by_hand=by_hand)[1] if outdated else "No member has to be replaced."
+    if not by_hand and (broken := find_member_to_repair(reading, outdated[1:], rollback=found.rollback)):
+        words = f"{broken.pod.name} is down and is repaired first. {words}"
     return replace(found, order=words, reading=reading)
 
 
@@ -129,7 +141,7 @@ def _undo(update: Update, ensemble: Ensemble, past: Reply[tuple[Revision, ...]] 
         same = f"The template is that of revision {one.number} already"
         return Review(ensemble, update, obstacles=(Obstacle(Code.NOTHING, same),))
     steps = (f"Back to revision {one.number} ({one.name}):", *_changes(past.value, one))
-    return Review(ensemble, update, steps, one.data)
+    return Review(ensemble, update, steps, one.data, revision=one.name, rollback=True)
 
 
 def _changes(revisions: Sequence[Revision], one: Revision) -> Iterator[str]:

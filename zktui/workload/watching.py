@@ -9,8 +9,9 @@ from zktui.core.ports import Answer, Where
 from zktui.core.quorum import Health
 from zktui.core.text import count
 from zktui.core.zookeeper import Ensemble, Member
-from zktui.workload.reading import Ports, Snapshot, read
-from zktui.workload.rolling import LOOK_EVERY, Told, quorum_words
+from zktui.workload.reading import Ports, Snapshot, create_monitor, take_snapshot
+from zktui.workload.rolling import LOOK_EVERY, Told
+from zktui.workload.turns import quorum_words
 
 PODS = Where("/api/v1", "pods")
 
@@ -36,20 +37,22 @@ async def until_whole(
     end = ports.clock.now() + timeout
     seen: dict[str, str] = {}
     said = ""
-    while True:
-        reading = await read(ensemble, ports)
-        for member in reading.members:
-            words = pod_words(member)
-            if seen.get(member.pod.name) != words:
-                seen[member.pod.name] = words
-                tell(Told(ports.clock.wall(), f"{member.pod.name}  {words}", member.pod.name))
-        now = quorum_words(reading) if reading.quorum.voters else ""
-        if now and now != said:
-            tell(Told(ports.clock.wall(), now))
-            said = now
-        if is_whole(reading) or stopped() or ports.clock.now() > end:
-            return reading
-        await ports.clock.sleep(LOOK_EVERY)
+    monitor = create_monitor(ensemble, ports)
+    async with monitor.reporting_causes(lambda cause: tell(Told(ports.clock.wall(), cause))):
+        while True:
+            reading = await take_snapshot(monitor, ports.clock)
+            for member in reading.members:
+                words = pod_words(member)
+                if seen.get(member.pod.name) != words:
+                    seen[member.pod.name] = words
+                    tell(Told(ports.clock.wall(), f"{member.pod.name}  {words}", member.pod.name))
+            now = quorum_words(reading) if reading.quorum.voters else ""
+            if now and now != said:
+                tell(Told(ports.clock.wall(), now))
+                said = now
+            if (is_whole(reading) and monitor.are_all_back()) or stopped() or ports.clock.now() > end:
+                return reading
+            await ports.clock.sleep(LOOK_EVERY)
 
 
 def pod_words(member: Member) -> str:

@@ -167,7 +167,8 @@ class FakeExecutor:
         await clock.sleep(0.05)
         if command[0] == "ps":
             return Answer(Executed(self.listing), at)
-        assert command[0] == "kill"
+        if command[0] != "kill":
+            return Answer(Executed("", f"{command[0]}: not found", 127), at)
         if (reply := self.on_kill()) is not None:
             return reply
         found = self.objects.cluster.world.pods[pod.uid]

@@ -13,7 +13,8 @@ from zktui.core.joining import of_crews
 from zktui.core.kube import Lease, Owner, StatefulSet
 from zktui.core.ports import Answer, Executed, Refused
 from zktui.core.zookeeper import Ensemble
-from zktui.drills.following import POLL, STEP
+from zktui.drills.following import STEP
+from zktui.maintenance.facts.survey import POLL_TIMEOUT
 from zktui.maintenance.model.refusals import CannotBegin, ReadOnlyError, WordMissing
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, GateName, Standing
 
@@ -89,7 +90,7 @@ async def test_the_time_until_the_first_look_counts(tmp_path: Path) -> None:
     outcome = await drilled(bench, member)
     assert outcome.stopped >= 1.0
     # Until the last look before the one that found another leader.
-    assert outcome.elected - outcome.below <= STEP + POLL + 0.1
+    assert outcome.elected - outcome.below <= STEP + POLL_TIMEOUT + 0.1
 
 
 async def test_the_journal_says_so_before_anything_is_ended(tmp_path: Path) -> None:

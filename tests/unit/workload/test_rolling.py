@@ -66,15 +66,19 @@ async def test_a_member_that_does_not_come_back_is_the_last_that_went() -> None:
     assert (world.partition, world.annotations[HELD_ANNOTATION]) == (2, "0")
 
 
-@pytest.mark.parametrize("request_name", ["statefulset", "pods"])
+@pytest.mark.parametrize("request_name", ["statefulsets", "pods"])
 async def test_a_failed_read_never_releases_the_partition_early(monkeypatch, request_name: str) -> None:
     """Fail each read in turn. A failed read lists no outdated pods, which must not count as a finished update."""
     send = getattr(_Cluster, request_name)
     for failing in itertools.count():
         calls = itertools.count()
 
-        async def fail_once(self, *args, calls=calls, failing=failing):
-            return Unanswered("timed out", self.world.time) if next(calls) == failing else await send(self, *args)
+        async def fail_once(self, *args, calls=calls, failing=failing, **kwargs):
+            return (
+                Unanswered("timed out", self.world.time)
+                if next(calls) == failing
+                else await send(self, *args, **kwargs)
+            )
 
         monkeypatch.setattr(_Cluster, request_name, fail_once)
         world = World()
@@ -90,7 +94,7 @@ async def test_nobody_goes_while_the_others_are_no_quorum() -> None:
     world.servers["zk-0"].broken = True
     end, _ = await roll(world)
     assert (end.status, end.replaced, world.born) == (Status.BLOCKED, (), [])
-    assert "a quorum without zk-2" in end.message
+    assert "zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in end.message
     assert world.partition == 3
 
 
@@ -244,18 +248,18 @@ async def test_elections_are_counted_and_the_leader_last_saves_some(strategy: st
 
 
 @pytest.mark.parametrize(
-    ("mode", "said"),
+    ("mode", "lowest", "said"),
     [
-        (Mode.UNKNOWN, "no voters known to serve at worst (not all could be reached)"),
-        (Mode.LOOKING, "no voters serving at worst"),
+        (Mode.UNKNOWN, 2, "2 voters serving at worst"),
+        (Mode.LOOKING, 0, "no voters serving at worst"),
     ],
 )
-async def test_members_out_of_reach_are_not_reported_as_an_outage(monkeypatch, mode, said) -> None:
+async def test_members_out_of_reach_are_not_reported_as_an_outage(monkeypatch, mode, lowest, said) -> None:
     world = World()
     members = type(world.ports().members)
     usual, spoiled = members.poll, []
 
-    async def poll(self, ensemble, pod):
+    async def poll(self, ensemble, pod, *args, **kwargs):
         if world.born and len(spoiled) < 6:
             spoiled.append(pod)
             return MemberReport(pod.key, world.time, mode)
@@ -263,7 +267,7 @@ async def test_members_out_of_reach_are_not_reported_as_an_outage(monkeypatch, m
 
     monkeypatch.setattr(members, "poll", poll)
     end, _ = await roll(world)
-    assert (end.status, end.lowest) == (Status.DONE, 0)
+    assert (end.status, end.lowest) == (Status.DONE, lowest)
     assert end.figures.endswith(said)
 
 
@@ -387,7 +391,7 @@ async def test_while_the_controller_does_not_act_the_others_are_judged_on() -> N
     end, told = await roll(world)
     assert (end.status, world.born) == (Status.BLOCKED, [])
     assert world.partition == 3, "it is held again"
-    assert any("zk-2 stays: zk-1 counts 3 voters, of which 1 would serve" in t.text for t in told)
+    assert any("zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in t.text for t in told)
 
 
 async def test_whoever_was_started_anew_by_others_serves_for_the_dwell_as_well() -> None:
@@ -414,7 +418,7 @@ async def test_each_try_of_an_eviction_is_judged_anew() -> None:
     world = World("OnDelete", leader="zk-0", on_evict=[refused])
     world.hooks.append(lambda w: setattr(w.servers["zk-1"], "broken", True))
     end, _ = await roll(world)
-    assert (end.status, world.evicted) == (Status.BLOCKED, [])
+    assert (end.status, world.evicted) == (Status.BLOCKED, ["zk-1"]), "the broken member, and not zk-2 again"
 
 
 # -- gates -------------------------------------------------------------------------------------------
@@ -483,5 +487,5 @@ async def test_a_member_that_was_replaced_while_it_was_held_again_is_not_awaited
 
     world.hooks.append(race)
     end, told = await roll(world)
-    assert any("zk-2 stays" in t.text for t in told)
+    assert any("zk-2 waits for the quorum gate" in t.text for t in told)
     assert (end.status, world.born) == (Status.DONE, ["zk-2", "zk-1", "zk-0"])

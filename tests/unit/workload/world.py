@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tests.unit.core.facts import config, pod, statefulset
 from zktui.core.documents import Document
-from zktui.core.kube import Lease, Pod, PodKey, StatefulSet
+from zktui.core.kube import Lease, Node, Pod, PodKey, StatefulSet
 from zktui.core.ports import Answer, Cluster, Evicted, Members, Objects, Refused, Reply, Unanswered, Where
 from zktui.core.storage import DataDirs
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, Mode, Zxid
@@ -66,6 +66,7 @@ class World:
     acts: bool = True
     """Whether the controller is there to replace anybody."""
     min_ready: int = 0
+    nodes: tuple[Node, ...] = ()
 
     def __post_init__(self) -> None:
         self.servers = {f"zk-{n}": Server(f"uid-{n}", OLD) for n in range(3)}
@@ -134,7 +135,7 @@ class World:
         for name, server in self.servers.items():
             labels = {"app": "zk", "controller-revision-hash": server.revision}
             dying = None if server.dying_at is None else self.wall()
-            ready, since = self.serves(name), server.since + READY
+            ready, since = self.serves(name), self.wall() - self.time + server.since + READY
             made.append(pod(name, server.uid, labels=labels, ready=ready, ready_since=since, deleting_since=dying))
         return tuple(made)
 
@@ -182,6 +183,17 @@ class World:
 class _Cluster:
     world: World
 
+    async def statefulsets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[StatefulSet, ...]]:
+        return Answer((self.world.sts(),), self.world.time)
+
+    async def nodes(self) -> Reply[tuple[Node, ...]]:
+        return Answer(self.world.nodes, self.world.time)
+
+    async def _list_nothing(self, namespace: str = "", *, waiting: bool = False) -> Reply[tuple[()]]:
+        return Answer((), self.world.time)
+
+    budgets = claims = volumes = _list_nothing
+
     async def statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
         return Answer(self.world.sts(), self.world.time)
 
@@ -219,7 +231,7 @@ class _Cluster:
 class _Members:
     world: World
 
-    async def poll(self, ensemble: Ensemble, one: Pod, timeout: float = 1.5) -> MemberReport:
+    async def poll(self, ensemble: Ensemble, one: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
         world = self.world
         if not world.serves(one.name):
             return MemberReport(one.key, world.time, Mode.SILENT, error="refused")

@@ -11,6 +11,7 @@ from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, State
 from zktui.core.labels import Selector
 from zktui.core.ports import Answer, Refused, Reply
 from zktui.core.quorum import Quorum, judge, members_of, odd_leader
+from zktui.core.standalone import mark_standalone
 from zktui.core.storage import DataDirs
 from zktui.core.zookeeper import (
     EVIDENCE_MAX_AGE,
@@ -144,8 +145,10 @@ class Facts(Struct, frozen=True):
 
     def leader(self, ensemble: Ensemble) -> MemberReport | None:
         """The report of the one member that says it leads; None when there is none or more than one."""
-        reports = [member.report for member in self.members(ensemble)]
-        leaders = [r for r in reports if r.mode in (Mode.LEADER, Mode.STANDALONE) and not r.separate]
+        pods = self.members_pods(ensemble)
+        reports = mark_standalone(pods, self.reports, self.config(ensemble))
+        mine = [reports[p.uid] for p in pods if p.uid in reports]
+        leaders = [r for r in mine if r.mode in (Mode.LEADER, Mode.STANDALONE) and not r.separate]
         return leaders[0] if len(leaders) == 1 else None
 
     def budgets_in(self, namespace: str) -> Reading[tuple[Budget, ...]]:

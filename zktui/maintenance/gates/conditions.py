@@ -20,6 +20,7 @@ from zktui.core.zookeeper import Count, Ensemble, EnsembleConfig, Member, Mode
 from zktui.maintenance.facts.fresh import Facts, Reading
 from zktui.maintenance.facts.landing import openings
 from zktui.maintenance.gates.offers import discard_offer
+from zktui.maintenance.gates.rejoin import lacks
 from zktui.maintenance.gates.returning import landing_gate, return_gate
 from zktui.maintenance.gates.strangers import strangers
 from zktui.maintenance.model.run import (
@@ -70,6 +71,8 @@ class Asked(Struct, frozen=True):
     """The server's words on this pod's last refused eviction, and the budget's resourceVersion then."""
     stays_cordoned: bool = False
     """This node will be left cordoned."""
+    accepted_disruptions: frozenset[str] = frozenset()
+    """Descriptions of disruptions by others that the user has overridden."""
 
 
 def judge(facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
@@ -78,9 +81,10 @@ def judge(facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
     if pod is None:
         names = tuple(GateName)
         return tuple(Gate(name, Standing.WAITING, f"{asked.pod.name} can't be seen", facts.at) for name in names)
+    quorum, settled, alone = judge_move(facts, asked, pod, now)
     gates = (
         budget_gate(facts, asked, pod, now),
-        quorum_gate(facts, asked, pod, now),
+        quorum,
         return_gate(facts, asked.ensemble, pod, now),
         landing_gate(
             facts,
@@ -92,9 +96,19 @@ def judge(facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
             stays_cordoned=asked.stays_cordoned,
             options=asked.options,
         ),
-        settled_gate(facts, asked, pod, now),
-        alone_gate(facts, asked, now),
+        settled,
+        alone,
     )
+    return _require_fresh_pods(gates, facts, asked, now)
+
+
+def judge_move(facts: Facts, asked: Asked, pod: Pod, now: float) -> tuple[Gate, ...]:
+    """Evaluate the quorum, settled and alone gates, which everything that stops a member must pass."""
+    gates = (quorum_gate(facts, asked, pod, now), settled_gate(facts, asked, pod, now), alone_gate(facts, asked, now))
+    return _require_fresh_pods(gates, facts, asked, now)
+
+
+def _require_fresh_pods(gates: tuple[Gate, ...], facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
     listed = facts.pods[asked.ensemble.key]
     return gates if listed.fresh(now) else tuple(_old(gate, listed, now) for gate in gates)
 
@@ -214,21 +228,21 @@ def quorum_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
         if veto:
             return Gate(name, Standing.WAITING, f"{figures}, but {veto}", at)
         return Gate(name, Standing.OK, figures, at)
-    enough = margin >= spare
-    why = f"{figures}, but {parting.why}" if enough else figures
+    quorum = facts.quorum(ensemble, now)
+    why = f"{figures}, but {parting.why}" if margin >= spare else figures
+    if quorum.health is Health.UNKNOWN:
+        why = f"quorum is unknown: {quorum.why}"
     action = uncordon_for(facts, ensemble, asked.node)
     if action is not None:
         return Gate(name, Standing.BLOCKED, why, at, unblock=action.text, action=action)
     if parting.untold:
         return Gate(name, Standing.BLOCKED, why, at, unblock=_telling(parting.untold, facts, ensemble))
-    health = facts.quorum(ensemble, now).health
-    standing = Standing.WAITING if health is not Health.QUORUM else Standing.BLOCKED
+    standing = Standing.WAITING if quorum.health is not Health.QUORUM else Standing.BLOCKED
     if _coming(facts, ensemble, pod, now):
         standing = Standing.WAITING
     more = max(1, spare - (parting.margin if parting.margin >= 0 else margin))
-    return Gate(
-        name, standing, f"{why}{_missing(facts, ensemble, pod, now)}", at, unblock=f"{more} more of the others serve"
-    )
+    unblock = f"{more} more of the others serve" + (f"; or --spare {parting.margin}" if parting.ok else "")
+    return Gate(name, standing, f"{why}{_missing(facts, ensemble, pod, now)}", at, unblock=unblock)
 
 
 def _measure(config: EnsembleConfig, margin: int, spare: int) -> str:
@@ -305,7 +319,7 @@ def _coming(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> bool:
     """Whether a member is on its way: it starts on a node, makes room for its successor, or is yet to be made."""
     others = [m for m in facts.members(ensemble) if m.pod.uid != pod.uid]
     leaving = len(others) > len(_staying(facts, ensemble, pod))
-    starting = any(not m.report.serving(now) and m.pod.node for m in others)
+    starting = any(not m.report.serving(now) and not m.report.separate and m.pod.node for m in others)
     return leaving or starting or len(others) < ensemble.statefulset.replicas - 1
 
 
@@ -355,17 +369,6 @@ def _unsettled(facts: Facts, asked: Asked, moved: Moved, dwell: float, now: floa
     return Gate(name, Standing.WAITING, why, facts.at, progress=(done, dwell))
 
 
-def lacks(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> str:
-    """What a member that came back still lacks, in words."""
-    report = facts.reports.get(pod.uid)
-    if not pod.ready:
-        return f"not Ready ({pod.status})"
-    if report is None or not report.serving(now):
-        return f"does not serve ({report.mode if report else 'not asked'})"
-    leader = facts.leader(ensemble)
-    return f"not caught up (zxid {report.zxid}, leader {leader.zxid if leader else 'unknown'})"
-
-
 def alone_gate(facts: Facts, asked: Asked, now: float) -> Gate:
     """Our lease, read fresh and still as the server gave it to us; and nobody else is disrupting members."""
     name = GateName.ALONE
@@ -380,7 +383,7 @@ def alone_gate(facts: Facts, asked: Asked, now: float) -> Gate:
         if lease is None or mine is None or lease.holder != asked.holder:
             return Gate(name, Standing.WAITING, f"the lease in {namespace} is to be taken", reading.at, final=True)
         at = min(at, reading.at)
-    found = strangers(facts, asked.ensemble, asked.evicted)
+    found = [r for r in strangers(facts, asked.ensemble, asked.evicted) if r.text not in asked.accepted_disruptions]
     if found:
         return Gate(
             name,
@@ -389,7 +392,7 @@ def alone_gate(facts: Facts, asked: Asked, now: float) -> Gate:
             at,
             unblock="the other disruption is over",
         )
-    return Gate(name, Standing.OK, "lease held, no other disruption", at)
+    return Gate(name, Standing.OK, f"{'lease held, ' if facts.leases else ''}no other disruption", at)
 
 
 def _held(lease: Lease, wall: float, at: float) -> Gate:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from zktui.core.disruption import budgets_of
 from zktui.core.kube import Budget, Claim, Node, Pod
-from zktui.core.quorum import Health
+from zktui.core.quorum import without_pod
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.facts.nodefit import fits_volume
@@ -109,27 +109,34 @@ def discard_offer(pod: Pod, facts: Facts) -> Action | None:
     return Action(ActionKind.DISCARD_MEMBER, f"{pod.namespace}/{pod.name}", text, pod.name)
 
 
-def _discard(target: str, facts: Facts, ensembles: Sequence[Ensemble], now: float) -> tuple[Mend, ...]:
-    """Its data is given up: only while all others serve."""
+def find_member(target: str, facts: Facts, ensembles: Sequence[Ensemble]) -> tuple[Ensemble, Pod]:
+    """Return the ensemble and the pod that `NAMESPACE/POD` names. Raises NotNow."""
     for ensemble in ensembles:
         for pod in facts.members_pods(ensemble):
             if f"{pod.namespace}/{pod.name}" == target:
-                claims = stranded(pod, facts)
-                if not claims:
-                    raise NotNow(f"no volume of {pod.name} is tied to a node that is gone")
-                _others_serve(pod, facts, ensemble, now)
-                return (*(DeleteClaim(claim) for claim in claims), DeletePod(pod.key))
+                return ensemble, pod
     raise NotNow(f"{target} is not a member of any ensemble here")
 
 
+def _discard(target: str, facts: Facts, ensembles: Sequence[Ensemble], now: float) -> tuple[Mend, ...]:
+    """Delete a member's claims and pod. The caller also has to pass the shared gates (see `run.acting`)."""
+    ensemble, pod = find_member(target, facts, ensembles)
+    claims = stranded(pod, facts)
+    if not claims:
+        raise NotNow(f"no volume of {pod.name} is tied to a node that is gone")
+    _others_serve(pod, facts, ensemble, now)
+    return (*(DeleteClaim(claim) for claim in claims), DeletePod(pod.key))
+
+
 def _others_serve(pod: Pod, facts: Facts, ensemble: Ensemble, now: float) -> None:
+    """Require more than the quorum gate does: a copy of the data is deleted only while every other copy is up."""
     others = [m for m in facts.members(ensemble) if m.pod.uid != pod.uid]
-    silent = [m.pod.name for m in others if m.pod.terminating or not m.report.serving(now)]
-    if silent:
-        raise NotNow(f"{', '.join(silent)}: not serving, and {pod.name}'s data is deleted only while all others serve")
-    quorum = facts.quorum(ensemble, now)
-    if quorum.health is not Health.QUORUM or quorum.serving < quorum.voters - 1:
-        raise NotNow(f"{quorum.why or quorum.phrase()}, and {pod.name}'s data is deleted only while all others serve")
+    down = [m.pod.name for m in others if m.pod.terminating or not m.report.serving(now)]
+    down += [server.host for server in without_pod(facts.members(ensemble), facts.config(ensemble))]
+    if down:
+        raise NotNow(f"{', '.join(down)}: not serving, and {pod.name}'s data is deleted only while all others serve")
+    if not others:
+        raise NotNow(f"no other member holds a copy of {pod.name}'s data")
 
 
 def _budget(target: str, facts: Facts, ensembles: Sequence[Ensemble]) -> tuple[Mend, ...]:

@@ -74,5 +74,6 @@ def update_finding(facts: Facts, ensemble: Ensemble, crew: Ensemble) -> Finding 
     if held:
         text = f"{name}: {held}, and not in progress: members keep their revision when they move"
         onward = shell.zktui("rollout", "resume", owner.name, namespace=owner.namespace)
-        return Finding(Level.WARN, text, f"{onward}, or undo", "update-held", command=onward)
+        undo = "" if owner.update_revision == owner.current_revision else ", or undo"
+        return Finding(Level.WARN, text, f"{onward}{undo}", "update-held", command=onward)
     return None

@@ -10,10 +10,11 @@ from zktui.core.ports import Answer, Clock, Cluster, Members, Refused, Reply, Un
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.facts.survey import Scope, survey
-from zktui.maintenance.gates.offers import NotNow, changes_for, words
+from zktui.maintenance.gates.conditions import Asked, judge_move
+from zktui.maintenance.gates.offers import NotNow, changes_for, find_member, words
 from zktui.maintenance.gates.strangers import tainted
 from zktui.maintenance.model.refusals import CannotBegin
-from zktui.maintenance.model.run import Action, ActionKind, Command, Event, HoldKind, NodeStep
+from zktui.maintenance.model.run import Action, ActionKind, Command, Event, Gate, HoldKind, NodeStep, Options
 from zktui.maintenance.record.effects import CreateBudget, DeleteClaim, DeletePod, Mend, TaintNode
 from zktui.maintenance.record.holder import Holder
 from zktui.maintenance.record.journal import Journal
@@ -21,6 +22,7 @@ from zktui.maintenance.record.lease import Work, new_number, signed
 from zktui.maintenance.record.service import to_put_back
 from zktui.maintenance.record.state import State, Turn, node_seen
 from zktui.maintenance.run import claim
+from zktui.maintenance.run.monitor import MemberMonitor
 
 KINDS = (ActionKind.OUT_OF_SERVICE, ActionKind.IN_SERVICE, ActionKind.DISCARD_MEMBER, ActionKind.CREATE_BUDGET)
 
@@ -88,6 +90,8 @@ def go_on(turn: Turn, *, claimed: bool) -> bool:
         turn.set(asked=None)
         try:
             changes = changes_for(action, typed, turn.facts, turn.state.ensembles, turn.now, turn.state.holder)
+            if needs_quorum(action):
+                _require_open_gates(turn, action)
         except NotNow as refused:
             turn.say("act", f"not done: {refused}")
             turn.tell(f"Not done: {refused}")
@@ -103,6 +107,25 @@ def go_on(turn: Turn, *, claimed: bool) -> bool:
             turn.first_time(tainted(change.node.name, change.taint.key))
         turn.do(change, "act", words(change))
     return True
+
+
+def _require_open_gates(turn: Turn, action: Action) -> None:
+    """Raise NotNow unless the member that this repair replaces passes the shared gates."""
+    state = turn.state
+    ensemble, pod = find_member(action.target, turn.facts, state.ensembles)
+    asked = Asked(
+        ensemble,
+        pod.key,
+        "",
+        turn.run.plan.options,
+        state.holder,
+        state.leases,
+        good_since={uid: good.since for uid, good in state.good.items()},
+        evicted=state.evicted,
+    )
+    for gate in judge_move(turn.facts, asked, pod, turn.now):
+        if not gate.open:
+            raise NotNow(f"the {gate.name} gate is closed ({gate.evidence}); ask again once it is open")
 
 
 def on_reply(turn: Turn, change: Mend, reply: Reply[object]) -> None:
@@ -147,17 +170,32 @@ async def act(
     try:
         for lease in leases.values():
             await lease.take()
-        if leases:
+        if needs_quorum(action):
+            ensemble, _ = find_member(action.target, facts, ensembles)
+            monitor = MemberMonitor(cluster, members, clock, ensemble)
+            await _wait_for_gates(monitor, leases[ensemble.namespace], action, typed, clock)
+            facts = monitor.facts
+        elif leases:
             facts = await survey(cluster, members, clock, scope)
         facts = replace(facts, leases={n: reading for n, reading in facts.leases.items() if n in leases})
-        try:
-            changes = changes_for(action, typed, facts, ensembles, clock.now(), mine)
-        except NotNow as refused:
-            raise CannotBegin(f"Not done: {refused}.") from refused
+        changes = changes_for(action, typed, facts, ensembles, clock.now(), mine)
         return await _carry_out(cluster, clock, journal, changes)
+    except NotNow as refused:
+        raise CannotBegin(f"Not done: {refused}.") from refused
     finally:
         for lease in leases.values():
             await lease.release()
+
+
+async def _wait_for_gates(monitor: MemberMonitor, lease: Holder, action: Action, typed: str, clock: Clock) -> None:
+    """Wait until the member that this repair replaces passes the shared gates. Raises NotNow and CannotBegin."""
+
+    async def read_gates() -> Sequence[Gate]:
+        facts, ensembles = await monitor.poll(), (monitor.ensemble,)
+        changes_for(action, typed, facts, ensembles, clock.now())  # A repair that is refused anyway does not wait.
+        return monitor.judge(find_member(action.target, facts, ensembles)[1], Options(), lease)
+
+    await monitor.wait_for_gates(lease, read_gates)
 
 
 def moved_in(action: Action, facts: Facts, ensembles: Sequence[Ensemble]) -> tuple[str, ...]:

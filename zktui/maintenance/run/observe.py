@@ -6,21 +6,16 @@ from msgspec.structs import replace
 
 from zktui.core.disruption import budgets_of
 from zktui.core.kube import Pod
-from zktui.core.quorum import caught_up
-from zktui.core.zookeeper import EVIDENCE_MAX_AGE, Ensemble, Mode
-from zktui.maintenance.facts.fresh import Facts
+from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.remaking import learned, line_of, successors
-from zktui.maintenance.facts.survey import POLL_TIMEOUT
-from zktui.maintenance.gates.conditions import lacks
+from zktui.maintenance.gates.rejoin import is_back, lacks, track_members
 from zktui.maintenance.gates.strangers import watch_foreign
 from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep
-from zktui.maintenance.record.state import Good, Turn, gone_words, node_seen, pod_seen, vanished
+from zktui.maintenance.record.state import Turn, gone_words, node_seen, pod_seen, vanished
 from zktui.maintenance.run import unguarded
 from zktui.maintenance.run.cordoning import watch_ahead
 from zktui.maintenance.run.exposure import watch_quorum
 
-LONGEST_GAP = 5.0
-"""Seconds from one answer to the next after which "without a break" can't be said any more."""
 UNSCHEDULED = 5.0
 """Seconds that a successor may stay unscheduled before it counts as one that waits."""
 _EMPTYING = (NodeStep.CLAIM, NodeStep.CORDON, NodeStep.DRAIN)
@@ -28,7 +23,7 @@ _EMPTYING = (NodeStep.CLAIM, NodeStep.CORDON, NodeStep.DRAIN)
 
 def observe(turn: Turn) -> None:
     """Fold the newest facts into the run. Sends nothing."""
-    _watch_members(turn)
+    turn.set(good=track_members(turn.facts, turn.state.ensembles, turn.state.good, turn.now))
     _note_leaders(turn)
     _note_budgets(turn)
     _watch_cordon(turn)
@@ -44,45 +39,6 @@ def observe(turn: Turn) -> None:
 def dwell_of(turn: Turn, ensemble: Ensemble) -> float:
     chosen = turn.run.plan.options.dwell
     return chosen if chosen is not None else ensemble.dwell
-
-
-def _watch_members(turn: Turn) -> None:
-    """Since when each serves and has caught up, by its own answer."""
-    good: dict[str, Good] = {}
-    for ensemble in turn.state.ensembles:
-        for pod in turn.facts.members_pods(ensemble):
-            seen = _seen_good(turn, ensemble, pod, turn.state.good.get(pod.uid))
-            if seen is not None:
-                good[pod.uid] = seen
-    turn.set(good=good)
-
-
-def _seen_good(turn: Turn, ensemble: Ensemble, pod: Pod, before: Good | None) -> Good | None:
-    """None: it does not serve, or not without a break.
-
-    Its readiness may say so later than itself, by a period of the probe; but once it did, it must not take that back.
-    An answer that did not come in time says nothing; the one before it is evidence for as long as any is.
-    """
-    report, now = turn.facts.reports.get(pod.uid), turn.now
-    if pod.terminating or report is None:
-        return None
-    if not report.mode.serving:
-        unheard = report.mode in (Mode.SILENT, Mode.UNKNOWN) and report.took >= POLL_TIMEOUT
-        return before if unheard and before is not None and now - before.last <= EVIDENCE_MAX_AGE else None
-    if before is not None and report.at - before.last <= LONGEST_GAP and (pod.ready or not before.ready):
-        # Once caught up, a serving member keeps up: it is thrown out by its leader when it can't.
-        return Good(before.since, report.at, pod.ready)
-    holds = report.fresh(now) and _holds_all(turn.facts, ensemble, pod)
-    return Good(now, report.at, pod.ready) if holds else None
-
-
-def _holds_all(facts: Facts, ensemble: Ensemble, pod: Pod) -> bool:
-    report, leader = facts.reports[pod.uid], facts.leader(ensemble)
-    if leader is None:
-        return False
-    if report.mode in (Mode.LEADER, Mode.STANDALONE):
-        return leader.pod.uid == pod.uid
-    return caught_up(report, leader, synced_read=pod.uid in facts.synced)
 
 
 def behind(turn: Turn) -> frozenset[str]:
@@ -218,16 +174,13 @@ def _placed(turn: Turn, pod: PodRun, successor: Pod, ensemble: Ensemble) -> None
         pod = turn.set_pod(
             pod.pod.uid, step=PodStep.PLACED, successor=successor.key, successor_node=successor.node, note=""
         )
-    good, report = turn.state.good.get(successor.uid), turn.facts.reports.get(successor.uid)
-    dwell, now = dwell_of(turn, ensemble), turn.now
-    heard = good is not None and good.ready and report is not None and report.serving(now)
-    if good is None or (now - good.since >= dwell and not heard):
-        note = lacks(turn.facts, ensemble, successor, turn.now)
-        turn.set_pod(pod.pod.uid, note=note)
-    elif now - good.since >= dwell:
+    good, dwell = turn.state.good.get(successor.uid), dwell_of(turn, ensemble)
+    if is_back(turn.facts, turn.state.good, successor.uid, dwell, turn.now):
         took = f" {turn.now - pod.gone_at:.0f} s after it was gone" if pod.gone_at is not None else ""
         text = f"{successor.name} is Ready, serves and has caught up{took}"
         turn.say("rejoined", text, successor.key, {"was": pod.pod.uid})
         turn.set_pod(pod.pod.uid, step=PodStep.REJOINED, rejoined_at=turn.now, note="")
+    elif good is None or turn.now - good.since >= dwell:
+        turn.set_pod(pod.pod.uid, note=lacks(turn.facts, ensemble, successor, turn.now))
     else:
         turn.set_pod(pod.pod.uid, note=f"serves for {turn.now - good.since:.0f} s of {dwell:.0f} s")

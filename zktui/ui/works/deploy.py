@@ -10,11 +10,12 @@ from zktui.ui.kit.page import Row, row
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
 from zktui.ui.works.rollout import ending_of
-from zktui.ui.works.works import Ending, Prepared, Tell
+from zktui.ui.works.works import Ending, Prepared, Tell, list_stop_codes
 from zktui.workload.applying import Outcome, Verdict
 from zktui.workload.deploying import Deployed, Deployment
 from zktui.workload.desk import Workloads
 from zktui.workload.manifest import Wanted
+from zktui.workload.obstacles import Waivers
 
 MARKS = {Verdict.CREATE: "+", Verdict.CONFIGURE: "~", Verdict.UNCHANGED: "="}
 
@@ -37,7 +38,7 @@ class DeployWork:
         self._planned = planned = await self._workloads.review_deployment(self._wanted)
         rows = [row(Piece(" What would be done", Tone.STRONG)), *_rows(planned.outcomes)] if planned.outcomes else []
         against = tuple(o.text for o in planned.obstacles)
-        return Prepared(tuple(rows), against, planned.word, planned.final is None)
+        return Prepared(tuple(rows), against, planned.word, planned.final is None, findings=planned.findings)
 
     async def carry_out(self, typed: str, tell: Tell) -> Ending:
         planned = self._planned
@@ -50,6 +51,7 @@ class DeployWork:
                 lambda outcome: tell(clock.wall(), outcome.words),
                 lambda told: tell(told.wall, told.text),
                 lambda: self._stopped,
+                waivers=Waivers(acknowledged=list_stop_codes(planned.findings)),
             )
         except CannotBegin as refused:
             return Ending(False, f"{refused.message} {refused.hint}".strip())

@@ -14,7 +14,7 @@ from zktui.maintenance.model.run import Event, Gate, Standing
 from zktui.ui.kit.page import Row, row
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.works.works import Ending, Prepared, Tell
+from zktui.ui.works.works import Ending, Prepared, Tell, list_stop_codes
 
 T = TypeVar("T")
 MARKS = {
@@ -60,12 +60,17 @@ class ProcessWork(_Drill):
         rows += [row(), _title("Gates"), *map(_gate, found.gates)]
         against = (*found.refusals, *(f"{gate.name.value}: {gate.evidence}" for gate in found.blocked))
         against += self._list_read_only_obstacles()
-        return Prepared(tuple(rows), against, found.word, found.go and not self._drills.read_only)
+        return Prepared(
+            tuple(rows), against, found.word, found.go and not self._drills.read_only, findings=found.findings
+        )
 
     async def carry_out(self, typed: str, tell: Tell) -> Ending:
         found = self._review
         assert found is not None, "it was prepared"
-        return await _told(lambda: self._drills.process(found, typed, _teller(tell)), _process_ended)
+        codes = list_stop_codes(found.findings)
+        return await _told(
+            lambda: self._drills.process(found, typed, _teller(tell), acknowledged=codes), _process_ended
+        )
 
 
 class StorageWork(_Drill):
@@ -94,14 +99,17 @@ class StorageWork(_Drill):
         ] * outage
         rows += [_line(remark) for remark in found.remarks]
         against = (*found.refusals, *self._list_read_only_obstacles())
-        return Prepared(tuple(rows), against, found.word, found.go and not self._drills.read_only)
+        return Prepared(
+            tuple(rows), against, found.word, found.go and not self._drills.read_only, findings=found.findings
+        )
 
     async def carry_out(self, typed: str, tell: Tell) -> Ending:
         found = self._review
         assert found is not None, "it was prepared"
-        outage = not self._orphan
+        outage, codes = not self._orphan, list_stop_codes(found.findings)
         return await _told(
-            lambda: self._drills.storage(found, typed, _teller(tell), accept_outage=outage), _storage_ended
+            lambda: self._drills.storage(found, typed, _teller(tell), accept_outage=outage, acknowledged=codes),
+            _storage_ended,
         )
 
 

@@ -10,8 +10,9 @@ from zktui.maintenance.model.refusals import CannotBegin
 from zktui.ui.kit.page import Row, row
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.works.works import Ending, Prepared, Tell
+from zktui.ui.works.works import Ending, Prepared, Tell, list_stop_codes
 from zktui.workload.desk import Workloads
+from zktui.workload.obstacles import Waivers
 from zktui.workload.reading import Snapshot
 from zktui.workload.resources import Wish
 from zktui.workload.revisions import Revision
@@ -74,14 +75,24 @@ class Rollout:
         would = [_line(line) for line in (*found.steps, found.order) if line]
         rows = [*_state(look.reading), BLANK, *_history(look.past, look.reading)]
         rows += [BLANK, _title("What would be done"), *would] if would else []
-        return Prepared(tuple(rows), tuple(o.text for o in found.obstacles), found.word, found.final is None)
+        return Prepared(
+            tuple(rows),
+            tuple(o.text for o in found.obstacles),
+            found.word,
+            found.final is None,
+            findings=found.findings,
+        )
 
     async def carry_out(self, typed: str, tell: Tell) -> Ending:
         found = self._review
         assert found is not None, "it was prepared"
         try:
             end = await self._workloads.carry_out(
-                found, typed, lambda told: tell(told.wall, told.text), lambda: self._stopped
+                found,
+                typed,
+                lambda told: tell(told.wall, told.text),
+                lambda: self._stopped,
+                waivers=Waivers(acknowledged=list_stop_codes(found.findings)),
             )
         except CannotBegin as refused:
             return Ending(False, f"{refused.message} {refused.hint}".strip())

@@ -12,6 +12,8 @@ from textual.screen import Screen
 
 from zktui.core.view import View
 from zktui.core.zookeeper import EnsembleKey
+from zktui.maintenance.model.lineage import word_of
+from zktui.maintenance.model.run import Finding
 from zktui.session import Session
 from zktui.ui.ensemble.banner import Banner
 from zktui.ui.kit.confirm import Confirm
@@ -24,7 +26,7 @@ from zktui.ui.kit.pane import Pane
 from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.works.works import Doing, Ending, Prepared, Work, Works
+from zktui.ui.works.works import Doing, Ending, Prepared, Work, Works, list_stop_codes
 
 LOOK = 0.2
 """Seconds between two looks at what was told."""
@@ -119,7 +121,7 @@ class WorkScreen(Fed, Screen[None]):
             sign = Piece("✓ s starts it", Tone.SAFE) if ready else Piece("✗ nothing to start", Tone.BLOCKED)
             if self._prepared.only_told:
                 sign = Piece("· read-only", Tone.DIM)
-            elif ready and self._prepared.obstacles:
+            elif ready and (self._prepared.obstacles or list_stop_codes(self._prepared.findings)):
                 sign = Piece("! blocked: see below", Tone.WAITING)
             self._pane.titled(f"{self._work.title} ", sign)
 
@@ -140,6 +142,25 @@ class WorkScreen(Fed, Screen[None]):
         prepared = self._prepared
         if prepared is None or not prepared.may_begin or self._doing is not None:
             return
+        self._acknowledge(prepared, [finding for finding in prepared.findings if finding.acknowledge])
+
+    def _acknowledge(self, prepared: Prepared, stops: Sequence[Finding]) -> None:
+        """Have each stop accepted by a typed word in turn, and then ask whether to begin."""
+        if not stops:
+            self._confirm(prepared)
+            return
+
+        def answered(yes: bool | None) -> None:
+            if yes:
+                self._acknowledge(prepared, stops[1:])
+
+        lines = [row("", [Piece(stops[0].text, Tone.BLOCKED)])]
+        app_of(self).push_screen(
+            Confirm("Accept this risk?", lines, "accept it", word=word_of(stops[0].code) or stops[0].code, danger=True),
+            answered,
+        )
+
+    def _confirm(self, prepared: Prepared) -> None:
         lines = [row("", [Piece(f"! {each}", Tone.WAITING)]) for each in prepared.obstacles]
         lines = lines or [row("", [Piece("Nothing blocks it now.", Tone.SAFE)])]
         word, title = prepared.word, f"{self._work.title}?"
@@ -173,8 +194,11 @@ def _before(prepared: Prepared) -> Sequence[Row]:
     if prepared.only_told:
         return prepared.rows
     stands = [row(Piece(" ! ", Tone.WAITING), [Piece(each, Tone.WAITING)]) for each in prepared.obstacles]
-    if not stands:
+    if not stands and not list_stop_codes(prepared.findings):
         stands = [row(Piece(" ✓ ", Tone.SAFE), [Piece("nothing blocks it now", Tone.SAFE)])]
+    for finding in prepared.findings:
+        mark, tone = (" ✗ ", Tone.BLOCKED) if finding.acknowledge else (" ! ", Tone.WAITING)
+        stands.append(row(Piece(mark, tone), [Piece(finding.text, tone)]))
     return [*stands, BLANK, *prepared.rows]
 
 

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Protocol
 
 from msgspec import Struct
 
 from zktui.core.tasks import begin
+from zktui.maintenance.model.run import Finding
 from zktui.ui.kit.page import Row
 
 Tell = Callable[[float, str], None]
@@ -29,6 +30,13 @@ class Prepared(Struct, frozen=True):
     """False: there is nothing to be done, or no word goes past the obstacles."""
     only_told: bool = False
     """Nothing was ever to be done: it is there to be read."""
+    findings: tuple[Finding, ...] = ()
+    """Warnings, and stops. The screen begins the work only after a typed confirmation of every stop."""
+
+
+def list_stop_codes(findings: Iterable[Finding]) -> frozenset[str]:
+    """Return the codes that the user has accepted by the time a work with these findings is carried out."""
+    return frozenset(finding.code for finding in findings if finding.acknowledge)
 
 
 class Ending(Struct, frozen=True):
