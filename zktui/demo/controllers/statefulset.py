@@ -12,9 +12,10 @@ from datetime import UTC, datetime
 from typing import ClassVar
 
 from zktui.demo.controllers.adoption import adopt
-from zktui.demo.controllers.base import Controller, owned_by
+from zktui.demo.controllers.base import RETRY, Controller, owned_by
 from zktui.demo.controllers.retention import own_claims
 from zktui.demo.controllers.revisions import HASH_LABEL, REVISIONS, sync_revisions, template_of, truncate
+from zktui.demo.objects.errors import ApiError
 from zktui.demo.objects.names import ordinal, parse_time
 from zktui.demo.objects.reading import (
     Object,
@@ -54,6 +55,7 @@ class _Sync:
         self._ordered = self._spec.get("podManagementPolicy") != "Parallel"
         self._start = int(child(self._spec, "ordinals").get("start") or 0)
         self._owner = owned_by("StatefulSet", stateful_set)
+        self._retry: float | None = None
         adopt(self._store, stateful_set, self._owner)
         self._current, self._update = sync_revisions(self._store, stateful_set, self._owner)
 
@@ -64,7 +66,7 @@ class _Sync:
             self._roll()
         self._write_status()
         waits = [self._unavailable_for(pod) for pod in self._pods().values() if is_ready(pod)]
-        return min(filter(None, waits), default=None)
+        return min(filter(None, [*waits, self._retry]), default=None)
 
     def _unavailable_for(self, pod: Object) -> float:
         """Seconds until the pod, Ready now, has been so for minReadySeconds."""
@@ -113,7 +115,13 @@ class _Sync:
         if taken is not None:
             return None  # a pod of that name that is not ours, or that has not gone yet
         self._make_claims(name)
-        pod = self._store.create("pods", self._new_pod(number))
+        try:
+            pod = self._store.create("pods", self._new_pod(number))
+        except ApiError as error:
+            message = f"Create Pod {name} in StatefulSet {self._name} failed error: {error}"
+            self._controller.events.record(self._set, "Warning", "FailedCreate", message, component=NAME)
+            self._retry = RETRY
+            return None
         self._event("SuccessfulCreate", f"Create Pod {name} in StatefulSet {self._name} successful")
         return pod
 

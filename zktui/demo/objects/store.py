@@ -21,6 +21,7 @@ from zktui.demo.objects.fieldmanager import Manager, apply, same, taken_over, tr
 from zktui.demo.objects.history import SIZE, Change, ChangeCallback, History
 from zktui.demo.objects.names import now, random_suffix
 from zktui.demo.objects.patches import apply_patch
+from zktui.demo.objects.pod_security import check_pod_security
 from zktui.demo.objects.reading import Object, children, labels_of, meta, namespace_of
 from zktui.demo.objects.resources import BY_KEY, Resource
 from zktui.demo.objects.validation import check_identity, check_shape, validate_create, validate_update
@@ -150,6 +151,8 @@ class Store:
             raise errors.already_exists(resource, metadata["name"])
         apply_defaults(info, fresh)
         validate_create(info, fresh)
+        if resource == "pods":
+            check_pod_security(fresh, self.find("namespaces", "", metadata["namespace"]) or {})
         metadata["uid"] = str(uuid.uuid4())
         metadata["creationTimestamp"] = now()
         if info.key in GENERATIONS:
