@@ -11,6 +11,7 @@ from zktui.core.causes import cause_in
 START = "[myid:] - INFO  [main:o.a.z.s.q.QuorumPeerConfig@177] - Reading configuration from: /conf/zoo.cfg"
 EMPTY = "java.io.IOException: No snapshot found, but there are log entries. Something is broken!"
 BIND = "java.net.BindException: Cannot assign requested address (Bind failed)"
+EXPIRED = "Caused by: java.security.cert.CertificateExpiredException: NotAfter: Mon Jan 05 10:00:00 UTC 2026"
 
 
 @pytest.mark.parametrize(
@@ -24,6 +25,10 @@ BIND = "java.net.BindException: Cannot assign requested address (Bind failed)"
         (["java.lang.RuntimeException: My id 7 not in the peer list"], "no server line names server 7"),
         (["java.io.IOException: No space left on device", EMPTY], "its disk is full"),
         (["Caused by: java.lang.IllegalArgumentException: myid file is missing"], "has no myid"),
+        (["ERROR Unable to load database on disk", EMPTY], "Unable to load database on disk: its data has"),
+        (["ERROR Unable to load database on disk"], "Unable to load database on disk"),
+        ([START, EXPIRED], "CertificateExpiredException: NotAfter: Mon Jan 05 10:00:00 UTC 2026"),
+        ([EXPIRED, "Peer state changed: following - broadcast", "LOOKING"], ""),
         ([EMPTY, START, "binding to port /10.0.0.1:2181", "LOOKING"], ""),
         (["Have smaller server identifier, so dropping the connection"], ""),
     ],
