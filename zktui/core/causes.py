@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncGenerator, Iterable, Sequence
+from collections.abc import AsyncGenerator, Iterable
 from contextlib import aclosing, suppress
 from typing import TYPE_CHECKING, cast
 
@@ -13,7 +13,6 @@ from zktui.core.ports import LogBatch, LogSource, Past
 
 if TYPE_CHECKING:
     from zktui.core.kube import Pod
-    from zktui.core.zookeeper import Ensemble, Member
 
 PATIENCE = 1.5
 """Seconds for a log's end."""
@@ -95,10 +94,3 @@ async def _read_previous(logs: LogSource, pod: Pod, container: str) -> list[str]
 async def _last(logs: LogSource, pod: Pod, container: str) -> list[str]:
     batches = await read_end(logs, pod.key, container, _TAIL, PATIENCE)
     return [line.text for batch in batches for line in batch.lines if not line.marker]
-
-
-async def with_causes(logs: LogSource, ensemble: Ensemble, members: Sequence[Member]) -> tuple[Member, ...]:
-    """Return the members with the causes that their logs show."""
-    from zktui.core.absences import CauseFinder, add_notes, find_absences  # noqa: PLC0415
-
-    return add_notes(members, await CauseFinder(logs).explain_all(find_absences(ensemble, members, None)))
