@@ -21,7 +21,7 @@ from zktui.core.clock import SystemClock
 from zktui.core.deltas import Kind, Lost
 from zktui.core.ports import Breaker, Clock, Place, Source
 from zktui.core.store import Store
-from zktui.core.tasks import begin, contained
+from zktui.core.tasks import begin, cancel_leftover_tasks, contained
 from zktui.core.text import printable
 from zktui.errors import EXIT_FAILED, EXIT_INTERRUPTED, UsageError, ZktuiError
 from zktui.faults import Faults
@@ -51,7 +51,7 @@ def with_session(settings: Settings, command: Callable[[Session], Awaitable[int]
     connection = _connected(settings, config)
 
     async def carry_out(_: Faults) -> int:
-        async with open_session(settings, connection, config, poll=poll) as session:
+        async with open_session(settings, connection, config, poll=poll) as session, cancel_leftover_tasks():
             session.begin()
             memory.started()
             return await command(session)
@@ -126,7 +126,7 @@ def _on_screen(
         later = (Kind.SERVERS,)
         from zktui.headless.console import interrupts
 
-        async with open_session(settings, connection, config, later=later) as session:
+        async with open_session(settings, connection, config, later=later) as session, cancel_leftover_tasks():
             # The cluster answers while the interface is loaded, which takes longer than that.
             session.begin()
             await asyncio.to_thread(import_module, "zktui.ui.app")

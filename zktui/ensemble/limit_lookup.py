@@ -165,7 +165,7 @@ class LimitLookup:
 
     async def _read_limit(self, target: _Target, approach: Approach) -> int | None:
         slots = target.slots
-        if not approach.secured and not closed(slots.conf_reply):
+        if not (approach.secured or approach.bound) and not closed(slots.conf_reply):
             await self._threads.run(partial(self._ask_conf, target, approach))
         if (value := parse_config_limit(slots.conf_reply)) is not None:
             return value

@@ -38,6 +38,7 @@ from zktui.ensemble.limit_lookup import LimitLookup
 from zktui.ensemble.limiter import BackgroundDialer, ConnectionLimiter, CountedExecutor
 from zktui.ensemble.logged import LastRoles
 from zktui.ensemble.looking import TIMEOUT, Look, Looker
+from zktui.ensemble.pod_address import Inconclusive, PodAddressFallback
 from zktui.ensemble.session import Refusal, Session, SessionLost
 from zktui.ensemble.standing import FIGURES, SOON, Standing
 from zktui.ensemble.timings import Timings
@@ -135,10 +136,19 @@ class PodMembers:
         self._standing = Standing(dialer, clock, self._threads)
         self._data_dirs = DataDirReader(self._dialer, clock, self._threads, self._approaches, self._written)
         self._roles = LastRoles(logs) if logs is not None else None
-        self._counting = Counting(self._dialer, clock, self._threads, self._approaches, self._written, logs)
+        self._fallback = PodAddressFallback(self._looker, clock, self._threads, self._approaches, counted, self._inside)
+        self._counting = Counting(
+            self._dialer, clock, self._threads, self._approaches, self._written, logs, self._fallback
+        )
 
     def close(self, patience: float = 0.0) -> None:
         """End threads and sessions; wait for them at most `patience` seconds."""
+        self._counting.close()
+        if self._timings is not None:
+            self._timings.close()
+        for leader in self._leaders.values():
+            if leader.asking is not None:
+                leader.asking.cancel()
         self._dialer.close()
         self.limits.close()
         self._standing.close()
@@ -247,6 +257,7 @@ class PodMembers:
                     found = await self._run(ensemble, pod, work)
                     if found.reached and not approach.known and await self._learn_ports(ensemble, pod, approach):
                         found = await self._run(ensemble, pod, work)
+                    found = await self._fallback.recheck(ensemble, pod, found, timeout)
                     if found.report.mode is Mode.UNKNOWN:
                         found = await self._within(ensemble, pod, approach, timeout) or found
         except TimeoutError:
@@ -341,11 +352,14 @@ class PodMembers:
             return Unanswered(reason, asked, sent=False)
         try:
             async with asyncio.timeout(timeout + PATIENCE + _GRACE):
-                work = partial(ask, self._dialer, pod.key, ensemble.client_port, word, timeout)
-                text = await self._run(ensemble, pod, work)
+                if self._track(ensemble, pod).bound:
+                    text = (await self._fallback.ask(ensemble, pod, word, timeout)).value
+                else:
+                    work = partial(ask, self._dialer, pod.key, ensemble.client_port, word, timeout)
+                    text = await self._run(ensemble, pod, work)
         except TimeoutError:
             return Unanswered(f"no answer in {timeout:g} s", asked)
-        except (NoAnswer, OSError, RuntimeError) as error:
+        except (NoAnswer, Inconclusive, OSError, RuntimeError) as error:
             return Unanswered(line_of(error), asked)
         if shut := closed(text):
             return Refused(403, "Forbidden", shut, asked)

@@ -134,6 +134,8 @@ class _Known:
 
     def close(self) -> None:
         self.closed = True
+        if self.opening is not None:
+            self.opening.cancel()
         if self.line is not None:
             self.line.close()
 
