@@ -178,7 +178,7 @@ class State(Struct, frozen=True):
     @property
     def namespaces(self) -> tuple[str, ...]:
         """Where leases are needed."""
-        return tuple(sorted({e.namespace for e in self.ensembles}))
+        return tuple(sorted({part.namespace for e in self.ensembles for part in e.parts}))
 
     @property
     def home(self) -> str:
@@ -200,7 +200,8 @@ class State(Struct, frozen=True):
         names = self._names(pod)
         for plan in self.run.plan.nodes:
             if plan.name == node:
-                return next((m for m in plan.members if m.pod.name in names and m.ensemble == pod.ensemble), None)
+                same = (m for m in plan.members if m.pod.name in names and m.pod.namespace == pod.pod.namespace)
+                return next((m for m in same if m.ensemble == pod.ensemble), None)
         return None
 
     def _names(self, pod: PodRun) -> set[str]:
