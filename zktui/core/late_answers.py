@@ -20,10 +20,10 @@ SHORTEST_TIMEOUT = 1.2
 
 def list_late_members(members: Sequence[Member], config: EnsembleConfig | None, now: float) -> list[str]:
     """Return the pods whose polls timed out, if the ensemble may have a quorum with them. Otherwise return none."""
-    late = [m for m in members if m.report.mode is Mode.SILENT and m.report.took >= SHORTEST_TIMEOUT]
-    names = [m.pod.name for m in late if not m.pod.terminating]
-    unknown = [replace(m, report=replace(m.report, mode=Mode.UNKNOWN)) if m.pod.name in names else m for m in members]
-    return names if judge(unknown, config, now).health is not Health.NO_QUORUM else []
+    timed_out = [m for m in members if m.report.mode is Mode.SILENT and m.report.took >= SHORTEST_TIMEOUT]
+    late = {m.pod.uid: m.pod.name for m in timed_out if not m.pod.terminating}
+    unknown = [replace(m, report=replace(m.report, mode=Mode.UNKNOWN)) if m.pod.uid in late else m for m in members]
+    return [*late.values()] if judge(unknown, config, now).health is not Health.NO_QUORUM else []
 
 
 def describe_late_members(names: Sequence[str]) -> str:
