@@ -35,7 +35,7 @@ def wait_for_all(stage: Stage, shape: Shape) -> str:
 
 @pytest.mark.parametrize("kind", ["PEM", "PKCS12"])
 def test_an_expired_quorum_certificate_is_refused(theatre: Stage, folder: Path, kind: str) -> None:
-    """The certificate is its own trust anchor, whose dates Java ignores, so the ensemble looks healthy from the start."""
+    """The certificate is its own trust anchor, whose dates Java ignores, so the ensemble looks healthy."""
     leaf = issue("zk", 1_700_000_000)
     store = (leaf.pem + leaf.key_pem).encode() if kind == "PEM" else leaf.to_pkcs12(PASSWORD)
     files = {"store": store, "trust": leaf.pem.encode()}
