@@ -132,4 +132,8 @@ class _ConfirmingSocket(CountedSocket):
 
 
 def count_socket(sock: socket.socket, member: MemberSlots, slot: Slot) -> CountedSocket:
-    return (_ConfirmingSocket if isinstance(sock, Confirming) else CountedSocket)(sock, member, slot)
+    if not isinstance(sock, Confirming):
+        return CountedSocket(sock, member, slot)
+    counted = _ConfirmingSocket(sock, member, slot)
+    slot.is_delivered = lambda: counted.confirmed() is not None
+    return counted

@@ -57,6 +57,8 @@ class Slot:
     released: bool = False
     asked_at: float = math.inf
     """When a four-letter command was sent that has not been answered."""
+    is_delivered: Callable[[], bool] = lambda: True
+    """Returns whether the command reached the pod's node. If it did not, the silence is not the server's."""
 
     def release(self, linger: float) -> None:
         """Give the slot back in `linger` seconds."""
@@ -139,7 +141,9 @@ class MemberSlots:
         try:
             while not self._grant(slot):
                 if (now := time.monotonic()) >= deadline and not self._is_next(slot):
-                    if any(now - other.asked_at >= STALLED for other in self._counted(slot.port)):
+                    if any(
+                        now - other.asked_at >= STALLED and other.is_delivered() for other in self._counted(slot.port)
+                    ):
                         self.stalled_at = now
                     cause = self.limit.reason or "zktui stays below maxClientCnxns"
                     raise NoSlot(f"no connection was free in {timeout:.1f} s ({cause})")
