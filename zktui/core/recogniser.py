@@ -95,8 +95,8 @@ def server_in(containers: Iterable[Container], labels: Mapping[str, str], overri
     """The container that runs a ZooKeeper server, if one does. Never raises.
 
     What the user says decides. Else one strong sign is enough (its image, its command, or a server's ZOO_SERVERS), or
-    two weak ones: ZooKeeper's quorum ports, its client port, an operator's label, any other ZOO_SERVERS. Where several
-    qualify, the strongest is the server: a log shipper beside it may run from the same image.
+    two weak ones: ZooKeeper's quorum ports, its client port, an operator's label, a ZOO_SERVERS without ports. Where
+    several qualify, the strongest is the server: a log shipper beside it may run from the same image.
     """
     said = override.zookeeper is not None and override.zookeeper.value
     if override.zookeeper is not None and not said:
@@ -158,7 +158,7 @@ def _look(container: Container) -> _Look:
         signs.append(f"command runs {' '.join((runs.path, *runs.arguments[:1]))}")
     env = dict(container.env)
     rank = 2 if runs is not None else int(bool(signs) or _has_server_environment(env, parts))
-    if "ZOO_SERVERS" in env and (rank or _PEER_ADDRESS.search(env["ZOO_SERVERS"]) or not _is_other_product(parts)):
+    if "ZOO_SERVERS" in env and (rank or not (_is_connect_string(env["ZOO_SERVERS"]) or _is_other_product(parts))):
         signs.append("variable ZOO_SERVERS")
     if numbers >= QUORUM_PORTS:
         signs.append("ports 2888 and 3888")
@@ -175,6 +175,10 @@ def _has_server_environment(env: Mapping[str, str], image_parts: Sequence[str]) 
     if not _ID_VARIABLES.isdisjoint(env):
         return True
     return _PEER_ADDRESS.search(env["ZOO_SERVERS"]) is not None and not _is_other_product(image_parts)
+
+
+def _is_connect_string(servers: str) -> bool:
+    return re.search(r":\d", servers) is not None and _PEER_ADDRESS.search(servers) is None
 
 
 def _is_other_product(image_parts: Sequence[str]) -> bool:

@@ -21,7 +21,7 @@ Start = tuple[str, int, float | None]
 _ONCE = 1.0
 """Seconds after which AdminServer is there if it will be: the client port opens a moment earlier."""
 QUICK_RETRIES = 2
-"""How often a first TLS contact that timed out is repeated at once. A JVM's first handshakes are its slowest."""
+"""How often a first TLS contact that failed is repeated at once. A JVM's first handshakes are its slowest."""
 
 
 def start_of(ensemble: Ensemble, pod: Pod) -> Start:
@@ -67,10 +67,8 @@ class Approach:
     """What answers on the port is no ZooKeeper server: in words. It is not asked again."""
     known: bool = False
     """It has answered as a ZooKeeper server."""
-    tried: bool = False
-    """Whether it speaks TLS has been looked at."""
-    tls_timeouts: int = 0
-    """How many TLS handshakes have timed out, which shows nothing either way."""
+    tls_failures: int = 0
+    """How many TLS handshakes have failed. A slow server, or one at its connection limit, may speak TLS after all."""
     tls_due: float = 0.0
     """When the next handshake may be tried."""
     read_due: float = 0.0
@@ -102,7 +100,7 @@ class Approach:
         if (port, found.admin, secured) == (self.port, self.admin, self.secured):
             return False
         self.port, self.admin, self.secured = port, found.admin, secured
-        self.tried = self.certificates = False
+        self.certificates, self.tls_failures, self.tls_due = False, 0, 0.0
         return True
 
     def no_admin(self, now: float) -> None:

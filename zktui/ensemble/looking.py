@@ -122,8 +122,8 @@ class Looker:
         return replace(report, note=NO_CLIENTS) if report.mode is Mode.LEADER else None
 
     def _speaks_tls(self, approach: Approach, pod: PodKey, timeout: float) -> bool:
-        """Looked at once, where nobody has answered yet: to a word without TLS such a port says nothing."""
-        if approach.tried or self._clock.now() < approach.tls_due:
+        """Tried where nobody has answered yet: to a word without TLS such a port says nothing."""
+        if self._clock.now() < approach.tls_due:
             return False
         try:
             self._by_tls(approach, pod, timeout)
@@ -131,15 +131,12 @@ class Looker:
             approach.certificates = True
         except NoAnswer:
             pass  # The handshake succeeded, and only the reply is late.
-        except (secured.HandshakeTimeout, OSError):
-            approach.tls_timeouts += 1
-            if approach.tls_timeouts > QUICK_RETRIES:
+        except (secured.NoTls, OSError):
+            approach.tls_failures += 1
+            if approach.tls_failures > QUICK_RETRIES:
                 approach.tls_due = self._clock.now() + _TLS_AGAIN
             return False
-        except secured.NoTls:
-            approach.tried = True
-            return False
-        approach.secured = approach.tried = True
+        approach.secured = True
         return True
 
     def _by_tls(self, approach: Approach, pod: PodKey, timeout: float) -> MemberReport:

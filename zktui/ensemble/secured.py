@@ -17,10 +17,6 @@ class NoTls(Exception):
     """What answers there does not speak it, or nothing has answered so far as to tell."""
 
 
-class HandshakeTimeout(NoTls):
-    """The handshake did not finish in time, so the port may speak TLS after all."""
-
-
 class CertificateWanted(Exception):
     """It speaks TLS, and not with us."""
 
@@ -64,7 +60,7 @@ def exchange(sock: socket.socket, word: str, timeout: float) -> str:
             if not reply:
                 raise (NoTls if _is_plain(error) else CertificateWanted)(line_of(error)) from error
         except TimeoutError as error:
-            raise (NoAnswer if spoke else HandshakeTimeout)(f"no answer in {timeout:g} s") from error
+            raise (NoAnswer if spoke else NoTls)(f"no answer in {timeout:g} s") from error
         except OSError as error:
             if is_nobody(line_of(error)):
                 raise DialError(error.errno, "connection refused") from error
