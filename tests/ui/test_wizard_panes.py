@@ -483,8 +483,8 @@ def test_a_review_in_one_word(level: Level | None, light: Light, word: str) -> N
 
 
 def test_a_run_that_would_stand_before_its_first_gate_is_not_ready() -> None:
-    degraded = Finding(Level.WARN, "default/zk: 2 of 3 voters serve", "the others serve", "degraded")
-    told = plan.answer(replace(states.review(None), findings=(degraded,)))
+    closed = Finding(Level.WARN, "The run would wait before evicting zk-1: 2 of 3 voters serve", "", "gate-closed")
+    told = plan.answer(replace(states.review(None), findings=(closed,)))
     assert (told.light, told.word) == (Light.WAITING, "NOT NOW")
     assert "2 of 3 voters serve" in told.sentence
 

@@ -8,11 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from zktui.checks.foresight import Foresight
 from zktui.checks.inventory import Inventory
 from zktui.checks.model import Chapter, Check, Evidence, Result
 from zktui.core import shell
 from zktui.core.text import count
+from zktui.maintenance.model.plan import GATE_CLOSED
 from zktui.maintenance.model.run import Finding, Gate, GateName, Level, Needs, NodePlan, Plan, PlannedMember, Standing
 
 BUDGET = "kubectl get pdb zk-pdb"
@@ -20,8 +23,6 @@ DRAIN = (
     "kubectl drain $(kubectl get pod zk-0 --template {{.spec.nodeName}}) "
     "--ignore-daemonsets --force --delete-emptydir-data"
 )
-_WAITS = ("degraded",)
-"""Findings that let a run begin and then keep it waiting before its first eviction."""
 
 
 def maintenance(inventory: Inventory) -> Iterable[Check]:
@@ -43,9 +44,13 @@ _ORDER = "Each member's node can be drained"
 def _start(seen: Foresight) -> Check:
     """What speaks against the ensemble as a whole, and what the first member's gates would wait for."""
     plan = seen.whole
-    told = [(finding, _weight(finding)) for finding in plan.findings]
-    found = [_evidence("", finding) for finding, result in told if result is not Result.PASS]
-    against = [finding for finding, result in told if result is not Result.PASS]
+    # The closed gate is listed below, with the member that it holds back.
+    against = [f for f in plan.findings if _weight(f) is not Result.PASS and f.code != GATE_CLOSED]
+    found = [_evidence("", finding) for finding in against]
+    if plan.closed_gate is not None:  # A voter that is down only prevents a start if its own node cannot go first.
+        found = [
+            replace(e, result=Result.FAIL) if f.code == "degraded" else e for f, e in zip(against, found, strict=True)
+        ]
     first = _first(seen)
     closed = _closed(seen.alone[first.name]) if first is not None else ()
     found += [_gate(*each) for each in closed]
@@ -135,7 +140,7 @@ def _weight(finding: Finding) -> Result:
     if finding.level is Level.INFO:
         return Result.PASS
     if finding.level is Level.WARN:
-        return Result.FAIL if finding.code in _WAITS else Result.WARN
+        return Result.WARN
     if finding.code.endswith("-unknown") or finding.needs is Needs.RIGHT:
         return Result.UNKNOWN
     # An option lets the run go, and somebody else's rights would: neither is a fault of the ensemble's.

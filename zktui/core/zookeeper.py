@@ -76,6 +76,8 @@ class MemberDetail(Struct, frozen=True):
     """Milliseconds."""
     quorum_size: int | None = None
     """How many voters this server counts."""
+    znodes: int | None = None
+    """The number of znodes, counted together with `ephemerals`."""
 
 
 class MemberReport(Struct, frozen=True):

@@ -106,12 +106,14 @@ def parse_mntr(text: str) -> Monitor | None:
         data_bytes=_whole(found.get("zk_approximate_data_size")),
         open_files=_whole(found.get("zk_open_file_descriptor_count")),
         quorum_size=_whole(found.get("zk_quorum_size")),
+        znodes=_whole(found.get("zk_znode_count")),
     )
     return Monitor(mode, parse_version(found["zk_version"]), detail)
 
 
 _OF_ALL = (
     "peer_state",
+    "znode_count",
     "watch_count",
     "ephemerals_count",
     "approximate_data_size",

@@ -25,6 +25,7 @@ from zktui.headless import explain
 from zktui.headless import plan as plans
 from zktui.headless.console import interactive, interrupts, read_line
 from zktui.headless.output import say, say_json, warn
+from zktui.headless.prompts import prompt_operator
 from zktui.headless.status import nothing_found, settle
 from zktui.maintenance.desk import Desk
 from zktui.maintenance.facts.selection import NEVER_GOES
@@ -36,7 +37,6 @@ from zktui.maintenance.model.run import (
     Event,
     Hold,
     HoldKind,
-    NodeStep,
     Options,
     Plan,
     Run,
@@ -113,7 +113,7 @@ async def leave(desk: Desk, run: Run) -> int:
 def go_or_no_go(plan: Plan) -> int:
     """0 go; 4 when all that says stop is a missing permission; 3 for every other no-go."""
     if plan.go:
-        return EXIT_BLOCKED if plan.would_wait or plan.unacknowledged else EXIT_DONE
+        return EXIT_BLOCKED if plan.closed_gate or plan.unacknowledged else EXIT_DONE
     return EXIT_FORBIDDEN if all(stop.code == "permission" for stop in plan.stops) else EXIT_BLOCKED
 
 
@@ -181,13 +181,12 @@ class _Attendant:
         with interrupts(self._interrupted):
             driving = asyncio.ensure_future(self._engine.drive())
             watching = asyncio.create_task(self._watch())
-            asking = asyncio.create_task(self._ask()) if interactive() else None
+            asking = asyncio.create_task(prompt_operator(self._engine))
             leaving = asyncio.create_task(self._gone.wait())
             # The run itself is never cancelled: a change on its way must be awaited and told.
             await asyncio.wait({driving, leaving}, return_when=asyncio.FIRST_COMPLETED)
             for task in (watching, asking, leaving):
-                if task is not None:
-                    task.cancel()
+                task.cancel()
         self._print_new()
         run = self._engine.run
         if not run.status.ended:
@@ -234,20 +233,6 @@ class _Attendant:
             news = True
         return news
 
-    async def _ask(self) -> None:
-        """In Hold, Enter uncordons; it says so once for each node."""
-        asked = ""
-        async with self._engine.changes() as changed:
-            while True:
-                node = self._engine.run.node
-                if node is not None and node.step is NodeStep.HOLD and node.name != asked:
-                    asked = node.name
-                    say(f"\n{printable(node.name)} is drained and yours. Press Enter to uncordon it: ")
-                    if await read_line() is not None:
-                        self._engine.command(Command(CommandKind.UNCORDON))
-                await changed.wait()
-                changed.clear()
-
     def _interrupted(self, number: signal.Signals) -> None:
         self._interrupts += 1
         if self._interrupts == 1:
@@ -263,7 +248,7 @@ def exit_code(run: Run, *, interrupted: bool = False) -> int:
         return EXIT_DONE
     if interrupted:
         return EXIT_INTERRUPTED
-    if run.gates and not all(gate.open for gate in run.gates):
+    if run.awaiting_node or any(not gate.open for gate in run.gates):
         return EXIT_BLOCKED
     return EXIT_FAILED
 

@@ -43,8 +43,8 @@ def verdict(plan: Plan) -> str:
     if plan.unacknowledged:
         codes = " ".join(f"--acknowledge {finding.code}" for finding in plan.unacknowledged)
         return f"no-go until this is accepted: {codes}"
-    if plan.would_wait:
-        return "no-go now: a run would wait before its first eviction until the others serve"
+    if plan.closed_gate is not None:
+        return "no-go now: a run would wait before its first eviction"
     return "go: nothing in the review says stop"
 
 
@@ -115,7 +115,7 @@ def document(plan: Plan) -> Document:
     return {
         "apiVersion": "zktui/v1",
         "kind": "Plan",
-        "go": plan.go and not plan.would_wait and not plan.unacknowledged,
+        "go": plan.go and plan.closed_gate is None and not plan.unacknowledged,
         "evictions": plan.evictions,
         "elections": plan.elections,
         "reasons": list(plan.reasons),

@@ -79,16 +79,22 @@ def test_nowhere_to_land_is_a_warning() -> None:
     assert "nowhere to land" in order.evidence[1].text
 
 
-def test_a_voter_that_is_away_keeps_a_run_waiting() -> None:
+def test_a_voter_that_is_down_can_be_drained_first() -> None:
     table = world()
-    start, order = judged(table, mode(table, "zk-1", Mode.LOOKING))
-    assert start.result is Result.FAIL
-    assert order.result is Result.WARN
-    assert order.evidence[0].text.startswith("none now; once it could start, node-2 first")
+    start, order = judged(table, mode(table, "zk-2", Mode.LOOKING))
+    assert (start.result, order.result) == (Result.WARN, Result.PASS)
+    assert [e.text for e in start.evidence] == ["default/zk: 2 of 3 voters serve (can lose none) → the others serve"]
+    assert order.evidence[0].text.startswith("node-3 first")
+
+
+def test_a_voter_that_is_down_on_another_node_keeps_a_run_waiting() -> None:
+    table = world()
+    table.named("zk-2").node = "node-4"
+    start, order = judged(table, mode(table, "zk-2", Mode.LOOKING))
+    assert (start.result, order.result) == (Result.FAIL, Result.WARN)
+    assert order.evidence[0].text.startswith("none now; once it could start, ")
     assert "2 of 3 voters serve (can lose none) → the others serve" in start.evidence[0].text
     assert "What would unblock it: the others serve" in start.advice
-    assert len(start.evidence) == 1, "the first node is that of the member that is away: its own gates are open"
-    start, _ = judged(table, mode(table, "zk-2", Mode.LOOKING))
     gate = start.evidence[1]
     assert (gate.member, gate.result) == ("zk-1", Result.WARN)
     assert gate.text.startswith("its gate quorum is closed: 1 of 3 serve without zk-1")

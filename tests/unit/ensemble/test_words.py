@@ -110,7 +110,13 @@ def test_mntr_with_floats_and_of_a_follower() -> None:
     follower = parse_mntr(reply("mntr-3.9.4-follower"))
     assert follower is not None
     assert follower.detail == MemberDetail(
-        peer_state="following - broadcast", watches=0, ephemerals=0, data_bytes=218, open_files=41, quorum_size=3
+        peer_state="following - broadcast",
+        watches=0,
+        ephemerals=0,
+        data_bytes=218,
+        open_files=41,
+        quorum_size=3,
+        znodes=5,
     )
 
 

@@ -167,6 +167,7 @@ def test_exit_codes_of_a_run(ended: Run, interrupted: bool, code: int) -> None:
 STOP = Finding(Level.STOP, "no quorum", "bring it back", "no-quorum")
 DENIED = Finding(Level.STOP, "not permitted: patch nodes", "", "permission")
 DEGRADED = Finding(Level.WARN, "2 of 3 voters serve", "", "degraded")
+CLOSED = Finding(Level.WARN, "The run would wait before evicting zk-1", "", "gate-closed")
 
 
 @pytest.mark.parametrize(
@@ -176,7 +177,8 @@ DEGRADED = Finding(Level.WARN, "2 of 3 voters serve", "", "degraded")
         ((STOP,), 3, "no-go: 1 stop"),
         ((STOP, DENIED), 3, "no-go: 2 stops"),
         ((DENIED,), 4, "no-go: 1 stop"),
-        ((DEGRADED,), 3, "no-go now: a run would wait before its first eviction until the others serve"),
+        ((DEGRADED,), 0, "go: nothing in the review says stop"),
+        ((DEGRADED, CLOSED), 3, "no-go now: a run would wait before its first eviction"),
     ],
 )
 def test_go_or_no_go(findings: tuple[Finding, ...], code: int, last: str) -> None:

@@ -27,6 +27,8 @@ class SimNode:
     version: int = 1
     unschedulable: bool = False
     ready: bool = True
+    off_since: float = math.inf
+    """When it was switched off. Its kubelet stops renewing its Lease at once, while `ready` lags behind."""
     cordoned_by_engine: bool = False
     taints: tuple[Taint, ...] = ()
     annotations: dict[str, str] = field(default_factory=dict[str, str])
@@ -34,7 +36,7 @@ class SimNode:
     @property
     def open(self) -> bool:
         """Whether a new pod may be put here."""
-        return self.ready and not self.unschedulable and not self.taints
+        return self.ready and not self.unschedulable and all(t.effect == "PreferNoSchedule" for t in self.taints)
 
 
 @dataclass

@@ -101,7 +101,7 @@ class FakeCluster:
         return await self._give(lambda: tuple(self.world.pod(p) for p in self.world.pods.values() if p.node == node))
 
     async def budgets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[Budget, ...]]:
-        return await self._give(lambda: (self.world.budget(),))
+        return await self._give(self.world.budgets)
 
     async def statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
         return await self._give(self.world.statefulset)
@@ -110,10 +110,10 @@ class FakeCluster:
         return await self._give(lambda: (self.world.statefulset(),))
 
     async def claims(self, namespace: str) -> Reply[tuple[Claim, ...]]:
-        return await self._give(tuple[Claim, ...])
+        return await self._give(self.world.claims)
 
     async def volumes(self) -> Reply[tuple[Volume, ...]]:
-        return await self._give(tuple[Volume, ...])
+        return await self._give(self.world.volumes)
 
     async def attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
         return await self._give(tuple[AttachLimits, ...])
@@ -159,6 +159,8 @@ class FakeCluster:
     async def lease(self, namespace: str, name: str) -> Reply[Lease]:
         at = self.clock.now()
         await self.clock.sleep(self.delay)
+        if namespace == "kube-node-lease":
+            return self.world.node_lease(name)
         found = self.world.leases.get(namespace)
         return Answer(found, at) if found else Refused(404, "NotFound", "not found", at)
 

@@ -111,6 +111,8 @@ class Look:
             yield self._pods_on(name)
         for namespace in sorted(own | self.scope.namespaces):
             yield self._budgets(namespace)
+        if held := self.scope.node_lease:
+            yield Question("node lease", lambda: self.world.node_lease(held), self._set("node_lease"))
         if not self.scope.decide:
             return
         yield Question(

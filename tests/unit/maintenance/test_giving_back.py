@@ -29,8 +29,8 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.run.engine import Engine
 
 HELD = 14.0
-SOON = 4.0
-"""Seconds: two rounds of questions to silent members, and the lease."""
+SOON = 5.7
+"""Seconds: two rounds of questions to silent members, one more for the node's heartbeat, and the lease."""
 OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, HELD))
 
 

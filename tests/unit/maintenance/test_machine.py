@@ -585,22 +585,22 @@ def test_from_a_member_that_is_back_to_the_next_cordon_it_reads_once_more() -> N
 
 
 @pytest.mark.parametrize("age", [0.5, 1.7, 9.0])
-def test_a_node_that_is_given_back_waits_for_no_reading(age: float) -> None:
+def test_a_node_that_is_uncordoned_by_override_waits_for_no_reading(age: float) -> None:
     """From the key to the change there is the Lease's renewal alone: the node's version goes with the request."""
     readings: list[int] = []
 
     def when(s: Stage) -> None:
-        held = s.step is NodeStep.HOLD and s.state.busy is None and s.state.facts is not None
-        if held and not readings:
+        s.world.nodes["node-1"].off_since = 0.0
+        if s.state.run.awaiting_node and s.state.busy is None and not readings:
             assert s.state.facts is not None
             s.first.base += s.state.facts.at + age - s.first.clock  # so much later
             readings.append(s.readings)
-            s.order(CommandKind.UNCORDON)
+            s.order(CommandKind.UNCORDON, typed="node-1")
             assert isinstance(s.state.busy, UpdateLease)
         if isinstance(s.state.busy, CordonNode) and not s.state.busy.unschedulable and len(readings) == 1:
             readings.append(s.readings)
 
-    played = stage(("node-1",), when, replace(QUICK, hold=Hold(HoldKind.ASK))).play()
+    played = stage(("node-1",), when).play()
     assert played.state.run.status is RunStatus.DONE
     assert readings[1] == readings[0]
 

@@ -96,6 +96,9 @@ def test_a_node_that_dies_in_mid_drain_blocks_and_its_pods_are_let_go_by_the_typ
         assert pod is not None
         pod.gone_at = pod.up_at = float("inf")
 
+    def revive(s: Stage) -> None:
+        s.world.nodes["node-1"].ready = True
+
     def act(s: Stage) -> None:
         blocked = [
             g for g in s.state.run.blocked if g.action is not None and g.action.kind is ActionKind.OUT_OF_SERVICE
@@ -107,8 +110,10 @@ def test_a_node_that_dies_in_mid_drain_blocks_and_its_pods_are_let_go_by_the_typ
 
     granted = once(lambda s: s.said("evict zk-0: 201"), die)
     taken = once(lambda s: any("is not Ready" in g.evidence for g in s.state.run.blocked), act)
-    played = stage(("node-1",), both(granted, taken, resuming())).play()
+    back = once(lambda s: s.said("Waiting for node-1 to become Ready"), revive)
+    played = stage(("node-1",), both(granted, taken, back, resuming())).play()
     assert played.state.run.status is RunStatus.DONE, played.state.run.message
+    assert not played.world.nodes["node-1"].taints, "the node is back in service, although its hold was over"
     assert played.said("act       taint node-1 with node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
     assert not played.said("pause     node-1 carries the taint"), "what we have done ourselves is no stranger's doing"
 

@@ -61,6 +61,8 @@ class World(Controllers):
     web_kind: str = "ReplicaSet"
     scratch: bool = False
     """The members' dataDir is an emptyDir."""
+    heartbeat: float = 0.01
+    """Seconds between two renewals of a kubelet's Lease."""
     beside: World | None = None
     """The cluster that this ensemble lives in, if it is not the first one there: nodes, pods and leases are its own."""
     ticked: float = 0.0
@@ -246,6 +248,12 @@ class World(Controllers):
         kept = replace(lease, uid=uid, resource_version=version)
         self.leases[lease.namespace] = kept
         return Answer(kept, self.now)
+
+    def node_lease(self, name: str) -> Reply[Lease]:
+        if name not in self.nodes:
+            return Refused(404, "NotFound", "not found", self.now)
+        renewals = int(min(self.now, self.nodes[name].off_since) / self.heartbeat)
+        return Answer(Lease("kube-node-lease", name, resource_version=str(renewals)), self.now)
 
     def lose_node(self, name: str, *, replaced: bool) -> None:
         """Its object is deleted, and its pods with it; `replaced`: another one registers under its name."""

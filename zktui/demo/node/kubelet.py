@@ -6,7 +6,7 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator, Callable
 
-from zktui.demo.node import commands
+from zktui.demo.node import commands, container_paths
 from zktui.demo.node.container_runner import ContainerRunner, Host
 from zktui.demo.node.network import own_name
 from zktui.demo.node.own_config import served_by
@@ -206,7 +206,7 @@ class Kubelet:
             running = self._running(namespace, pod, "")
         except ApiError as why:
             raise ConnectionRefusedError(why.message) from why
-        return await asyncio.open_connection(running.ip, port)
+        return await container_paths.open_connection(running, port)
 
     def container(self, namespace: str, pod: str) -> commands.Container:
         """The pod's ZooKeeper server, else its first container, to be broken; ApiError when it does not run."""

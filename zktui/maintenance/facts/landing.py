@@ -69,7 +69,7 @@ def _unfit(company: Company, node: Node, terrain: Terrain) -> str:
     pod = company.pod
     return (
         state(pod, node, terrain)
-        or taints(pod, node, terrain)
+        or taints(pod, node)
         or selected(pod, node)
         or company.objection(node)
         or stored(pod, node, terrain)

@@ -28,12 +28,12 @@ def _cordon_keeps_away(pod: Pod, node: Node, terrain: Terrain) -> bool:
     return terrain.cordoned(node) and not any(t.tolerates(UNSCHEDULABLE) for t in pod.spec.tolerations)
 
 
-def taints(pod: Pod, node: Node, terrain: Terrain) -> str:
+def taints(pod: Pod, node: Node) -> str:
     for taint in node.taints:
         if taint.effect not in ("NoSchedule", "NoExecute"):
             continue
-        if taint.key == UNSCHEDULABLE.key and (node.unschedulable or node.name in terrain.uncordoned):
-            continue  # the cordon itself, judged by `state`
+        if taint.key == UNSCHEDULABLE.key:
+            continue  # It follows the cordon, which `state` checks, and outlasts an uncordon only for a moment.
         if not any(toleration.tolerates(taint) for toleration in pod.spec.tolerations):
             return f"taint {taint.key} is not tolerated"
     return ""
@@ -61,7 +61,7 @@ def is_domain(pod: Pod, node: Node, terrain: Terrain, *, honours_affinity: bool,
     """Whether a topology spread counts the node at all, by its two policies."""
     if honours_affinity and selected(pod, node):
         return False
-    return not honours_taints or not (_cordon_keeps_away(pod, node, terrain) or taints(pod, node, terrain))
+    return not honours_taints or not (_cordon_keeps_away(pod, node, terrain) or taints(pod, node))
 
 
 def stored(pod: Pod, node: Node, terrain: Terrain) -> str:

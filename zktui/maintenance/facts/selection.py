@@ -23,6 +23,7 @@ from zktui.maintenance.model.selectors import parse_selector
 
 _DAEMONSET_GROUP = "apps/v1"
 _FINISHED = ("Succeeded", "Failed")
+BUDGET_WAITS = "budget-waits"
 NEVER_GOES = "budget-never"
 """Accepts that a run waits for a pod whose budget can never allow its eviction. `--yes` says so, too."""
 
@@ -189,7 +190,7 @@ def _with_its_budget(pod: Pod, verdict: PodVerdict, facts: Facts, options: Optio
     if verdict.verdict is not Verdict.EVICT or judged.allowance not in (Allowance.NO, Allowance.STALE):
         return verdict
     text = f"{judged.why}: the members of its node wait until it can be evicted"
-    closed = Finding(Level.WARN, text, "its budget allows a disruption", "budget-waits")
+    closed = Finding(Level.WARN, text, "its budget allows a disruption", BUDGET_WAITS)
     budget = judged.budget
     never = budget is not None and budget.is_current and 0 < budget.expected <= budget.desired
     if budget is not None and never and options.timeout <= 0:

@@ -245,6 +245,8 @@ async def _objects(cluster: Cluster, scope: Scope, facts: Facts, plain: asyncio.
     if room is not None:
         seen = room.result()
         facts = replace(facts, on_node=seen.on_node, labelled=seen.labelled, attach=seen.attach)
+    if scope.everywhere and scope.select:
+        facts = await _room_for_others(cluster, scope, facts)
     if allowed is not None:
         facts = replace(facts, permissions=allowed.result())
     return facts
@@ -290,6 +292,24 @@ async def _room(cluster: Cluster, scope: Scope, facts: Facts, begun: _Begun) -> 
     leaving = {n: [p for e in scope.ensembles for p in facts.members_pods(e) if p.node == n] for n in scope.nodes}
     rooms = Rooms(cluster, leaving, begun.on_node, scope.hopeful, everywhere=scope.everywhere)
     return await look_for_room(rooms, replace(facts, labelled=known))
+
+
+async def _room_for_others(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
+    """Look for room for other pods that share a node and a PDB, because their drain can deadlock."""
+    leaving: dict[str, list[Pod]] = {}
+    for node in scope.nodes:
+        pods = facts.on_node[node].value or ()
+        for budget in (budget for listed in facts.budgets.values() for budget in listed.value or ()):
+            covered = [pod for pod in pods if budget.covers(pod)]
+            others = [pod for pod in covered if not any(ensemble.owns(pod) for ensemble in scope.ensembles)]
+            if others and len(covered) > 1:
+                leaving.setdefault(node, []).extend(others)
+    if not leaving:
+        return facts
+    namespaces = {pod.namespace for pods in leaving.values() for pod in pods if pod.spec.claims} - facts.claims.keys()
+    claims = await _keyed({n: _read(cluster.claims(n), f"claims of {n}") for n in sorted(namespaces)})
+    facts = replace(facts, claims={**facts.claims, **claims})
+    return await look_for_room(Rooms(cluster, leaving, {}, everywhere=True), facts)
 
 
 async def _sorting(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import replace
 
-from zktui.core.kube import Node
+from zktui.core.kube import Node, Taint
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.record.state import Reason, Turn
 
+KURED_TAINT = "weave.works/kured-node-reboot"
 DISRUPTION_TAINTS = frozenset(
     {
         "ToBeDeletedByClusterAutoscaler",
@@ -21,14 +21,19 @@ DISRUPTION_TAINTS = frozenset(
         "cloud.google.com/impending-node-termination",
         "aws-node-termination-handler/spot-itn",
         "aws-node-termination-handler/scheduled-maintenance",
-        "weave.works/kured-node-reboot",
+        KURED_TAINT,
     }
 )
 """Taint keys by which other programs announce that they take a node away."""
 
 
-CANDIDATE_TAINTS = frozenset({"DeletionCandidateOfClusterAutoscaler"})
-"""Taint keys by which they announce that they may do so later: it is told, and pauses nobody."""
+def _describe_notice(taint: Taint) -> str:
+    """Describe a taint that only announces a possible later disruption, and so never pauses a run. Else return ""."""
+    if taint.key == "DeletionCandidateOfClusterAutoscaler":
+        return "an autoscaler may remove it"
+    if taint.key == KURED_TAINT and taint.effect == "PreferNoSchedule":
+        return "kured is waiting to reboot it"
+    return ""
 
 
 def candidates(facts: Facts, nodes: Iterable[str]) -> tuple[Reason, ...]:
@@ -36,10 +41,10 @@ def candidates(facts: Facts, nodes: Iterable[str]) -> tuple[Reason, ...]:
     found: list[Reason] = []
     for name in sorted(set(nodes)):
         node = _node(facts, name)
-        keys = sorted({t.key for t in node.taints} & CANDIDATE_TAINTS) if node is not None else []
-        for key in keys:
-            mark = tainted(name, key)
-            found.append(replace(mark, text=f"{mark.text}: an autoscaler may remove it"))
+        for taint in node.taints if node is not None else ():
+            if notice := _describe_notice(taint):
+                code = "kured" if taint.key == KURED_TAINT else "candidate"
+                found.append(Reason(code, name, f"{tainted(name, taint.key).text}: {notice}"))
     return tuple(found)
 
 
@@ -54,7 +59,8 @@ def strangers(facts: Facts, ensemble: Ensemble, evicted: frozenset[str]) -> tupl
     homes = {pod.node for pod in pods if pod.node} | set(facts.node)
     for name in sorted(homes):
         node = _node(facts, name)
-        keys = sorted({t.key for t in node.taints} & DISRUPTION_TAINTS) if node is not None else []
+        taints = node.taints if node is not None else ()
+        keys = sorted({taint.key for taint in taints if not _describe_notice(taint)} & DISRUPTION_TAINTS)
         if keys:
             found.append(tainted(name, keys[0]))
     return tuple(found)

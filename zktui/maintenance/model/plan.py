@@ -13,6 +13,9 @@ from zktui.core.kube import PodKey
 from zktui.core.zookeeper import EnsembleKey, Mode
 from zktui.maintenance.model.options import Options
 
+GATE_CLOSED = "gate-closed"
+"""The code of the finding that a run would wait before it evicts its first member."""
+
 
 class Level(enum.StrEnum):
     INFO = "info"
@@ -188,7 +191,7 @@ class PlanStep(Struct, frozen=True):
     allowed_after: int | None = None
     """disruptionsAllowed right before and after; None when no budget covers the pod, or the step moves none."""
     serving: int | None = None
-    """Voters of the ensemble that serve after it; None for pods that are no members and for steps that move none."""
+    """Voters of the ensemble that serve after it; None if that is unknown, or if the step moves no member."""
     majority: int | None = None
     """How many of such voters as these have to serve."""
     waits: bool = False
@@ -262,9 +265,9 @@ class Plan(Struct, frozen=True):
         return tuple(finding for finding in self.every_finding() if finding.level is Level.STOP)
 
     @property
-    def would_wait(self) -> bool:
-        """A run could begin, and would stand before its first gate until something else has changed."""
-        return any(finding.code == "degraded" for finding in self.findings)
+    def closed_gate(self) -> Finding | None:
+        """Why a run could begin but would evict no member until something changes."""
+        return next((finding for finding in self.findings if finding.code == GATE_CLOSED), None)
 
     def every_finding(self) -> tuple[Finding, ...]:
         found = list(self.findings)

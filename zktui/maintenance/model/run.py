@@ -12,6 +12,7 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
+from zktui.core.data_watermark import Watermark
 from zktui.core.kube import PodKey
 from zktui.core.zookeeper import EnsembleKey
 from zktui.maintenance.model.lineage import Lineage
@@ -204,6 +205,8 @@ class PodRun(Struct, frozen=True):
     """Only of a member whose successor has another name: what that is known by."""
     cause: str = ""
     """This says why its replacement does not come back, if that is known. `note` includes it."""
+    watermark: Watermark | None = None
+    """Set for a member with the only copy of the data, until its replacement has been compared with it."""
 
 
 class NodeRun(Struct, frozen=True):
@@ -245,6 +248,8 @@ class Run(Struct, frozen=True):
     """Since when fewer than all voters serve because of this run; None while they all do."""
     spare: int | None = None
     """How many more voters may be lost before quorum is; below 0 when there is none, None when it is not known."""
+    awaiting_node: str = ""
+    """Why the current node cannot be uncordoned yet after its hold, as a sentence. Empty if nothing is awaited."""
 
     @property
     def node(self) -> NodeRun | None:
@@ -274,7 +279,7 @@ class CommandKind(enum.StrEnum):
     RESUME = "resume"
     ABORT = "abort"
     UNCORDON = "uncordon"
-    """The operator is done with the node in Hold."""
+    """End the current node's hold. After the hold, with the node's typed name: skip the heartbeat check."""
     OVERRIDE = "override"
     SKIP = "skip"
     """Leave the node at work as it is now. One that was not begun is passed over; on one that we cordoned nothing more
@@ -286,7 +291,7 @@ class CommandKind(enum.StrEnum):
 
 
 class Command(Struct, frozen=True):
-    """What the operator tells a run. `gate` and `typed` (the pod's name) only for OVERRIDE."""
+    """What the operator tells a run. `gate` is only for OVERRIDE; `typed` is the confirmation."""
 
     kind: CommandKind
     gate: GateName | None = None

@@ -35,9 +35,12 @@ def order_of(facts: Facts, names: Sequence[str], ensembles: Sequence[Ensemble]) 
     now = max((r.at for r in facts.reports.values()), default=facts.at)
     odd = {m.pod.uid: m for e in ensembles if (m := facts.odd_leader(e, now)) is not None}
     early = {name for name in names if any(p.uid in odd for p in members[name])}
+    down = {m.pod.uid for e in ensembles for m in facts.members(e) if not m.report.has_serving_role}
+    # No other member may go while one is down, so its own node comes first.
+    sick = {name for name in names if not led[name] and any(p.uid in down for p in members[name])}
 
     def usual(name: str) -> tuple[object, ...]:
-        return bool(members[name]), name not in early, led[name], len(members[name]), natural(name)
+        return bool(members[name]), name not in sick, name not in early, led[name], len(members[name]), natural(name)
 
     base = sorted(names, key=usual)
     empty = [name for name in base if not members[name]]
@@ -45,14 +48,17 @@ def order_of(facts: Facts, names: Sequence[str], ensembles: Sequence[Ensemble]) 
     best = tuple(rest)
     if 1 < len(rest) <= MOST_TRIED and leaders:
 
-        def costs(tried: tuple[str, ...]) -> tuple[int, int]:
-            return sum(tried.index(name) for name in early), _elections_if(facts, ensembles, tried, members, leaders)
+        def costs(tried: tuple[str, ...]) -> tuple[int, int, int]:
+            elections = _elections_if(facts, ensembles, tried, members, leaders)
+            return sum(map(tried.index, sick)), sum(map(tried.index, early)), elections
 
         best = min(permutations(rest), key=costs)
     reasons: list[str] = []
     if empty and rest:
         reasons.append(f"{', '.join(empty)} first: no member is there, so the next ones can move to it for good")
     order = (*empty, *best)
+    if sick and len(sick) < len(rest):
+        reasons.append(f"{', '.join(name for name in order if name in sick)} first: a member there is already down")
     for name in (name for name in order if name in early):
         who = ", ".join(p.name for p in members[name] if p.uid in odd)
         why = "its count of the voters keeps the others from going, and its own move ends that"

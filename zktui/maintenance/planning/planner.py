@@ -33,6 +33,7 @@ from zktui.maintenance.model.run import (
     PodVerdict,
     Verdict,
 )
+from zktui.maintenance.planning.deadlock import find_deadlocks
 from zktui.maintenance.planning.ordering import Order, elections_of, order_of
 from zktui.maintenance.planning.review import (
     CLIENT_GAP,
@@ -44,6 +45,7 @@ from zktui.maintenance.planning.review import (
     shortest_timeout,
 )
 from zktui.maintenance.planning.simulation import Move, Simulation, Visit
+from zktui.maintenance.planning.verdict import find_closed_gate
 from zktui.maintenance.record.annotations import run_of
 
 
@@ -79,7 +81,7 @@ def plan(facts: Facts, names: Sequence[str], options: Options, wall: float, ense
         findings.append(Finding(Level.WARN, text, "one more node that is not drained", "moves-twice"))
     moves = [e for e in mine if any(m.ensemble == e.key for node in nodes for m in node.members)]
     findings += [finding for ensemble in moves for finding in session_findings(facts, ensemble)]
-    return Plan(
+    result = Plan(
         tuple(e.key for e in mine),
         nodes,
         options,
@@ -93,6 +95,8 @@ def plan(facts: Facts, names: Sequence[str], options: Options, wall: float, ense
         CLIENT_GAP if moves else 0.0,
         min((shortest_timeout(facts, e)[0] for e in moves), default=None),
     )
+    closed = find_closed_gate(facts, nodes, mine, options) if result.go else None
+    return result if closed is None else replace(result, findings=(*result.findings, closed))
 
 
 def _general(names: Sequence[str], ensembles: Sequence[Ensemble], options: Options) -> Iterable[Finding]:
@@ -165,6 +169,7 @@ class _Review:
         others = tuple(verdict for _, verdict in self.chosen[name].others)
         members = tuple(self._planned(name, move) for move in visit.moves)
         findings = (*self._node_findings(name, node, others), *_ahead(visit), *self._two_waiting(name, members))
+        findings += tuple(find_deadlocks(self.facts, name, self.chosen[name], self.options))
         return NodePlan(
             name,
             node.uid if node is not None else "",

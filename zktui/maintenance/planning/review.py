@@ -45,9 +45,11 @@ def ensemble_findings(facts: Facts, ensemble: Ensemble, options: Options, *, mov
     for reason in strangers(facts, ensemble, frozenset()):
         yield Finding(Level.WARN, f"{name}: {reason.text}", "wait until it is over", "stranger")
     for reason in candidates(facts, (pod.node for pod in pods)):
-        yield Finding(
-            Level.INFO, f"{name}: {reason.text}", "--keep-node while it is held", "candidate", needs=Needs.OPTION
-        )
+        if reason.code == "candidate":
+            remedy = "--keep-node while it is held"
+            yield Finding(Level.INFO, f"{name}: {reason.text}", remedy, reason.code, needs=Needs.OPTION)
+        else:
+            yield Finding(Level.INFO, f"{name}: {reason.text}", code=reason.code)
     lease = facts.leases.get(ensemble.namespace)
     if lease is not None and lease.value is not None and lease.value.holder:
         text = f"{lease.value.holder} holds the lease {ensemble.namespace}/{lease.value.name}"

@@ -223,7 +223,8 @@ class Simulation:
         if ensemble is not None:
             config = self.facts.config(ensemble)
             weighed = config is not None and config.hierarchical
-            serving = len(self._serving[ensemble.key])
+            is_known = config is not None and all(m.role is not Mode.UNKNOWN for m in self._voters(ensemble))
+            serving = len(self._serving[ensemble.key]) if is_known else None
             need = self._need(ensemble)
         key = ensemble.key if ensemble is not None else None
         self.steps.append(

@@ -13,6 +13,7 @@ from typing import Any, get_type_hints
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core.data_watermark import Watermark
 from zktui.core.kube import Lease, PodKey
 from zktui.core.zookeeper import EnsembleKey
 from zktui.maintenance.model.lineage import Lineage
@@ -125,13 +126,13 @@ def _node(state: State, node: NodeRun, *, lasting: bool) -> JsonValue:
         found["stopped"] = node.took[-1][0].value
     if node.note and not lasting:
         found["note"] = node.note
-    pods: list[JsonValue] = [_pod(state, pod) for pod in _worth(node)]
+    pods: list[JsonValue] = [_pod(state, pod, lasting=lasting) for pod in _worth(node)]
     if pods:
         found["pods"] = pods
     return found
 
 
-def _pod(state: State, pod: PodRun) -> JsonValue:
+def _pod(state: State, pod: PodRun, *, lasting: bool) -> JsonValue:
     found: dict[str, JsonValue] = {"ns": pod.pod.namespace, "pod": pod.pod.name, "uid": pod.pod.uid}
     # A gate is judged by what is read, every time again.
     found["step"] = (PodStep.PENDING if pod.step is PodStep.GATE else pod.step).value
@@ -146,6 +147,8 @@ def _pod(state: State, pod: PodRun) -> JsonValue:
         found["server"] = _lineage(pod.lineage)
     if pod.line is not None:
         found["line"] = _lineage(pod.line)
+    if pod.watermark is not None and not lasting:
+        found["zxid"], found["znodes"] = pod.watermark.zxid, pod.watermark.znodes
     return found
 
 
@@ -276,7 +279,13 @@ def _read_pod(found: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) -> Pod
         successor_node=_text(found.get("on", "")),
         lineage=_read_lineage(found["server"]) if "server" in found else None,
         line=_read_lineage(found["line"]) if "line" in found else None,
+        watermark=_read_watermark(found) if "zxid" in found else None,
     )
+
+
+def _read_watermark(pod: Mapping[str, Any]) -> Watermark:
+    znodes = pod.get("znodes")
+    return Watermark(_whole(pod["zxid"]), _whole(znodes) if znodes is not None else None)
 
 
 def _read_lineage(found: Mapping[str, Any]) -> Lineage:

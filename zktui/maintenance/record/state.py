@@ -77,6 +77,19 @@ class Good(Struct, frozen=True):
     """It was also Ready then."""
 
 
+class Heartbeat(Struct, frozen=True):
+    """What has been observed of the kubelet's Lease of a node that was held."""
+
+    node: str = ""
+    existed: bool = False
+    baseline: str | None = None
+    """The first resourceVersion read after the hold. Empty if the Lease had been deleted."""
+    renewed: bool = False
+    unavailable: bool = False
+    """The Lease cannot be read or never existed."""
+    overridden: bool = False
+
+
 @dataclass(frozen=True, slots=True)
 class Reason:
     """Something for which a run pauses once, or which it mentions once. Two are the same whatever their words say."""
@@ -159,6 +172,7 @@ class State(Struct, frozen=True):
     """What the operator has asked for among the offers, with what was typed; prepared from the next reading."""
     acting: tuple[Mend, ...] = ()
     """What is left to do of it, in its order."""
+    heartbeat: Heartbeat = Heartbeat()
     cordon_tries: int = 0
     cordon_at: float = float("-inf")
     """No cordon or uncordon is sent before this moment: the last one was refused."""

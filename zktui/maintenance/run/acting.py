@@ -20,7 +20,7 @@ from zktui.maintenance.record.holder import Holder
 from zktui.maintenance.record.journal import Journal
 from zktui.maintenance.record.lease import Work, new_number, signed
 from zktui.maintenance.record.service import to_put_back
-from zktui.maintenance.record.state import State, Turn, node_seen
+from zktui.maintenance.record.state import Reason, State, Turn, node_seen
 from zktui.maintenance.run import claim
 from zktui.maintenance.run.monitor import MemberMonitor
 
@@ -68,13 +68,17 @@ def obey(turn: Turn, command: Command) -> None:
 def _comes_back(turn: Turn) -> Action | None:
     """A node that this run took out of service, that is Ready again, and that is given back by itself after a while.
 
-    Where the operator gives it back, that is asked for with the key.
+    Where the operator gives it back, that is asked for with the key. If the node only returns after its hold, it is
+    asked for once.
     """
     node = turn.run.node
-    if node is None or node.step is not NodeStep.HOLD or turn.run.plan.options.hold.kind is not HoldKind.SECONDS:
+    seen = node_seen(turn.facts, node.name) if node is not None else None
+    action = to_put_back(seen, turn.run.id) if seen is not None and seen.ready is True else None
+    if node is None or action is None:
         return None
-    seen = node_seen(turn.facts, node.name)
-    return to_put_back(seen, turn.run.id) if seen is not None and seen.ready is True else None
+    if turn.run.awaiting_node:
+        return action if turn.first_time(Reason("in-service", node.name, action.text)) else None
+    return action if node.step is NodeStep.HOLD and turn.run.plan.options.hold.kind is HoldKind.SECONDS else None
 
 
 def go_on(turn: Turn, *, claimed: bool) -> bool:

@@ -6,7 +6,7 @@ from zktui.maintenance.model.run import Command, CommandKind, NodeRun, NodeStep,
 from zktui.maintenance.record.effects import Survey
 from zktui.maintenance.record.service import to_put_back
 from zktui.maintenance.record.state import Turn, node_seen
-from zktui.maintenance.run import acting, pods
+from zktui.maintenance.run import acting, heartbeat, pods
 
 
 def obey(turn: Turn, command: Command) -> None:
@@ -85,6 +85,8 @@ def _uncordon(turn: Turn, command: Command) -> None:
             back = to_put_back(seen, turn.run.id)
             if back is not None:
                 turn.set(asked=(back, back.typed))
+        elif turn.run.awaiting_node and command.typed == node.name:
+            heartbeat.override_heartbeat(turn)
         elif not node.step.giving_back:
             turn.set_run(message=f"{node.name} is not held yet: it is uncordoned once it is drained")
     elif command.node in turn.run.cordoned:

@@ -41,7 +41,9 @@ from zktui.maintenance.record.state import State, Turn, node_seen
 from zktui.maintenance.run import acting, claim, nodes, pods, promise, unguarded
 from zktui.maintenance.run.causes import quote_causes
 from zktui.maintenance.run.commands import obey, pass_over
+from zktui.maintenance.run.data_check import check_data
 from zktui.maintenance.run.ending import close, end, left_behind, on_released, wind_up
+from zktui.maintenance.run.heartbeat import find_node_to_watch, watch_heartbeat
 from zktui.maintenance.run.observe import behind, observe
 from zktui.maintenance.run.pacing import pace
 
@@ -81,6 +83,8 @@ def _take(turn: Turn, event: Input) -> None:
             turn.set(busy=None, facts=facts, scope=_asked(turn.state.busy))
             if not turn.state.started_wall and turn.run.started_at is not None:
                 turn.set(started_wall=turn.state.wall_of(turn.run.started_at))
+            check_data(turn)
+            watch_heartbeat(turn)
             observe(turn)
             quote_causes(turn, event.causes)
             _proceed(turn)
@@ -177,6 +181,8 @@ def _scope(turn: Turn) -> Scope:
         leaders=frozenset(leader.uid for leader in state.leaders.values()),
         proven=frozenset(state.good),
         sync=behind(turn) if state.facts is not None else frozenset(),
+        count_znodes=node is not None and any(pod.watermark is not None for pod in node.pods),
+        node_lease=find_node_to_watch(state),
     )
     return unguarded.widened(state, scope)
 
@@ -264,7 +270,7 @@ def _stranger(turn: Turn) -> bool:
     theirs = [reason for e in turn.state.ensembles for reason in strangers(turn.facts, e, turn.state.evicted)]
     for reason in (*theirs, *foreign_drains(turn)):
         if turn.first_time(reason):
-            nodes.pause(turn, reason.text)
+            nodes.pause(turn, reason.text, "Resume when that disruption is over")
             return True
     return False
 

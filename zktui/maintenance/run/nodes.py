@@ -25,7 +25,7 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.record.annotations import Annotations, on_cordon, on_uncordon, run_of
 from zktui.maintenance.record.effects import AnnotateNode, CordonNode
 from zktui.maintenance.record.state import Turn, gone_words, node_seen, pod_seen, vanished
-from zktui.maintenance.run import claim, cordoning, pods, promise, unguarded
+from zktui.maintenance.run import claim, cordoning, heartbeat, pods, promise, unguarded
 from zktui.maintenance.run.ending import fail
 from zktui.maintenance.run.listing import Listing, list_pods
 
@@ -85,7 +85,7 @@ def _asks_again(turn: Turn) -> bool:
     if promise.ACCEPTED in turn.run.plan.options.acknowledged:
         turn.say("note", f"{reason.text}: accepted beforehand")
         return False
-    pause(turn, f"{reason.text}: resume to accept that")
+    pause(turn, reason.text, "Resume to accept that")
     return True
 
 
@@ -131,7 +131,7 @@ def _listed(turn: Turn) -> bool:
         if found.final:
             fail(turn, found.problem)
         elif found.refused and turn.run.status is RunStatus.RUNNING:
-            pause(turn, found.problem)
+            pause(turn, found.problem, "Move or delete that pod, then resume")
         else:
             _unread(turn, found.problem)
         return False
@@ -271,7 +271,7 @@ def _drain(turn: Turn) -> None:
     seen = read.value
     if seen is not None and not seen.unschedulable and seen.uid == node.uid:
         turn.step_node(NodeStep.CLAIM)
-        pause(turn, f"someone uncordoned {node.name} while it was drained: resume to cordon it again")
+        pause(turn, f"someone uncordoned {node.name} while it was drained", "Resume to cordon it again")
         return
     if not turn.state.listed and not vanished(turn):
         if turn.state.scope is None or not turn.state.scope.select or not _listed(turn):
@@ -372,7 +372,9 @@ def _uncordon(turn: Turn) -> None:
         _after_uncordon(turn)
     elif read is None or read.value is None:
         turn.tell(f"{node.name} is to be uncordoned: {read.why if read is not None else 'it was not read yet'}")
-    elif not node.cordoned_by_us or not read.value.unschedulable or run_of(read.value) != turn.run.id:
+    elif not _stays_cordoned(turn, read.value) and heartbeat.wait_for_node(turn, read.value):
+        return
+    elif not read.value.unschedulable or _stays_cordoned(turn, read.value):
         _nothing_to_undo(turn, read.value)
     elif turn.now < turn.state.cordon_at:
         turn.tell(f"{node.name} could not be uncordoned: it is tried again soon")
@@ -382,6 +384,11 @@ def _uncordon(turn: Turn) -> None:
         turn.tell(f"uncordoning {node.name}")
         change = CordonNode(read.value, False, on_uncordon(read.value))
         turn.do(change, "uncordon", f"uncordon {node.name}")
+
+
+def _stays_cordoned(turn: Turn, node: Node) -> bool:
+    """Return whether the node's cordon is someone else's, so that this run leaves it in place."""
+    return node.unschedulable and not (turn.node.cordoned_by_us and run_of(node) == turn.run.id)
 
 
 def _nothing_to_undo(turn: Turn, seen: Node) -> None:
@@ -400,6 +407,7 @@ def _nothing_to_undo(turn: Turn, seen: Node) -> None:
 
 def _after_uncordon(turn: Turn) -> None:
     turn.set(cordon_tries=0, cordon_at=turn.now)
+    turn.set_run(awaiting_node="")
     turn.step_node(NodeStep.REJOIN)
     for pod in turn.node.pods:
         if unguarded.comes_back(pod):
@@ -456,8 +464,9 @@ def next_node(turn: Turn) -> None:
     turn.set(listed=False)
 
 
-def pause(turn: Turn, why: str) -> None:
-    """The run pauses by itself and says why; only the operator resumes it."""
+def pause(turn: Turn, reason: str, next_action: str) -> None:
+    """Pause the run until the operator resumes it, and say how to continue."""
+    why = f"{reason}. {next_action}"
     turn.say("pause", why)
     turn.set_run(status=RunStatus.PAUSED, message=f"Paused: {why}", why=why)
 

@@ -29,6 +29,15 @@ def uncordon(offer: Action, run: Run) -> Confirm:
     return Confirm(title, [*lines, _line(whose, Tone.WAITING)], "uncordon", word=offer.target, danger=True)
 
 
+def uncordon_anyway(node: str, run: Run) -> Confirm:
+    """Ask before skipping the heartbeat check of the node that was held."""
+    lines = [
+        _line(f"{run.awaiting_node}.", Tone.STRONG),
+        _line(f"! If {node} is down, the next member may be scheduled there and never start.", Tone.WAITING),
+    ]
+    return Confirm(f"Uncordon {node} anyway?", lines, "uncordon", word=node, danger=True)
+
+
 def abort(run: Run) -> Confirm:
     lines = [_line("No other change is sent. The request already sent will finish and be reported.")]
     if run.cordoned:

@@ -199,6 +199,17 @@ def holding(run: Run, now: float) -> list[Row]:
     return lines
 
 
+def awaiting_node(run: Run) -> list[Row]:
+    """Show why the node is still cordoned after its hold, and the key that overrides the check."""
+    return [
+        row([Piece(f" {WAIT} ", Tone.WAITING)], [Piece(f"{run.awaiting_node}.", Tone.STRONG)]),
+        row("   ", [Piece("A running kubelet sends a heartbeat every 10 s.", Tone.DIM)]),
+        BLANK,
+        row([Piece(" press"), *key(KEYS[ActionKind.OVERRIDE], "")], [Piece("to uncordon it without waiting")]),
+        BLANK,
+    ]
+
+
 def returned(run: Run) -> list[Row]:
     """Members of the node at work that are back."""
     lines: list[Row] = []
@@ -276,6 +287,8 @@ def middle(run: Run, now: float) -> tuple[str, list[Row]]:
         return title(run, now), [*head, *rows(run, now), *others(run)]
     if node is not None and node.step is NodeStep.HOLD:
         return f"{node.name} is yours", [*head, *holding(run, now)]
+    if node is not None and run.awaiting_node:
+        return f"Waiting for {node.name}", [*head, *awaiting_node(run), *returned(run)]
     moving = [pod for pod in (node.pods if node else ()) if pod.member and pod.step.maybe_away]
     lines = [*head, *working(run)]
     for pod in moving:

@@ -50,9 +50,9 @@ def answer(plan: Plan) -> Answer:
         return Answer(Light.WAITING, "!", "READ THIS", f"{first}.{more} Press k to continue anyway.")
     warnings = sum(finding.level is Level.WARN for _, finding in told(plan))
     cost = f"{count(plan.evictions, 'member eviction')} and {count(plan.elections, 'election')}.".capitalize()
-    if plan.would_wait:
-        why = next(sentence(who, finding) for who, finding in told(plan) if finding.code == "degraded").rstrip(".")
-        return Answer(Light.WAITING, "…", "NOT NOW", f"{why}. A run would wait before its first eviction.")
+    # A gate that only asks for a typed name is no obstacle here, because the wizard can ask.
+    if (closed := plan.closed_gate) is not None and not closed.needs.by_choice:
+        return Answer(Light.WAITING, "…", "NOT NOW", f"{sentence('', closed).rstrip('.')}.")
     if warnings:
         known = "thing" if warnings == 1 else "things"
         return Answer(Light.WAITING, "!", "READY", f"{cost} {warnings} {known} you should know first.")

@@ -241,7 +241,8 @@ class RunScreen(WizardScreen[None]):
                 offered = held or gates.uncordon_offered(run) is not None
                 return going and offered and run.status is not RunStatus.PAUSED
             case "override":
-                return going and gates.overridable(run) is not None
+                awaited = bool(run.awaiting_node) and run.status is not RunStatus.PAUSED
+                return going and (awaited or gates.overridable(run) is not None)
             case "act":
                 return going and gates.offered(run) is not None
             case "skip":
@@ -285,7 +286,10 @@ class RunScreen(WizardScreen[None]):
         """One gate, one step, by the pod's typed name; which gate is fixed when the question is asked."""
         run = self._engine.run
         gate, pod = gates.overridable(run), gates.gated(run)
-        if gate is not None and pod is not None:
+        if run.awaiting_node and run.node is not None:
+            name = run.node.name
+            self._ask(asking.uncordon_anyway(name, run), Command(CommandKind.UNCORDON, typed=name, node=name))
+        elif gate is not None and pod is not None:
             self._ask(asking.override(gate, pod), Command(CommandKind.OVERRIDE, gate.name, pod.pod.name))
 
     def _ask(self, question: Confirm, command: Command) -> None:

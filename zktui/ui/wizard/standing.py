@@ -128,6 +128,8 @@ def _going(run: Run, quorum: Quorum | None, now: float) -> Answer:
         return Answer(Light.BLOCKED, "■", "BLOCKED", f"{gate.name.value.capitalize()}: {gate.evidence}")
     if run.node is not None and run.node.step is NodeStep.HOLD:
         return _holding(run, quorum, now)
+    if run.awaiting_node:
+        return Answer(Light.WAITING, "…", "WAITING", f"{run.awaiting_node}.")
     if exposed := _exposed(run, now):
         return Answer(Light.WAITING, "…", "WAITING", exposed)
     asked = [pod.pod.name for pod in (run.node.pods if run.node else ()) if pod.member and pod.step is PodStep.EVICT]
