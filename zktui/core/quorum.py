@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from zktui.core.kube import Pod
 from zktui.core.leading import with_leader
+from zktui.core.separate_servers import describe_separate_servers
 from zktui.core.standalone import mark_standalone
 from zktui.core.text import listed
 from zktui.core.votes import fewest, in_words, left, majority, quorum
@@ -320,7 +321,9 @@ def _without_config(members: Sequence[Member], now: float) -> Quorum:
         return Quorum(Health.QUORUM, 1, 1, members[0].pod.name, _epoch(standalone[0].report.zxid))
     if members and all(heard(m.report, now) and not m.report.mode.serving for m in members):
         return Quorum(Health.NO_QUORUM, 0, 0, why="no member leads")
-    return Quorum(Health.UNKNOWN, 0, 0, why="the running configuration has not been read")
+    return Quorum(
+        Health.UNKNOWN, 0, 0, why=describe_separate_servers(members) or "the running configuration has not been read"
+    )
 
 
 def heard(report: MemberReport, now: float) -> bool:

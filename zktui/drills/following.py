@@ -13,6 +13,7 @@ from zktui.checks.exits import exit_words
 from zktui.checks.gather import PODS
 from zktui.core.documents import Document, child, mapping, number, objects, text
 from zktui.core.kube import Pod
+from zktui.core.late_answers import list_late_members
 from zktui.core.ports import Answer
 from zktui.core.quorum import Health
 from zktui.core.standalone import find_standalone_members
@@ -49,6 +50,7 @@ class Following:
         """ID of the container that runs before."""
         self._restarts = 0
         self._led_by = ""
+        self._in_outage = False
         self._zero = self._looked = 0.0
         self._found = ProcessOutcome(pod.name, False, Path())
 
@@ -90,7 +92,8 @@ class Following:
                 self._say("note", lost.message)  # nothing is left to be done but to look on
             await self._ports.clock.sleep(STEP)
         lacks = "end" if self._found.stopped is None else "start again" if self._found.restarted is None else "rejoin"
-        self._note(why=self._monitor.add_causes(f"{self._pod.name} did not {lacks} within {LONGEST:.0f} s"))
+        outage = ", and the ensemble still has no quorum" if self._in_outage else ""
+        self._note(why=self._monitor.add_causes(f"{self._pod.name} did not {lacks} within {LONGEST:.0f} s{outage}"))
         return self._found
 
     def _since(self) -> float:
@@ -117,7 +120,9 @@ class Following:
             self._say("stopped", f"{self._pod.name} does not serve any more", seconds=self._found.stopped)
         quorum = facts.quorum(self._ensemble, now)
         # What is not known, as on a slow machine, is no outage.
-        if quorum.health is Health.NO_QUORUM:
+        late = list_late_members(facts.members(self._ensemble), facts.config(self._ensemble), now)
+        self._in_outage = quorum.health is Health.NO_QUORUM and not late
+        if self._in_outage:
             self._note(below=self._found.below + now - self._looked)
         self._looked = now
         leaders = [r for r in facts.reports.values() if r.mode is Mode.LEADER and r.serving(now)]

@@ -9,6 +9,7 @@ from zktui.core.absences import CauseFinder
 from zktui.core.kube import StatefulSet
 from zktui.core.ports import Clock, Cluster, Executor, LogSource, Members, Objects
 from zktui.core.quorum import Health, Quorum
+from zktui.core.separate_servers import describe_separate_servers
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, Member, ordinal
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.record.lease import Sightings
@@ -94,7 +95,11 @@ async def take_snapshot(monitor: MemberMonitor, clock: Clock) -> Snapshot:
     members = tuple(sorted(facts.members(ensemble), key=lambda member: ordinal(member.pod.name)))
     config, quorum = facts.config(ensemble), facts.quorum(ensemble, now)
     # A single standalone server has no configuration to report.
-    error = "" if config is not None or quorum.voters else facts.configs[ensemble.key].why
+    error = (
+        ""
+        if config is not None or quorum.voters
+        else describe_separate_servers(members) or facts.configs[ensemble.key].why
+    )
     return Snapshot(facts.at, ensemble, members, quorum, facts, error, config)
 
 

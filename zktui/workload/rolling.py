@@ -17,6 +17,7 @@ from msgspec import Struct
 
 from zktui.core import shell
 from zktui.core.availability import awaited, not_yet_available
+from zktui.core.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
 from zktui.core.documents import Document, text
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Answer, Refused, Unanswered, Where, why_not
@@ -24,6 +25,7 @@ from zktui.core.quorum import Health, heard
 from zktui.core.text import count
 from zktui.core.zookeeper import Ensemble, Member, ordinal
 from zktui.maintenance.gates.conditions import Moved
+from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
 from zktui.maintenance.gates.stops import check_restarts, require_acknowledged
 from zktui.maintenance.model.refusals import CannotBegin, LeaseDenied, Unacknowledged
 from zktui.maintenance.model.run import Gate, GateName, Options, PodStep, Standing
@@ -129,6 +131,8 @@ class _Attempt:
     place: int | None = None
     """The partition that releases this pod, once it has been set."""
     may_evict: bool = True
+    watermark: Watermark | None = None
+    """How much data the member held last, if no other voter holds a copy."""
     status: str = ""
     """What the attempt is waiting for."""
     topic: str = ""
@@ -267,7 +271,7 @@ class Rolling:
             if attempt.pod is not None and gone(reading, attempt.pod.name, attempt.pod.uid):
                 await self._release_again(reading, attempt)
                 self._moved.add(attempt.pod.name)
-                await self._wait_until_back(attempt.pod)
+                await self._wait_until_back(attempt.pod, attempt.watermark)
                 return True
             if _is_current(reading) and not targets(reading, self._lowest):
                 return False
@@ -311,9 +315,11 @@ class Rolling:
         on_delete = self._held is None
         repair = not on_delete and member is not targets(reading, self._lowest)[0]
         if attempt.pod != pod.key:
-            attempt.pod, attempt.place, attempt.may_evict = pod.key, None, True
+            attempt.pod, attempt.place, attempt.may_evict, attempt.watermark = pod.key, None, True, None
             how = f"is down, so it is recreated first, at {sts.current_revision}" if repair else "is being replaced"
             self._say(f"{pod.name} {how}.", pod.name)
+        if is_only_copy(reading.facts, reading.ensemble, pod):
+            attempt.watermark = take_watermark(member.report, attempt.watermark)
         if attempt.may_evict:
             attempt.status = f"{pod.name} was not deleted"
         if not (on_delete or repair or attempt.place == self._held):
@@ -397,13 +403,16 @@ class Rolling:
             self._say(f"{status}.", member)
         attempt.status, attempt.topic = status, topic
 
-    async def _wait_until_back(self, old: PodKey) -> None:
+    async def _wait_until_back(self, old: PodKey, watermark: Watermark | None) -> None:
         """Wait until the pod's successor passes the rejoin check, and the controller counts it as available."""
         name, started = old.name, self._ports.clock.now()
         while True:
             reading = await self._look()
             member = reading.member(name)
             pod = member.pod if member is not None and member.pod.uid != old.uid else None
+            if member is not None and pod and watermark is not None and (returned := take_watermark(member.report)):
+                self._check_data(old, compare_watermarks(watermark, returned))
+                watermark = None
             unavailable = not_yet_available(reading.statefulset, [m.pod for m in reading.members])
             if member is not None and pod and self._monitor.is_back(pod, self._dwell) and pod not in unavailable:
                 if not reading.old(member):
@@ -416,6 +425,15 @@ class Rolling:
                 state = reading.why or ("not recreated" if pod is None else self._monitor.describe_absence(pod))
                 raise _Ended(Status.BLOCKED, f"waited {timeout:.0f} s in vain for {name} to be back: {state}")
             await self._pause()
+
+    def _check_data(self, pod: PodKey, check: DataCheck) -> None:
+        """Report what the only copy of the data has lost. Raises _Ended unless that loss was acknowledged."""
+        if check.warning:
+            self._say(f"Warning: {pod.name} may have lost data: {check.warning}.", pod.name)
+        if check.loss and format_data_loss_code(pod) not in self._waivers.acknowledged:
+            raise _Ended(Status.FAILED, f"{pod.name} has lost data: {check.loss}. Restore it from a backup")
+        if check.loss:
+            self._say(f"{pod.name} has lost data, as acknowledged: {check.loss}.", pod.name)
 
     async def _until(self, what: str, holds: Callable[[Snapshot], bool]) -> Snapshot:
         end = self._ports.clock.now() + self._timeout

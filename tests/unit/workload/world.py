@@ -11,10 +11,10 @@ from msgspec.structs import replace
 
 from tests.unit.core.facts import config, pod, statefulset
 from zktui.core.documents import Document
-from zktui.core.kube import Lease, Node, Pod, PodKey, StatefulSet
+from zktui.core.kube import Lease, Node, Pod, PodKey, PodSpec, StatefulSet
 from zktui.core.ports import Answer, Cluster, Evicted, Members, Objects, Refused, Reply, Unanswered, Where
 from zktui.core.storage import DataDirs
-from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, Mode, Zxid
+from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberDetail, MemberReport, Mode, Zxid, ordinal
 from zktui.workload.reading import Ports
 
 OLD, NEW = "zk-old", "zk-new"
@@ -29,6 +29,7 @@ class Server:
     since: float = -1000.0
     dying_at: float | None = None
     broken: bool = False
+    standalone: bool = False
 
 
 @dataclass
@@ -67,9 +68,18 @@ class World:
     """Whether the controller is there to replace anybody."""
     min_ready: int = 0
     nodes: tuple[Node, ...] = ()
+    replicas: int = 3
+    management: str = "Parallel"
+    fails_on: tuple[str, str] = ("", "")
+    """A member, and the revision on which it does not start."""
+    spec: PodSpec = field(default_factory=PodSpec)
+    synced_followers: int | None = None
+    """What the leader's `mntr` reports."""
+    counter: int = 5
+    """The low half of every server's zxid."""
 
     def __post_init__(self) -> None:
-        self.servers = {f"zk-{n}": Server(f"uid-{n}", OLD) for n in range(3)}
+        self.servers = {f"zk-{n}": Server(f"uid-{n}", OLD) for n in range(self.replicas)}
 
     # -- time and controller
 
@@ -88,14 +98,17 @@ class World:
     def _reconcile(self) -> None:
         for name, server in self.servers.items():
             if server.dying_at is not None and self.time >= server.dying_at + GONE:
-                self.servers[name] = Server(f"{server.uid}'", self.newest, self.time, broken=not self.comes_back)
+                held = self.strategy == "RollingUpdate" and ordinal(name) < (self.partition or 0)
+                revision = OLD if held else self.newest
+                broken = not self.comes_back or (name, revision) == self.fails_on
+                self.servers[name] = Server(f"{server.uid}'", revision, self.time, broken=broken)
                 self.born.append(name)
-                if name == self.leader:
+                if name == self.leader and self.replicas > 1:
                     self.leader = next(n for n in self.servers if n != name and self.serves(n))
                     self.epoch += 1
         whole = all(self.serves(name) and self.available(name) for name in self.servers)
         if self.strategy == "RollingUpdate" and self.acts and whole:
-            for number in (2, 1, 0):
+            for number in reversed(range(self.replicas)):
                 server = self.servers[f"zk-{number}"]
                 if server.revision != self.newest and number >= (self.partition or 0):
                     server.dying_at = self.time
@@ -123,7 +136,9 @@ class World:
             update_revision=self.newest,
             current_revision=OLD,
             updated_replicas=updated,
-            ready_replicas=3,
+            replicas=self.replicas,
+            ready_replicas=self.replicas,
+            pod_management=self.management,
             available_replicas=sum(self.serves(name) and self.available(name) for name in self.servers),
             min_ready_seconds=self.min_ready,
             update_strategy=self.strategy,
@@ -136,13 +151,23 @@ class World:
             labels = {"app": "zk", "controller-revision-hash": server.revision}
             dying = None if server.dying_at is None else self.wall()
             ready, since = self.serves(name), self.wall() - self.time + server.since + READY
-            made.append(pod(name, server.uid, labels=labels, ready=ready, ready_since=since, deleting_since=dying))
+            made.append(
+                pod(
+                    name,
+                    server.uid,
+                    labels=labels,
+                    ready=ready,
+                    ready_since=since,
+                    deleting_since=dying,
+                    spec=self.spec,
+                )
+            )
         return tuple(made)
 
     def document(self) -> Document:
         has = self.strategy == "RollingUpdate" and self.partition is not None
         rolling = {"rollingUpdate": {"partition": self.partition, **self.beside}} if has else {}
-        spec = {"replicas": 3, "updateStrategy": {"type": self.strategy, **rolling}}
+        spec = {"replicas": self.replicas, "updateStrategy": {"type": self.strategy, **rolling}}
         metadata = {"name": "zk", "uid": "sts-zk", "generation": self.generation, "annotations": {**self.annotations}}
         return {"metadata": metadata, "spec": spec}
 
@@ -162,7 +187,7 @@ class World:
                 self.partition = rolling["partition"] or 0
                 self.beside.setdefault("maxUnavailable", 1)
         if "template" in spec:
-            self.newest = NEW
+            self.newest = spec["template"].get("revision", NEW)
             self.generation += 1
 
     @property
@@ -236,10 +261,15 @@ class _Members:
         if not world.serves(one.name):
             return MemberReport(one.key, world.time, Mode.SILENT, error="refused")
         mode = Mode.LEADER if one.name == world.leader else Mode.FOLLOWER
-        return MemberReport(one.key, world.time, mode, Zxid(world.epoch << 32 | 5))
+        if world.servers[one.name].standalone or world.replicas == 1:
+            mode = Mode.STANDALONE
+        mntr = MemberDetail(synced_followers=world.synced_followers)
+        return MemberReport(one.key, world.time, mode, Zxid(world.epoch << 32 | world.counter), detail=mntr)
 
     async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        return Answer(config(3), self.world.time)
+        if self.world.replicas == 1:
+            return Unanswered("a standalone server has no membership", self.world.time)
+        return Answer(config(self.world.replicas), self.world.time)
 
     async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()
@@ -266,7 +296,9 @@ class _Objects:
         self.world.change(patch)
         return Answer(self.world.document(), self.world.time)
 
-    async def list(self, where: Where, namespace: str = "", selector: str = "") -> Reply[tuple[Document, ...]]:
+    async def list(
+        self, where: Where, namespace: str = "", selector: str = "", *, fields: str = ""
+    ) -> Reply[tuple[Document, ...]]:
         """Its revisions: the older one is that of NEW."""
         return Answer(tuple(_revision(*each) for each in ((1, NEW, "3.8"), (2, OLD, "3.9"))), self.world.time)
 

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from zktui.core.disruption import Allowance, judge_eviction
 from zktui.core.kube import Lease, Pod, PodKey
 from zktui.core.quorum import Health, may_go, most_spared, needed, without_pod
+from zktui.core.separate_servers import describe_separate_servers
 from zktui.core.text import count
 from zktui.core.votes import left, majority
 from zktui.core.zookeeper import Count, Ensemble, EnsembleConfig, Member, Mode
@@ -182,12 +183,12 @@ def budget_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
 
 def _staying(facts: Facts, ensemble: Ensemble, pod: Pod) -> tuple[Member, ...]:
     """Members other than this one that are not on their way out."""
-    budgets = facts.budgets_in(ensemble.namespace).value or ()
-    leaving = {name: at for budget in budgets for name, at in budget.disrupted.items()}
+    budgets = (budget for part in ensemble.parts for budget in facts.budgets_in(part.namespace).value or ())
+    leaving = {(budget.namespace, name): at for budget in budgets for name, at in budget.disrupted.items()}
 
     def goes(member: Member) -> bool:
         # An eviction that was granted and whose deletion is still to come; a later pod of that name is not meant.
-        granted = leaving.get(member.pod.name)
+        granted = leaving.get((member.pod.namespace, member.pod.name))
         return member.pod.terminating or (granted is not None and (member.pod.created_at or 0.0) <= granted)
 
     return tuple(m for m in facts.members(ensemble) if m.pod.uid != pod.uid and not goes(m))
@@ -204,9 +205,11 @@ def quorum_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
     ensemble = asked.ensemble
     reading = facts.configs.get(ensemble.key)
     alone = reading is not None and reading.value is None and len(facts.members_pods(ensemble)) == 1
+    members = facts.members(ensemble)
+    if separate := describe_separate_servers(members):
+        return Gate(name, Standing.BLOCKED, separate, facts.at, unblock="server.N lines in zoo.cfg")
     if not alone and (reading is None or not reading.fresh(now)):
         return _unknown(name, reading or Reading(facts.at), "the running configuration", now)
-    members = facts.members(ensemble)
     at = min((m.report.at for m in members if m.report.at > float("-inf")), default=facts.at)
     config = facts.config(ensemble)
     me = next((m for m in members if m.pod.uid == pod.uid), None)

@@ -73,7 +73,8 @@ def _note_leaders(turn: Turn) -> None:
 def _note_budgets(turn: Turn) -> None:
     figures = dict(turn.state.figures)
     for ensemble in turn.state.ensembles:
-        listed = turn.facts.budgets_in(ensemble.namespace).value or ()
+        namespaces = sorted({part.namespace for part in ensemble.parts})
+        listed = [budget for namespace in namespaces for budget in turn.facts.budgets_in(namespace).value or ()]
         covering = {b.uid: b for pod in turn.facts.members_pods(ensemble) for b in budgets_of(pod, listed)}
         for uid, budget in covering.items():
             now = (budget.allowed, budget.current, budget.desired, budget.expected)
