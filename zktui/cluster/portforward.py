@@ -90,12 +90,11 @@ class ForwardedSocket(socket.socket):
 
     @contextlib.contextmanager
     def _blaming_the_way(self) -> Generator[None]:
-        """The pump's end of the pair is closed when the way is lost: that must not look like the server's doing."""
+        """The pump's end of the pair is closed on any error: report that error instead of a broken pipe."""
         try:
             yield
         except ConnectionError:
-            if self.fate.lost:
-                self._complain()
+            self._complain()
             raise
 
     def _complain(self) -> None:

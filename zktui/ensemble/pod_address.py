@@ -86,7 +86,7 @@ class PodAddressFallback:
             # The server may simply have finished starting since the port-forward was refused.
             again = await self._threads.run(partial(self._looker.look, approach, pod.key, timeout, False))
             if not _is_refused(again):
-                return again
+                return again if again.report.source else Look(report, reached=True)
             approach.bound = approach.known = True
         return Look(replace(report, note=approach.bound_note, tls_only=approach.secured), reached=True)
 

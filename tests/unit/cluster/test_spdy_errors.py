@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import select
 import socket
 from collections.abc import Awaitable, Callable
 
@@ -60,6 +61,13 @@ def test_an_error_after_the_data_stream_closed_is_reported(server: ApiServer, op
 
     with dial(server, open_to, refuse) as sock, pytest.raises(DialError, match="connection refused"):
         sock.recv(1)
+
+
+def test_a_refusal_that_precedes_the_question_is_no_broken_pipe(server: ApiServer, open_to: Open) -> None:
+    with dial(server, open_to, lambda _, error: error.write(b"connect: connection refused")) as sock:
+        assert select.select([sock], [], [], DEADLINE)[0], "the pump has closed its end"
+        with pytest.raises(DialError, match="connection refused"):
+            sock.sendall(b"srvr")
 
 
 @pytest.mark.usefixtures("long_wait")
