@@ -81,7 +81,8 @@ def test_status_quotes_a_damaged_database(theatre: Stage, folder: Path) -> None:
     with playing(theatre, shape, folder):
         wait_for_all(theatre, shape)
         in_pod = ("-n", shape.name, "exec", "zk-1", "--")
-        for name in typed(theatre, *in_pod, "ls", "/data/version-2").split():
+        # An idle server may have no transaction log yet, and without one it would start empty.
+        for name in (*typed(theatre, *in_pod, "ls", "/data/version-2").split(), "log.100000001"):
             if name.startswith(("snapshot.", "log.")):
                 typed(theatre, *in_pod, "cp", "/conf/zoo.cfg", f"/data/version-2/{name}")
         typed(theatre, "-n", shape.name, "delete", "pod", "zk-1", "--grace-period=1")
