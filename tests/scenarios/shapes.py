@@ -276,6 +276,13 @@ def tls_only() -> Shape:
     return _one_set("tls-only", "zookeeper", [server], settings, {"app": "zookeeper"}, port=3181, tls=True)
 
 
+def single_server(**settings: str) -> Shape:
+    """One server with a claim at /data, which answers `conf` and `mntr`."""
+    server = container("zookeeper", "docker.io/zookeeper:3.9.4", {"client": 2181})
+    settings = {"clientPort": "2181", "4lw.commands.whitelist": "srvr,conf,mntr", **settings}
+    return _one_set("single", "zookeeper", [server], settings, {"app": "zookeeper"}, named=0, members=1)
+
+
 def _one_set(
     space: str,
     name: str,

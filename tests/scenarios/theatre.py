@@ -38,7 +38,7 @@ Play = Callable[[Shape, int], None]
 
 @contextmanager
 def playing(stage: Stage, shape: Shape, folder: Path) -> Iterator[Play]:
-    """The shape's three pods run while the block does, and what it plays in their place. Nothing of it is left."""
+    """The shape's first pods run while the block does, and what it plays in their place. Nothing of it is left."""
     if CLUSTER == "real" and shape.only_embedded:
         pytest.skip(f"not on real nodes: {shape.only_embedded}")
     path = folder / "manifest.json"
@@ -55,7 +55,7 @@ def playing(stage: Stage, shape: Shape, folder: Path) -> Iterator[Play]:
         eventually(f"{count} running pods", running)
 
     try:
-        play(shape, 3)
+        play(shape, min(3, shape.members))
         yield play
     finally:
         left = put_back(stage)

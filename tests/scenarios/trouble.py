@@ -160,16 +160,7 @@ class OnStage(Troubled):
         return json.loads(self._must("get", kind, "-n", "default", "-o", "json"))["items"]
 
     def pid(self, pod: str) -> int:
-        """By its container's cgroup: a pod's processes are processes of this machine."""
-        found = next(each for each in self.listed("pods") if each["metadata"]["name"] == pod)
-        container = found["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
-        for place in Path("/proc").glob("[0-9]*"):
-            try:
-                if container in (place / "cgroup").read_text() and (place / "comm").read_text().strip() == "java":
-                    return int(place.name)
-            except (FileNotFoundError, ProcessLookupError):  # it has just ended
-                continue
-        raise AssertionError(f"no server of {pod} runs on this machine")
+        return find_server_pid(next(each for each in self.listed("pods") if each["metadata"]["name"] == pod))
 
     def _apply(self, document: dict[str, Any]) -> None:
         path = self._stage.folder / "trouble.json"
@@ -180,6 +171,18 @@ class OnStage(Troubled):
         ended = self._stage.kubectl(*words)
         assert ended.code == 0, ended
         return ended.out
+
+
+def find_server_pid(pod: dict[str, Any]) -> int:
+    """Find a real pod's JVM by its container's cgroup. A pod's processes are processes of this machine."""
+    container = pod["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
+    for place in Path("/proc").glob("[0-9]*"):
+        try:
+            if container in (place / "cgroup").read_text() and (place / "comm").read_text().strip() == "java":
+                return int(place.name)
+        except (FileNotFoundError, ProcessLookupError):  # it has just ended
+            continue
+    raise AssertionError(f"no server of {pod['metadata']['name']} runs on this machine")
 
 
 def _stopped(pid: int) -> bool:
