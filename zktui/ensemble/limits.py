@@ -52,10 +52,11 @@ class ConnectionLimit(Struct, frozen=True):
 
     @property
     def note(self) -> str:
-        """The reason and its consequences, for a member's report."""
+        """The reason and its consequences, short enough for the line below the members' table."""
         if not self.reason:
             return ""
-        return f"{self.reason}: client probe and background sessions are off; polled over one connection at a time"
+        cause = "maxClientCnxns unknown" if self.value is None else self.reason
+        return f"{cause}: client probe and background sessions are off"
 
 
 def parse_config_limit(text: str) -> int | None:

@@ -174,7 +174,7 @@ async def test_an_unknown_limit_restricts_only_a_pod_with_exec_probes(
     bench.containers.denied = True
     await bench.members.limits.look_up(ENSEMBLE, [pod], DEADLINE)
     report = await bench.members.poll(ENSEMBLE, pod, detail=False)
-    assert report.note.startswith("maxClientCnxns is unknown and the pod has exec probes") == exec_probes
+    assert report.note.startswith("maxClientCnxns unknown: ") == exec_probes
     assert bench.members.limits.track(ENSEMBLE, pod).has_background_room(2181) != exec_probes
 
 
@@ -362,7 +362,7 @@ async def test_a_sync_session_is_kept_only_where_there_is_room(
     for _ in range(2):
         assert isinstance(await bench.members.led(ENSEMBLE, make_member(limit), DEADLINE), Answer)
     await wait_until(lambda: relay.open == is_kept)
-    assert relay.total == (1 if is_kept else 2)
+    assert sum(word != b"conf" for word in relay.server.asked) == (1 if is_kept else 2)
 
 
 async def test_the_probe_leaves_out_a_member_with_a_low_limit_and_says_why(bench: Bench, relay: Relay) -> None:
