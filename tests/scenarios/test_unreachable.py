@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -85,15 +84,9 @@ def test_bound_to_the_pod_ip_with_admin_server(theatre: Stage, folder: Path) -> 
         assert {member["source"] for member in ensemble["members"]} == {"AdminServer"}
 
 
-def find_shared_node(ensembles: list[Any]) -> str:
-    """Return the node of the second namespace's zk-0. The test has put the first namespace's zk-0 there too."""
-    nodes: Mapping[str, str] = {each["namespace"]: each["members"][0]["node"] for each in ensembles}
-    assert nodes["east"] == nodes["west"], nodes
-    return nodes["west"]
-
-
 @embedded_only
 def test_two_namespaces(theatre: Stage, folder: Path) -> None:
+    """Both namespaces have their zk-0 on the drained node, so a pod's name alone identifies nothing."""
     hosts = [*(format_host("east", n) for n in range(3)), *(format_host("west", n) for n in range(2))]
     config = zoo_cfg({n: f"{host}:{PEERS}" for n, host in enumerate(hosts, start=1)}, clientPort="2181")
     east, west = build_shape("east", config), build_shape("west", config, 2, first_id="4")
@@ -109,7 +102,8 @@ def test_two_namespaces(theatre: Stage, folder: Path) -> None:
             eventually("west/zk-0 on a node", lambda: any(p["spec"].get("nodeName") for p in pods(theatre, west)))
             typed(theatre, "uncordon", *others)
             typed(theatre, "-n", "west", "scale", "statefulset", "zk", "--replicas=2")
-            assert find_shared_node(wait_for_voters(theatre, 5, "-A")) == node
+            namesakes = [ensemble["members"][0] for ensemble in wait_for_voters(theatre, 5, "-A")]
+            assert [(member["pod"], member["node"]) for member in namesakes] == [("zk-0", node)] * 2
             plan = theatre.zktui("-A", "maintain", node, "--plan")
             assert plan.code == 0, plan
 
@@ -127,9 +121,9 @@ def test_two_namespaces(theatre: Stage, folder: Path) -> None:
             resumed = theatre.zktui("-n", "west", "resume", "--yes", "-o", "jsonl")
             assert resumed.code == 0, resumed
             events += resumed.documents()
-            steps = [(e["kind"], e["namespace"], e["pod"]) for e in events if e["kind"] in ("evict", "rejoined")]
-            assert [kind for kind, _, _ in steps] == ["evict", "rejoined"] * 2, "one member at a time"
-            assert {step[1:] for step in steps} == {("east", "zk-0"), ("west", "zk-0")}
+            steps = [event["kind"] for event in events if event["kind"] in ("evict", "rejoined")]
+            assert steps == ["evict", "rejoined"] * 2, "one member at a time"
+            assert {event["uid"] for event in events if event["kind"] == "evict"} == {m["uid"] for m in namesakes}
             quorums = [event["data"] for event in events if event["kind"] == "quorum"]
             assert {quorum["voters"] for quorum in quorums} == {5}
             assert quorums[-1]["serving"] == 5
