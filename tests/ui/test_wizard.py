@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import cast
 
 import pytest
+from msgspec.structs import replace
 from rich.console import RenderableType
 from textual._compositor import LayoutUpdate
 from textual.events import Key
@@ -34,6 +35,7 @@ from zktui.maintenance.model.run import (
     Hold,
     HoldKind,
     Level,
+    NodeStep,
     Options,
     Plan,
     RunStatus,
@@ -751,6 +753,20 @@ async def test_an_override_says_what_may_follow_of_that_gate(tmp_path: Path) -> 
             assert words in said and ("lose its quorum" in said) == (gate is GateName.QUORUM)
             await wizard.press("escape")
             await wizard.on(RunScreen)
+
+
+async def test_a_node_that_is_not_back_is_uncordoned_only_by_its_typed_name(tmp_path: Path) -> None:
+    async with opened(tmp_path, run="gates") as wizard:
+        reason = "Waiting for node-3 to become Ready"
+        wizard.engine.become(replace(states.at_node_3(NodeStep.UNCORDON, (states.back(),)), awaiting_node=reason))
+        await wizard.until(lambda: "to uncordon it without waiting" in screen_text(wizard.pilot))
+        assert reason in screen_text(wizard.pilot)
+        await wizard.press("u", "o")
+        await wizard.on(Confirm)
+        assert wizard.engine.commands == []
+        await wizard.press(*"node", "minus", "3", "enter")
+        await wizard.on(RunScreen)
+        assert wizard.engine.commands == [Command(CommandKind.UNCORDON, typed="node-3", node="node-3")]
 
 
 async def test_the_footer_follows_what_can_be_done(tmp_path: Path) -> None:

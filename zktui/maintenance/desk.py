@@ -122,18 +122,19 @@ class Desk:
         self._reviewed.update((e.key, e) for e in ensembles)
         reviewed = plan(facts, names, options, facts.wall, ensembles)
         ours = (*self._unfinished_here(facts, reviewed), *service_findings(facts.nodes.value or ()))
-        certificates = await self._check_certificates(facts, reviewed)
+        certificates = await self._check_certificates(facts, reviewed, ensembles)
         return replace(reviewed, findings=(*ours, *certificates, *reviewed.findings))
 
-    async def _check_certificates(self, facts: Facts, plan: Plan) -> list[Finding]:
+    async def _check_certificates(self, facts: Facts, plan: Plan, ensembles: Sequence[Ensemble]) -> list[Finding]:
         """Check each ensemble that has a member to evict. This follows the survey, so that it cannot slow it down."""
         if self._executor is None:
             return []
-        keys = dict.fromkeys(member.ensemble for node in plan.nodes for member in node.members)
+        keys = {member.ensemble for node in plan.nodes for member in node.members}
         accepted = plan.options.acknowledged
         checks = [
             check_certificates(self._executor, self._logs, e, facts.members_pods(e), self._clock.wall(), accepted)
-            for e in (self._reviewed[key] for key in keys)
+            for e in ensembles
+            if e.key in keys
         ]
         return [finding for findings in await asyncio.gather(*checks) for finding in findings]
 
@@ -206,7 +207,8 @@ class Desk:
 
         Raises as `begin` does, NotFree (somebody may be at it), WordMissing, CannotBegin (see `Unfinished.refused`).
         """
-        return self._start(await self._take_up.to_resume(await self._taken(which, typed), hold))
+        run = await self._taken(which, typed)
+        return self._start(await self._take_up.to_resume(run, hold, self._check_certificates))
 
     async def abandon(self, which: Unfinished, typed: str = "") -> Engine:
         """Resume the run only to end it: its lease is given up, nothing is uncordoned, what is cordoned is named.

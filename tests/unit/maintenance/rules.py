@@ -52,6 +52,11 @@ EVIDENCE = (
         f"{ENGINE}::test_a_silent_leader_keeps_everybody_where_they_are",
         seen=True,
     ),
+    rule(
+        "an unresponsive member never makes other evidence stale, and its own node can be drained",
+        "maintenance/test_unresponsive.py::test_its_node_can_be_drained",
+        "/scenarios/test_sick_nodes.py::test_a_hung_members_own_node_is_drained",
+    ),
     rule("two leaders are no quorum", f"{GATES}::test_two_leaders_are_no_quorum", seen=True),
     rule(
         "caught up: zxid within one epoch, counter 0, or a sync and a read; never across epochs",
@@ -173,6 +178,20 @@ BEFORE = (
         f"{OFFERS}::test_a_members_data_is_not_given_up_while_another_does_not_serve",
         f"{OFFERS}::test_a_members_data_is_given_up_only_by_its_name_and_when_its_node_is_gone",
         f"{OFFERS}::test_a_node_lost_in_hold_leaves_a_member_that_the_run_offers_to_make_anew",
+    ),
+    rule(
+        "the only copy of the data is given up only by its own code, and an unacknowledged loss fails the run",
+        "maintenance/test_data_loss.py::test_the_only_voter_is_a_stop_until_its_code_is_acknowledged",
+        "maintenance/test_data_loss.py::test_the_replacement_is_compared_with_what_left",
+        "/scenarios/test_unrecoverable.py::test_a_single_server_with_its_log_on_no_volume",
+    ),
+    rule(
+        "an expired quorum certificate stops the review",
+        "maintenance/test_certificates.py::test_only_its_own_code_lets_a_review_pass",
+    ),
+    rule(
+        "after go the run completes, and after no-go it evicts no member",
+        "maintenance/test_verdict.py::test_go_completes_and_no_go_evicts_no_member",
     ),
     rule(
         "landing: emptyDir as dataDir wants a typed word, and only while all others serve",
@@ -332,6 +351,16 @@ NODE = (
         f"{OFFERS}::test_nothing_more_is_evicted_from_a_node_that_is_not_ready_any_more",
         f"{OFFERS}::test_a_node_is_taken_out_of_service_by_its_word_and_only_when_it_is_dead",
         f"{OFFERS}::test_a_node_that_dies_in_mid_drain_blocks_and_its_pods_are_let_go_by_the_typed_word",
+    ),
+    rule(
+        "after a hold, uncordon only once the node is Ready and its kubelet has renewed its Lease",
+        "maintenance/test_heartbeat.py::test_a_node_that_is_off_stays_cordoned_until_it_is_back",
+        "/scenarios/test_sick_nodes.py::test_a_node_that_is_switched_off_during_its_hold_stays_cordoned",
+    ),
+    rule(
+        "other pods that would use up their PDB and never come back stop the review",
+        "maintenance/test_deadlock.py::test_pods_with_nowhere_to_go_are_counted_in_the_order_of_their_eviction",
+        "/scenarios/test_unrecoverable.py::test_two_brokers_that_are_pinned_to_the_node",
     ),
     rule(
         "deleted: nothing to uncordon, success; same name and new UID: never touched",

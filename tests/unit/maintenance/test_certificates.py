@@ -24,7 +24,7 @@ from zktui.core.x509 import parse_certificate
 from zktui.maintenance.desk import Desk
 from zktui.maintenance.facts import certificates
 from zktui.maintenance.facts.certificates import EXPIRED, EXPIRING, UNKNOWN, check_certificates
-from zktui.maintenance.model.refusals import PlanStopped
+from zktui.maintenance.model.refusals import CannotBegin, PlanStopped
 from zktui.maintenance.model.run import Finding, Level, Options
 
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="openssl is not on the PATH")
@@ -259,6 +259,20 @@ async def test_only_its_own_code_lets_a_review_pass(shell: Shell, tmp_path: Path
     assert plan.go and not plan.unacknowledged
     assert [finding.level for finding in plan.findings if finding.code == EXPIRED] == [Level.WARN]
     assert (await table.finish(desk.review(["node-4"], options))).go, "no member runs there"
+
+
+async def test_a_run_does_not_resume_once_the_certificate_has_expired(shell: Shell, tmp_path: Path) -> None:
+    shell.configure(OLD.pem)
+    table = bench(tmp_path)
+    options = Options(ignore_daemonsets=True)
+    engine = table.desk.begin(await table.finish(table.desk.review(["node-4", "node-1"], options)))
+    await table.clock.until(lambda: bool(engine.run.cordoned))
+    await table.finish(table.desk.leave())
+    desk = table.desk
+    desk._executor = shell
+    (run,) = await table.finish(desk.unfinished())
+    with pytest.raises(CannotBegin, match="expired"):
+        await table.finish(desk.resume(run))
 
 
 @pytest.mark.parametrize("not_after", [NOW, 2_524_607_999, 2_524_608_000, 253_402_300_799])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -21,10 +21,13 @@ from zktui.maintenance.model.refusals import CannotBegin, NotFree, WordMissing
 from zktui.maintenance.model.run import (
     LEASE_NAME,
     RUN_ANNOTATION,
+    Finding,
     Hold,
+    Level,
     NodeRun,
     NodeStep,
     Options,
+    Plan,
     RunStatus,
     Unfinished,
 )
@@ -53,6 +56,10 @@ def may_be_taken(which: Unfinished, found: Found, standing: tuple[bool, float | 
         raise WordMissing(text, shell.zktui("resume", "--take-over", word, namespace=found.lease.namespace))
 
 
+ReviewCheck = Callable[[Facts, Plan, Sequence[Ensemble]], Awaitable[Sequence[Finding]]]
+"""A part of the review that is repeated before a run resumes, because no gate covers it."""
+
+
 class TakeUp:
     """Reads what one run needs to be resumed, and makes its state. Changes nothing: the engine does."""
 
@@ -63,7 +70,7 @@ class TakeUp:
         self._folder = folder
         self._holder = holder
 
-    async def to_resume(self, found: Found, hold: Hold | None = None) -> State:
+    async def to_resume(self, found: Found, hold: Hold | None = None, check: ReviewCheck | None = None) -> State:
         """The state from which the run goes on; `hold` in place of its own. Raises CannotBegin."""
         record = found.record
         if record is None:
@@ -82,6 +89,10 @@ class TakeUp:
         lacking = [stop for stop in fresh.stops if stop.code == "permission"]
         if lacking:
             raise CannotBegin(f"The run can't continue: {lacking[0].text}.", "Ask for a role that allows it.")
+        findings = await check(facts, fresh, ensembles) if check is not None else ()
+        if stop := next((finding for finding in findings if finding.level is Level.STOP), None):
+            advice = f"Fix that and resume, or end the run ({shell.zktui('abort')}) and start a new one."
+            raise CannotBegin(f"The run can't continue: {stop.text.rstrip('.')}. Nothing was changed.", advice)
         leases = {n: r.value for n, r in facts.leases.items() if r.value is not None}
         return self._state(found, record, Circumstances(ensembles, facts, fresh, "", facts.at), leases)
 
