@@ -119,21 +119,20 @@ def test_a_standalone_member_is_not_restarted_without_its_code(theatre: Stage, f
 
 
 def test_five_voters_with_a_frozen_one_keep_their_spare(theatre: Stage, folder: Path) -> None:
-    """A rollout, a drill and a maintenance give the same answer, and the frozen member makes no evidence stale."""
+    """No healthy member goes while one is frozen, but the frozen one itself does: it makes no evidence stale."""
     shape = create_ensemble("default", 5)
     with deployed(theatre, shape, folder):
         assert theatre.zktui("demo", "--break", "freeze-member=zk-0").code == 0
         wait_for_serving(theatre, shape, 4)
         before = list_uids(theatre, shape)
-        verdict = "3 of 5 serve without zk-4, majority is 3 and 1 to spare"
 
-        rollout = run(theatre, shape, "rollout", "restart", *QUICK, "--override", "zk", "--timeout", "5s")
-        drill = run(theatre, shape, "drill", "process", "zk-4", "--yes")
-        for refused in (rollout, drill):
-            assert refused.code == NO_GO, refused
-            assert verdict in refused.out + refused.err, refused
+        held = run(theatre, shape, "rollout", "restart", *QUICK, "--override", "zk", "--timeout", "5s")
+        assert held.code == NO_GO, held
+        assert "3 of 5 serve without zk-4, majority is 3 and 1 to spare" in held.out, held
         assert list_uids(theatre, shape) == before
 
-        resumed = run(theatre, shape, "rollout", "resume", *QUICK, "--override", "zk", "--spare", "0")
+        on_delete = {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}}}
+        typed(theatre, "patch", "statefulset", "zk", "-p", json.dumps(on_delete))
+        resumed = run(theatre, shape, "rollout", "resume", *QUICK, "--override", "zk", "-o", "json")
         assert resumed.code == 0, resumed
-        assert not set(list_uids(theatre, shape).values()) & set(before.values())
+        assert (resumed.json()["replaced"][0], resumed.json()["left"]) == ("zk-0", [])

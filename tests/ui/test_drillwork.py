@@ -52,7 +52,9 @@ class FakeDrills:
     async def review_process(self, ensemble: Ensemble, member: str) -> ProcessReview:
         return ProcessReview(ensemble, member, None, True, self.gates, SERVER)
 
-    async def process(self, reviewed: ProcessReview, typed: str, tell: Tell) -> ProcessOutcome:
+    async def process(
+        self, reviewed: ProcessReview, typed: str, tell: Tell, *, acknowledged: frozenset[str]
+    ) -> ProcessOutcome:
         self.typed.append(typed)
         if self.refused:
             raise CannotBegin("ann@desk holds the lease.", "zktui where")
@@ -66,7 +68,13 @@ class FakeDrills:
         return StorageReview(ensemble, orphan, {}, remarks=("its volumes are Retain",))
 
     async def storage(
-        self, reviewed: StorageReview, typed: str, tell: Tell, *, accept_outage: bool = False
+        self,
+        reviewed: StorageReview,
+        typed: str,
+        tell: Tell,
+        *,
+        accept_outage: bool = False,
+        acknowledged: frozenset[str],
     ) -> StorageOutcome:
         self.typed.append(typed)
         self.modes.append(accept_outage)

@@ -26,7 +26,7 @@ from zktui.maintenance.gates.returning import node_gate
 from zktui.maintenance.gates.stops import check_restarts, require_acknowledged
 from zktui.maintenance.gates.updating import under_way
 from zktui.maintenance.model.refusals import CannotBegin
-from zktui.maintenance.model.run import Event, Gate, GateName, Options, Standing
+from zktui.maintenance.model.run import Event, Gate, GateName, Standing
 from zktui.maintenance.record.holder import Holder, anybody_else
 from zktui.maintenance.record.journal import MAKE_ROOM, FileJournal, JournalError
 from zktui.maintenance.record.lease import Work, new_number, signed
@@ -58,7 +58,7 @@ async def _evaluate(ports: DrillPorts, monitor: MemberMonitor, member: str, leas
         why = facts.pods[ensemble.key].why or f"{ensemble.name} has no pod {member}"
         return ProcessReview(ensemble, member, None, False, (), None, (why,))
     report = facts.reports.get(pod.uid)
-    quorum, *others = monitor.judge(pod, Options(), lease)
+    quorum, *others = monitor.judge(pod, None, lease)
     return ProcessReview(
         ensemble,
         member,

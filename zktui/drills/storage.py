@@ -24,7 +24,7 @@ from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.gates.data_loss import find_volatile_data
 from zktui.maintenance.gates.stops import check_restarts
 from zktui.maintenance.gates.updating import held_update, under_way
-from zktui.maintenance.model.run import GateName, Options, Standing
+from zktui.maintenance.model.run import GateName, Standing
 from zktui.maintenance.record.holder import Holder, anybody_else
 from zktui.maintenance.run.monitor import MemberMonitor
 
@@ -59,7 +59,7 @@ async def evaluate(
     document = read.value
     standalone = () if orphan else tuple(m.pod for m in find_standalone_members(facts.members(ensemble)))
     # The drill stops either no member, or all of them under --accept-outage, which is the way past the quorum gate.
-    judged = (gate for pod in pods for gate in monitor.judge(pod, Options(), lease))
+    judged = (gate for pod in pods for gate in monitor.judge(pod, None, lease))
     gates = tuple(gate for gate in judged if gate.name is not GateName.QUORUM)
     refusals = (
         *_of_object(document, ensemble),

@@ -22,7 +22,7 @@ from zktui.core.documents import Document, text
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Answer, Refused, Unanswered, Where, why_not
 from zktui.core.quorum import Health, heard
-from zktui.core.text import count
+from zktui.core.text import count, listed
 from zktui.core.zookeeper import Ensemble, Member, ordinal
 from zktui.maintenance.gates.conditions import Moved
 from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
@@ -275,12 +275,20 @@ class Rolling:
                 return True
             if _is_current(reading) and not targets(reading, self._lowest):
                 return False
+            timeout = self._timeout + self._dwell + reading.statefulset.min_ready_seconds
+            if self._stopped() or self._ports.clock.now() - started > timeout:
+                await self._hold_again(attempt)
+                if self._stopped():
+                    raise _Ended(Status.STOPPED, "stopped on request")
+                raise _Ended(Status.BLOCKED, f"gave up after {timeout:.0f} s: {attempt.status}")
             if attempt.pod is None or attempt.pod.uid not in self._evicted:
                 await self._advance(reading, attempt)
-            timeout = self._timeout + self._dwell + reading.statefulset.min_ready_seconds
-            if self._ports.clock.now() - started > timeout:
-                raise _Ended(Status.BLOCKED, f"gave up after {timeout:.0f} s: {attempt.status}")
-            await self._pause()
+            await self._ports.clock.sleep(LOOK_EVERY)
+
+    async def _hold_again(self, attempt: _Attempt) -> None:
+        """Take back the release of a pod that still runs, so that the controller cannot delete it later, ungated."""
+        if attempt.place is not None and attempt.place == self._held:
+            await self._hold_at(attempt.place + 1)
 
     async def _release_again(self, reading: Snapshot, attempt: _Attempt) -> None:
         """Lower the partition again if the controller deleted the pod just before the update was held.
@@ -297,9 +305,8 @@ class Rolling:
         """Act on one poll: release or evict the next member if its gates are open, and hold the update if not."""
         member = self._choose(reading)
         gate = self._find_closed_gate(reading, member) if member is not None else None
-        unchanged = member is not None and member.pod.key == attempt.pod and gate is None
-        if attempt.place is not None and attempt.place == self._held and not unchanged:
-            await self._hold_at(attempt.place + 1)
+        if member is None or member.pod.key != attempt.pod or gate is not None:
+            await self._hold_again(attempt)
         if member is not None and gate is not None:
             remedy = f"; it needs: {gate.unblock}" if gate.unblock else ""
             message = f"{member.pod.name} waits for the {gate.name} gate: {gate.evidence}{remedy}"
@@ -328,8 +335,12 @@ class Rolling:
             return
         # Under OrderedReady the controller waits for an unready pod, even for the one that it has to replace.
         stuck = sts.pod_management == "OrderedReady" and not pod.ready
-        if (on_delete or repair or stuck) and attempt.may_evict and not pod.terminating:
-            await self._evict(pod, attempt)
+        if on_delete or repair or stuck:
+            if attempt.may_evict and not pod.terminating:
+                await self._evict(pod, attempt)
+        elif unready := [m.pod.name for m in reading.members if m is not member and not m.pod.ready]:
+            message = f"the StatefulSet controller does not replace {pod.name} while {listed(unready)} is not Ready"
+            self._report(attempt, message, pod.name, topic=message)
 
     def _choose(self, reading: Snapshot) -> Member | None:
         """Return the outdated member to replace next."""

@@ -13,7 +13,9 @@ from zktui.core.ports import Answer, Reply
 from zktui.maintenance.model.refusals import CannotBegin
 
 
-async def test_a_member_is_not_discarded_while_another_is_being_disrupted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_member_is_not_discarded_while_another_is_being_disrupted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     bench = Bench(widowed(), tmp_path)
     offer = discard(bench.world)
 

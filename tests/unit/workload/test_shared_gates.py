@@ -51,13 +51,20 @@ def create_stuck_rollout(**fields: Any) -> World:
     return world
 
 
-@pytest.mark.parametrize(("spare", "partitions"), [(None, [5]), (0, [5, 4])])
+@pytest.mark.parametrize(("spare", "partitions"), [(None, [5]), (0, [5, 4, 5])])
 async def test_five_voters_keep_one_to_spare_unless_told_otherwise(spare: int | None, partitions: list[int]) -> None:
     world = World(replicas=5)
     world.servers["zk-0"].broken = True
     end, _ = await roll(world, waivers=Waivers(spare=spare))
     assert world.partitions == partitions
     assert ("or --spare 0" in end.message) is (spare is None)
+    assert ("does not replace zk-4 while zk-0 is not Ready" in end.message) is (spare == 0)
+
+
+async def test_a_stopped_rollout_takes_back_a_release_that_the_controller_has_not_acted_on() -> None:
+    world = World(acts=False)
+    end, _ = await roll(world, stopped=lambda: world.partition == 2 or len(world.partitions) > 2)
+    assert (end.status, world.partitions) == (Status.STOPPED, [3, 2, 3])
 
 
 async def test_override_does_not_give_up_the_spare_voter() -> None:

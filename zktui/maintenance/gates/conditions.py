@@ -74,6 +74,8 @@ class Asked(Struct, frozen=True):
     """This node will be left cordoned."""
     accepted_disruptions: frozenset[str] = frozenset()
     """Descriptions of disruptions by others that the user has overridden."""
+    has_options: bool = True
+    """Whether the command takes --spare and --accept-outage, so that a closed gate may recommend them."""
 
 
 def judge(facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
@@ -244,7 +246,9 @@ def quorum_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
     if _coming(facts, ensemble, pod, now):
         standing = Standing.WAITING
     more = max(1, spare - (parting.margin if parting.margin >= 0 else margin))
-    unblock = f"{more} more of the others serve" + (f"; or --spare {parting.margin}" if parting.ok else "")
+    unblock = f"{more} more of the others serve" + (
+        f"; or --spare {parting.margin}" if parting.ok and asked.has_options else ""
+    )
     return Gate(name, standing, f"{why}{_missing(facts, ensemble, pod, now)}", at, unblock=unblock)
 
 
@@ -266,6 +270,8 @@ def _outage(asked: Asked, pod: Pod, config: EnsembleConfig | None, at: float) ->
         return Gate(name, Standing.OK, f"{everyone}: the outage until it is back is accepted", at)
     which = "its" if config is not None and config.hierarchical else "any"
     why = f"{everyone}: {which} eviction is an outage until the member is back (5 to 40 s as a rule)"
+    if not asked.has_options:
+        return Gate(name, Standing.BLOCKED, why, at)
     action = override_for(pod, "accept it")
     return Gate(name, Standing.BLOCKED, why, at, unblock="--accept-outage", action=action, needs=Needs.OPTION)
 

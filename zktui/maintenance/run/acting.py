@@ -14,7 +14,7 @@ from zktui.maintenance.gates.conditions import Asked, judge_move
 from zktui.maintenance.gates.offers import NotNow, changes_for, find_member, words
 from zktui.maintenance.gates.strangers import tainted
 from zktui.maintenance.model.refusals import CannotBegin
-from zktui.maintenance.model.run import Action, ActionKind, Command, Event, Gate, HoldKind, NodeStep, Options
+from zktui.maintenance.model.run import Action, ActionKind, Command, Event, Gate, HoldKind, NodeStep
 from zktui.maintenance.record.effects import CreateBudget, DeleteClaim, DeletePod, Mend, TaintNode
 from zktui.maintenance.record.holder import Holder
 from zktui.maintenance.record.journal import Journal
@@ -197,7 +197,7 @@ async def _wait_for_gates(monitor: MemberMonitor, lease: Holder, action: Action,
     async def read_gates() -> Sequence[Gate]:
         facts, ensembles = await monitor.poll(), (monitor.ensemble,)
         changes_for(action, typed, facts, ensembles, clock.now())  # A repair that is refused anyway does not wait.
-        return monitor.judge(find_member(action.target, facts, ensembles)[1], Options(), lease)
+        return monitor.judge(find_member(action.target, facts, ensembles)[1], None, lease)
 
     await monitor.wait_for_gates(lease, read_gates)
 

@@ -127,7 +127,7 @@ class MemberMonitor:
     def judge(
         self,
         pod: Pod,
-        options: Options,
+        options: Options | None,
         lease: Holder | None,
         *,
         moved: tuple[Moved, ...] = (),
@@ -136,20 +136,22 @@ class MemberMonitor:
     ) -> tuple[Gate, ...]:
         """Evaluate the quorum, settled and alone gates for this member on the latest survey.
 
-        A review passes no `lease`: it has not taken one yet, and checks for other holders with `holder.free`.
+        A command without --spare and --accept-outage passes no `options`. A review passes no `lease`:
+        it has not taken one yet, and checks for other holders with `holder.free`.
         """
         held = lease.lease if lease is not None else None
         asked = Asked(
             self.ensemble,
             pod.key,
             "",
-            options,
+            options or Options(),
             lease.holder if lease is not None else "",
             {held.namespace: held} if held is not None else {},
             moved=moved,
             good_since={uid: good.since for uid, good in self._tracked.items()},
             evicted=evicted,
             accepted_disruptions=accepted_disruptions,
+            has_options=options is not None,
         )
         facts = self.facts if lease is not None else replace(self.facts, leases={})
         return judge_move(facts, asked, pod, self._clock.now())
