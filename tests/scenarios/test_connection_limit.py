@@ -20,7 +20,8 @@ def make_shape() -> shapes.Shape:
     labels = {"app": "zk"}
     servers = {n + 1: f"zk-{n}.zk-hs.{NAMESPACE}.svc.cluster.local:{shapes.PEERS}" for n in range(3)}
     settings = {"clientPort": "2181", "maxClientCnxns": "2", "4lw.commands.whitelist": "srvr,ruok,mntr,conf"}
-    probe = {"exec": {"command": ["sh", "-c", "zookeeper-ready 2181"]}, "periodSeconds": 1, "timeoutSeconds": 10}
+    script = "printf ruok | nc -w 5 127.0.0.1 2181 | grep -q imok"
+    probe = {"exec": {"command": ["sh", "-c", script]}, "periodSeconds": 1, "timeoutSeconds": 10}
     startup = {**probe, "failureThreshold": 300}
     server = shapes.container("zookeeper", "zookeeper:3.9", {"client": 2181}, startupProbe=startup, livenessProbe=probe)
     pod = shapes.template(labels, shapes.zoo_cfg(servers, **settings), [server], labels)
@@ -41,6 +42,7 @@ def test_a_maintenance_and_the_screen_get_no_member_killed(theatre: Stage, folde
         pytest.skip("tmux is not on the PATH")
     shape = make_shape()
     with playing(theatre, shape, folder):
+        typed(theatre, "-n", NAMESPACE, "rollout", "status", "statefulset/zk")
         eventually("all members up", lambda: f"! {NOTE}" in theatre.zktui("-n", NAMESPACE, "status").out)
         rejections = count_rejections(theatre, "zk-1", "zk-2")
 
