@@ -43,6 +43,7 @@ from zktui.workload.partition import (
 )
 from zktui.workload.reading import Ports, Snapshot, create_monitor, take_snapshot
 from zktui.workload.turns import (
+    describe_order,
     find_member_to_repair,
     gone,
     member_words,
@@ -251,7 +252,7 @@ class Rolling:
         reading = await self._until("the controller to see the change", _is_current)
         self._lowest = reading.statefulset.first_ordinal + (0 if by_hand else kept)
         if outdated := targets(reading, self._lowest):
-            self._say(order(reading, outdated, by_hand=by_hand)[1])
+            self._say(describe_order(reading, outdated, rollback=self._rollback))
         while await self._replace_next():
             pass
         if not by_hand:

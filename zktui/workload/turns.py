@@ -50,6 +50,17 @@ def find_member_to_repair(reading: Snapshot, candidates: Sequence[Member], *, ro
     return None
 
 
+def describe_order(reading: Snapshot, outdated: Sequence[Member], *, rollback: bool) -> str:
+    """Describe the order in which these members, given from the highest ordinal down, are replaced."""
+    if not outdated:
+        return "No member has to be replaced."
+    by_hand = reading.statefulset.update_strategy == "OnDelete"
+    broken = None if by_hand else find_member_to_repair(reading, outdated[1:], rollback=rollback)
+    if broken is None:
+        return order(reading, outdated, by_hand=by_hand)[1]
+    return f"{broken.pod.name} is down and is repaired first. The others follow from the highest ordinal down."
+
+
 def gone(reading: Snapshot, name: str, uid: str) -> bool:
     """Its pod is on its way out, or another one by now."""
     if not reading.members:

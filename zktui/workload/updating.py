@@ -20,7 +20,7 @@ from zktui.workload.partition import holding, is_held, partition_of, replicas_of
 from zktui.workload.reading import Snapshot
 from zktui.workload.resources import Wish, container_of, objection, patch
 from zktui.workload.revisions import Revision, chosen, is_rollback
-from zktui.workload.turns import find_member_to_repair, order
+from zktui.workload.turns import describe_order
 
 RESTARTED = "kubectl.kubernetes.io/restartedAt"
 """The template's annotation that kubectl rollout restart sets as well."""
@@ -59,7 +59,7 @@ class Review(Struct, frozen=True):
     """The strategic merge patch of the StatefulSet; None: an update that is open is let go."""
     obstacles: tuple[Obstacle, ...] = ()
     order: str = ""
-    """How the members go, if all of them do."""
+    """The order in which the members are replaced."""
     reading: Snapshot | None = None
     """The members, as they were asked for it."""
     replicas: int = 0
@@ -121,12 +121,8 @@ def would(
 
 
 def _ordered(found: Review, reading: Snapshot) -> Review:
-    by_hand = reading.statefulset.update_strategy == "OnDelete"
     outdated = [m for m in reversed(reading.members) if not found.revision or m.pod.revision != found.revision]
-    words = order(reading, outdated, by_hand=by_hand)[1] if outdated else "No member has to be replaced."
-    if not by_hand and (broken := find_member_to_repair(reading, outdated[1:], rollback=found.rollback)):
-        words = f"{broken.pod.name} is down and is repaired first. {words}"
-    return replace(found, order=words, reading=reading)
+    return replace(found, order=describe_order(reading, outdated, rollback=found.rollback), reading=reading)
 
 
 def _undo(update: Update, ensemble: Ensemble, past: Reply[tuple[Revision, ...]] | None) -> Review:
