@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Iterable
+from typing import SupportsIndex
 
 from zktui.demo.node.container import Container
 from zktui.demo.objects.reading import children
@@ -21,7 +22,7 @@ class _TranslatingReader(asyncio.StreamReader):
         super().__init__()
         self._container = container
 
-    def feed_data(self, data: Iterable[int]) -> None:
+    def feed_data(self, data: Iterable[SupportsIndex]) -> None:
         chunk = bytes(data)
         if b"/version-2" in chunk:
             spec, files = self._container.spec, self._container.files
