@@ -46,7 +46,7 @@ class CrewJudge:
             assert other.crew is not None
             if other is not pod:
                 assert self._is_replaced(other.crew, other), f"{pod.name} goes, and {other.name} is not replaced"
-        for other in crew.pods:
+        for other in crew.pods if crew.kind else ():  # Bare pods have no owner, so nothing relates them.
             serves = other is pod or self._is_there(crew, other)
             assert serves, f"{pod.name} goes, and {other.name}, of the same owner, does not serve"
 
