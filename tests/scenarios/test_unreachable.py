@@ -46,7 +46,7 @@ def build_bound_shape(namespace: str, *, admin_server: bool) -> Shape:
 def wait_for_voters(stage: Stage, serving: int, *flags: str) -> list[Any]:
     def read() -> list[Any] | None:
         result = stage.zktui(*flags, "status", "-o", "json")
-        ensembles = result.json()["ensembles"] if result.code == 0 else []
+        ensembles: list[Any] = result.json()["ensembles"] if result.code == 0 else []
         ready = all(member["ready"] for ensemble in ensembles for member in ensemble["members"])
         return ensembles if ready and {ensemble["quorum"]["serving"] for ensemble in ensembles} == {serving} else None
 
@@ -143,7 +143,7 @@ def test_standalone_servers_and_split_brain(theatre: Stage, folder: Path) -> Non
         assert "can't be read" not in plan.out, plan
 
         play(build_shape("split", zoo_cfg(lines, clientPort="2181")), 3)
-        typed(theatre, "-n", "split", "delete", "pod", "zk-1", "zk-2")
+        typed(theatre, "-n", "split", "delete", "pod", "zk-1", "zk-2", "--wait=false")
         (ensemble,) = wait_for_voters(theatre, 2, "-n", "split")
         (warning,) = ensemble["warnings"]
         assert warning.startswith("zk-0 runs in standalone mode and holds separate data")
