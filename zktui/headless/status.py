@@ -371,7 +371,9 @@ def notes(members: Sequence[Member]) -> list[str]:
     found: dict[str, list[str]] = {}
     for member in members:
         if note := member.report.note:
-            found.setdefault(f"{note}, by {member.report.source}", []).append(member.pod.name)
+            is_usual_source = member.report.source in ("", "srvr") and not member.report.tls_only
+            text = note if is_usual_source else f"{note}, by {member.report.source}"
+            found.setdefault(text, []).append(member.pod.name)
     everyone = len(members)
     return [
         f"! {'' if len(names) == everyone else f'{listed(names)}: '}{printable(note)}" for note, names in found.items()
