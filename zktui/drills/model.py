@@ -112,7 +112,7 @@ class StorageReview(Struct, frozen=True):
     findings: tuple[Finding, ...] = ()
     """Warnings, and the stops that have to be acknowledged by their codes."""
     gates: tuple[Gate, ...] = ()
-    """The settled and alone gates of every member. Those that are blocked are among the refusals too."""
+    """The shared gates that apply, for every member. Those that are blocked are among the refusals too."""
 
     @property
     def go(self) -> bool:

@@ -58,9 +58,9 @@ async def evaluate(
         return StorageReview(ensemble, orphan, None, pods, (f"the StatefulSet can't be read: {why_not(read)}",))
     document = read.value
     standalone = () if orphan else tuple(m.pod for m in find_standalone_members(facts.members(ensemble)))
-    # The drill stops either no member, or all of them under --accept-outage, which is the way past the quorum gate.
-    judged = (gate for pod in pods for gate in monitor.judge(pod, None, lease))
-    gates = tuple(gate for gate in judged if gate.name is not GateName.QUORUM)
+    # With `orphan` no member stops. Otherwise all of them do, under --accept-outage, which waives the quorum gate.
+    required = (GateName.ALONE,) if orphan else (GateName.SETTLED, GateName.ALONE)
+    gates = tuple(gate for pod in pods for gate in monitor.judge(pod, None, lease) if gate.name in required)
     refusals = (
         *_of_object(document, ensemble),
         *_of_members(facts, ensemble, standalone, ports.clock.now()),

@@ -92,6 +92,8 @@ async def obstacles(
     `update_may_be_open`: the change is the one that ends an update (undo, resume), so that an open one is no obstacle.
     Somebody else who is at work by the lease is the only one named; `tell` hears why finding that out takes a while.
     """
+    if reading.failed:  # Without the pods no stop can be checked, so this cannot be overridden.
+        return (Obstacle(Code.UNREAD, reading.why),)
     try:
         await free(ports.cluster, ports.clock, reading.ensemble.namespace, tell=tell, seen=ports.seen)
     except CannotBegin as busy:

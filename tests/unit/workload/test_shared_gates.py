@@ -11,10 +11,10 @@ from tests.unit.core.facts import statefulset
 from tests.unit.workload.test_rolling import roll
 from tests.unit.workload.world import NEW, OLD, World
 from zktui.core.kube import Container, Node, PodSpec, Taint
-from zktui.core.ports import Refused
+from zktui.core.ports import Refused, Unanswered
 from zktui.core.quorum import Health, Quorum
 from zktui.headless.workload import ended, exit_code
-from zktui.maintenance.model.refusals import Unacknowledged
+from zktui.maintenance.model.refusals import CannotBegin, Unacknowledged
 from zktui.maintenance.model.run import Finding, Level
 from zktui.workload import findings
 from zktui.workload.desk import Workloads
@@ -195,6 +195,17 @@ async def test_an_expired_certificate_needs_its_own_code(monkeypatch: pytest.Mon
     assert world.patches == []
     waivers = Waivers(acknowledged=frozenset({"expired-certificate"}))
     assert (await workloads.carry_out(reviewed, reviewed.word, lambda _: None, waivers=waivers)).status is Status.DONE
+
+
+async def test_override_does_not_pass_a_review_that_could_not_list_the_pods(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def time_out(*_: object, **__: object) -> Unanswered:
+        return Unanswered("timed out", 0.0)
+
+    world = World()
+    monkeypatch.setattr(type(world.ports().cluster), "pods", time_out)
+    with pytest.raises(CannotBegin, match="pods can't be read"):
+        await restart(world)
+    assert world.patches == []
 
 
 async def test_an_unknown_quorum_is_not_described_as_a_count() -> None:

@@ -119,7 +119,7 @@ def detail_line(member: Member | None, view: View, *, configured: bool) -> Line:
     if report.error:
         parts.append(Part((Piece(f"✗ {report.error}", Tone.BLOCKED),)))
     if report.note:
-        parts.append(Part((Piece(report.note, Tone.DIM),), 1))
+        parts += [Part((Piece(note, Tone.DIM),), 1) for note in report.note.split("; ")]
     if pod.message and not pod.ready:
         parts.append(Part((Piece(pod.message, Tone.WAITING),)))
     elif pod.terminating and pod.deleting_since is not None:
