@@ -41,7 +41,7 @@ async def test_split_brain_is_a_warning(tmp_path: Path, capsys: Capture) -> None
 async def test_three_standalone_servers_are_separate_servers(tmp_path: Path, capsys: Capture) -> None:
     world = World()
     world.ensemble()
-    world.store._configs.clear()
+    world.store._configs.clear()  # pyright: ignore[reportPrivateUsage]  # The store keeps the last configuration.
     world.store.apply((Configured(world.key, None, "a standalone server has no membership", world.clock.now()),))
     world.poll(Mode.STANDALONE, Mode.STANDALONE, Mode.STANDALONE)
     code, out, _, document = await told(world, tmp_path, capsys)

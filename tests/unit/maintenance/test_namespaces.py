@@ -44,7 +44,7 @@ async def test_the_parts_are_one_ensemble_with_all_pods() -> None:
     cluster = Namespaces(part("two", 3), part("one", 1, 2))
     (ensemble,) = await cluster.find()
     assert (ensemble.namespace, [crew.namespace for crew in ensemble.parts]) == ("one", ["one", "two"])
-    pods = (await pods_of(cast(Cluster, cluster), ensemble)).value or ()
+    pods = list((await pods_of(cast(Cluster, cluster), ensemble)).value or ())
     assert [pod.uid for pod in pods] == ["one-0", "one-1", "two-0"]
     assert successors(pods[0].key, None, pods) == [], "two/zk-0 does not replace one/zk-0"
 
