@@ -20,6 +20,7 @@ RETRY_PAUSE = 0.1
 """Seconds for a probe to finish that may have taken the server's last connection."""
 
 _NOBODY = re.compile(r"connection refused|failed to connect to localhost", re.IGNORECASE)
+_RESET = re.compile(r"connection reset|broken pipe", re.IGNORECASE)
 _COMPLETE = {
     "srvr": re.compile(rb"\nNode count: \d+\r?\n"),
     "conf": re.compile(rb"\nversion=0\s*\Z"),
@@ -103,7 +104,7 @@ def exchange(
     except WayLost:
         raise
     except DialError as error:  # a forwarded port: what the pod's side found comes with the reply
-        raise (NoAnswer if is_nobody(str(error)) else Ended)(_refused(str(error))) from error
+        raise (Ended if is_reset(error) else NoAnswer)(_refused(str(error))) from error
     except ConnectionError as error:
         raise Ended(f"the connection was lost: {error.strerror or error}") from error
     except OSError as error:
@@ -230,6 +231,11 @@ def _receive(sock: socket.socket, word: str, parts: list[bytes], patience: _Pati
 def is_nobody(told: str) -> bool:
     """Nothing listens on that port of the pod."""
     return _NOBODY.search(told) is not None
+
+
+def is_reset(error: OSError) -> bool:
+    """Return whether the server closed a connection with unread input. A port-forward reports that as text."""
+    return not isinstance(error, WayLost) and _RESET.search(str(error)) is not None
 
 
 def _refused(told: str) -> str:

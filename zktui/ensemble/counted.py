@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any, Self, cast
 
 from zktui.core.ports.ways import Confirming, WayLost
-from zktui.ensemble.asking import is_nobody
+from zktui.ensemble.asking import is_reset
 from zktui.ensemble.slots import MemberSlots, Slot
 
 LINGER_ANSWERED = 0.02
@@ -79,7 +79,7 @@ class CountedSocket:
         try:
             self._sock.shutdown(how)
         finally:
-            self._slot.release(self._linger)
+            self._release()
 
     def cut(self) -> None:
         """End the connection under its holder, who then sees it as lost."""
@@ -88,7 +88,12 @@ class CountedSocket:
 
     def close(self) -> None:
         self._sock.close()
-        self._slot.release(self._linger)
+        self._release()
+
+    def _release(self) -> None:
+        """Give the slot back. A cut connection is waited out only if a limit is known or a probe can fail."""
+        limit = self._member.limit
+        self._slot.release(self._linger if limit.value is not None or limit.exec_probes else LINGER_ANSWERED)
 
     def _write(self, write: Callable[[bytes], Any], data: bytes) -> Any:
         if self._command is None:
@@ -112,7 +117,7 @@ class CountedSocket:
 
     def _note_error(self, error: OSError) -> None:
         if not isinstance(error, TimeoutError | BlockingIOError | WayLost):
-            self._note_end(rejected=not is_nobody(str(error)))
+            self._note_end(rejected=is_reset(error))
 
     def _note_end(self, *, rejected: bool) -> None:
         """The pod's side has ended the connection."""

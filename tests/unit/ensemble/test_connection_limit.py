@@ -331,7 +331,7 @@ async def test_a_busy_user_session_yields_to_polls_and_is_closed_when_idle(bench
 async def test_a_watch_and_an_ephemeral_znode_are_refused_at_a_limit_of_one(bench: Bench, relay: Relay) -> None:
     link = cast("WritableLink", await asyncio.to_thread(bench.open_link, make_member(1), writable=True))
     create = Create("/ephemeral", b"", (Acl(31, "world", "anyone"),), CreateMode.EPHEMERAL)
-    for request in (lambda: link.watch("/", lambda *_: None), lambda: link.commit([create])):
+    for request in (lambda: link.watch("/", lambda _event, _path: None), lambda: link.commit([create])):
         with pytest.raises(ZnodeError, match="on zk-0, maxClientCnxns is 1") as refusal:
             await asyncio.to_thread(request)
         assert refusal.value.why is Why.LIMIT
@@ -350,7 +350,7 @@ async def test_a_watch_at_a_limit_of_three_lasts_until_a_poll_needs_the_connecti
     link.close()
     link = await asyncio.to_thread(bench.open_link, pod)
     with pytest.raises(ZnodeError, match="maxClientCnxns is 3"):
-        await asyncio.to_thread(link.watch, "/", lambda *_: None)
+        await asyncio.to_thread(link.watch, "/", lambda _event, _path: None)
     link.close()
     assert relay.most == 1
 
