@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from msgspec import Struct
 
@@ -21,7 +21,6 @@ from zktui.core.data_watermark import DataCheck, Watermark, compare_watermarks, 
 from zktui.core.documents import Document, text
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Answer, Refused, Unanswered, Where, why_not
-from zktui.core.quorum import Health, heard
 from zktui.core.text import count, listed
 from zktui.core.zookeeper import Ensemble, Member, ordinal
 from zktui.maintenance.gates.conditions import Moved
@@ -41,14 +40,13 @@ from zktui.workload.partition import (
     released,
     replicas_of,
 )
+from zktui.workload.progress import Progress
 from zktui.workload.reading import Ports, Snapshot, create_monitor, take_snapshot
 from zktui.workload.turns import (
     describe_order,
     find_member_to_repair,
     gone,
-    member_words,
     order,
-    quorum_words,
     seen_by_controller,
     targets,
 )
@@ -111,19 +109,6 @@ class _Ended(Exception):
 
 
 @dataclass
-class _Seen:
-    """What the readings have shown so far."""
-
-    lines: dict[str, str] = field(default_factory=dict[str, str])
-    quorum: str = ""
-    epoch: int | None = None
-    elections: int = 0
-    lowest: tuple[int, bool] | None = None
-    """The fewest voters that served, and whether a running member could not be asked then."""
-    reading: Snapshot | None = None
-
-
-@dataclass
 class _Attempt:
     """The state of replacing one member, until its pod is deleted."""
 
@@ -175,7 +160,7 @@ class Rolling:
         self._held: int | None = None
         self._document: Document = {}
         """The StatefulSet as the server told it last: in the answer to a patch, too."""
-        self._seen = _Seen()
+        self._progress = Progress(self._say)
         self._replaced: list[str] = []
         self._moved: set[str] = set()
         """Names of the pods that were deleted, including those that a repair recreated at an older revision."""
@@ -201,17 +186,17 @@ class Rolling:
             message, status, forbidden = str(ended), ended.status, ended.forbidden
             if status is Status.BLOCKED:
                 message = self._monitor.add_causes(message)
-        last = self._seen.reading
+        last = self._progress.latest
         left = tuple(m.pod.name for m in last.members if last.old(m)) if last is not None else ()
         seconds = self._ports.clock.now() - begun
-        lowest, unreached = self._seen.lowest or (None, False)
+        lowest, unreached = self._progress.lowest or (None, False)
         return End(
             status,
             message,
             seconds,
             tuple(self._replaced),
             left,
-            self._seen.elections,
+            self._progress.elections,
             lowest,
             forbidden,
             unreached,
@@ -476,27 +461,8 @@ class Rolling:
             raise _Ended(
                 Status.STOPPED, f"someone else has set the partition to {partition}: the update is left to them"
             )
-        self._notice(reading)
+        self._progress.record(reading, self._ports.clock.now())
         return reading
-
-    def _notice(self, reading: Snapshot) -> None:
-        seen, quorum = self._seen, reading.quorum
-        seen.reading = reading
-        if quorum.epoch is not None:
-            seen.elections += seen.epoch is not None and quorum.epoch > seen.epoch
-            seen.epoch = quorum.epoch
-        if quorum.voters and quorum.health is not Health.UNKNOWN:
-            running = (m for m in reading.members if m.pod.phase == "Running" and not m.pod.terminating)
-            found = quorum.serving, not all(heard(m.report, self._ports.clock.now()) for m in running)
-            seen.lowest = min(seen.lowest or found, found)
-        said = quorum_words(reading)
-        fresh = {m.pod.name: member_words(reading, m) for m in reading.members}
-        for name, words in fresh.items():
-            if seen.lines.get(name) != words:
-                self._say(f"{name}  {words}  |  {said}", name)
-        if fresh == seen.lines and said != seen.quorum:
-            self._say(said)
-        seen.lines, seen.quorum = fresh, said
 
     def _say(self, words: str, member: str = "") -> None:
         self._tell(Told(self._ports.clock.wall(), words, member))
