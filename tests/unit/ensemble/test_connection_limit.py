@@ -213,6 +213,7 @@ async def test_a_queue_at_a_frozen_member_does_not_delay_another_member(bench: B
 async def test_a_connection_that_was_cut_is_still_counted_for_a_moment(bench: Bench, scripted: Make) -> None:
     pod = make_member(1)
     bench.dialer.addresses["zk-0"] = scripted(Witness().reply).address
+    bench.members.limits.track(ENSEMBLE, pod)
     first = bench.members.limiter.dial(pod.key, 2181, DEADLINE)
     cut_at = time.monotonic()
     first.close()
