@@ -13,6 +13,7 @@ from tests.unit.maintenance.world import NAMESPACE
 from zktui.core.kube import Lease, Pod
 from zktui.core.ports import Reply, Unanswered
 from zktui.core.zookeeper import Ensemble, EnsembleConfig
+from zktui.maintenance.facts.survey import POLL_TIMEOUT
 from zktui.maintenance.gates.offers import out_of_service_offer
 from zktui.maintenance.model.run import (
     POWERED_OFF,
@@ -159,8 +160,8 @@ async def test_without_a_quorum_a_resumed_run_gives_back_what_it_holds(tmp_path:
     assert (found[0].nodes[0].step is NodeStep.HOLD) is told
     engine = await table.finish(table.desk.resume(found[0]))
     assert engine.run.status is RunStatus.RUNNING
-    # Its review asks for the configuration, and so does the first reading.
-    await uncordoned(table, within=10.0 + HELD + SOON)
+    # Its first two readings each wait for the silent member, and then for the configuration.
+    await uncordoned(table, within=2 * (POLL_TIMEOUT + 5.0) + HELD + SOON)
 
 
 async def test_a_node_is_not_given_back_while_another_holds_the_lease(tmp_path: Path) -> None:

@@ -4,6 +4,7 @@ import math
 import random
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.maintenance.fakes import Bench, FakeMembers
 from tests.unit.maintenance.test_engine import QUICK
@@ -59,6 +60,16 @@ async def test_its_node_can_be_drained(tmp_path, voters, fault):
     run = await bench.finish(bench.desk.task, 120)
     assert run.status is RunStatus.DONE, run.message
     assert f"evict {pod.name}" in bench.cluster.calls
+
+
+async def test_a_member_that_is_down_does_not_wait_for_others_that_started_recently(tmp_path):
+    bench, pod = await break_follower(tmp_path, 3, "frozen")
+    for other in bench.world.members():
+        other.run_at = 1.0
+    plan = await bench.finish(bench.desk.review((pod.node,), replace(QUICK, dwell=30.0)))
+    bench.desk.begin(plan)
+    await bench.clock.until(lambda: f"evict {pod.name}" in bench.cluster.calls, 20)
+    await bench.finish(bench.desk.leave())
 
 
 async def test_the_survey_keeps_its_report_and_renews_everything_else(tmp_path):

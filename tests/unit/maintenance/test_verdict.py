@@ -52,7 +52,7 @@ def make_cluster(rng):
     return cluster
 
 
-@pytest.mark.parametrize("seed", range(60))
+@pytest.mark.parametrize("seed", [*range(60), 132, 555])
 async def test_go_completes_and_no_go_evicts_no_member(tmp_path, seed):
     rng = random.Random(seed)
     bench = Bench(make_cluster(rng), tmp_path)

@@ -88,7 +88,7 @@ def judge(facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
     gates = (
         budget_gate(facts, asked, pod, now),
         quorum,
-        return_gate(facts, asked.ensemble, pod, now),
+        return_gate(facts, asked.ensemble, pod, now, recovering=_is_recovering(asked)),
         landing_gate(
             facts,
             asked.ensemble,
@@ -103,6 +103,11 @@ def judge(facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
         alone,
     )
     return _require_fresh_pods(gates, facts, asked, now)
+
+
+def _is_recovering(asked: Asked) -> bool:
+    """Return whether a member of this ensemble that the run has moved is not back yet."""
+    return any(moved.ensemble == asked.ensemble.key.uid and moved.step is not PodStep.REJOINED for moved in asked.moved)
 
 
 def judge_move(facts: Facts, asked: Asked, pod: Pod, now: float) -> tuple[Gate, ...]:
@@ -336,7 +341,7 @@ def settled_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
     """The member moved last has come back: new UID, serving and caught up for a dwell of syncLimit x tickTime, Ready.
 
     A budget opens up to 40 s before that with a readiness that only says alive. Members that started recently by
-    themselves are waited for in the same way.
+    themselves are waited for in the same way, unless the member to be moved is already down.
     """
     name = GateName.SETTLED
     dwell = asked.options.dwell if asked.options.dwell is not None else asked.ensemble.dwell
@@ -344,7 +349,8 @@ def settled_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
         if moved.ensemble == asked.ensemble.key.uid and moved.step is not PodStep.REJOINED:
             return _unsettled(facts, asked, moved, dwell, now)
     waiting: list[tuple[float, str]] = []
-    for member in _staying(facts, asked.ensemble, pod):
+    is_down = any(member.pod.uid == pod.uid and not _may_serve(member) for member in facts.members(asked.ensemble))
+    for member in () if is_down else _staying(facts, asked.ensemble, pod):
         since = asked.good_since.get(member.pod.uid)
         ready = member.pod.ready_since
         lately = ready is None or facts.wall - ready < RECENT

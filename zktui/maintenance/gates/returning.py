@@ -19,12 +19,13 @@ from zktui.maintenance.gates.updating import driver, held_update, under_way
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, Needs, Options, PlannedMember, Standing
 
 
-def return_gate(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
+def return_gate(facts: Facts, ensemble: Ensemble, pod: Pod, now: float, *, recovering: bool = False) -> Gate:
     """It can come back: no rolling update, everybody else available, no lower ordinal missing under OrderedReady, the
     same revision again.
 
     A rolling update deletes pods without asking any budget. Under OrderedReady an evicted ordinal 2 was not recreated
-    while ordinal 0 was unready (seen on Kubernetes 1.37).
+    while ordinal 0 was unready (seen on Kubernetes 1.37). That is only a wait while a member that the run has moved
+    is still `recovering`.
     """
     name = GateName.RETURN
     dead = node_gate(facts, pod)
@@ -42,7 +43,8 @@ def return_gate(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
     owner = read.value
     missing = missing_before(owner, pods, pod)
     if missing:
-        return Gate(name, Standing.BLOCKED, missing, read.at, unblock="the lower ordinals become Ready")
+        standing = Standing.WAITING if recovering else Standing.BLOCKED
+        return Gate(name, standing, missing, read.at, unblock="the lower ordinals become Ready")
     if sum(1 for p in pods if not p.terminating) > owner.replicas:
         why = f"{owner.name} is being scaled to {owner.replicas}: it may not be recreated"
         return Gate(name, Standing.WAITING, why, read.at)
