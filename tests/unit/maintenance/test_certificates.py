@@ -20,10 +20,10 @@ from tests.unit.maintenance.fakes import bench
 from zktui.core.kube import Container, Pod, PodKey, PodSpec
 from zktui.core.logring import LogLine
 from zktui.core.ports import Answer, Executed, Refused, Reply
-from zktui.core.x509 import parse_certificate
 from zktui.maintenance.desk import Desk
 from zktui.maintenance.facts import certificates
 from zktui.maintenance.facts.certificates import EXPIRED, EXPIRING, UNKNOWN, check_certificates
+from zktui.maintenance.facts.x509 import parse_certificate
 from zktui.maintenance.model.refusals import CannotBegin, PlanStopped
 from zktui.maintenance.model.run import Finding, Level, Options
 

@@ -17,7 +17,7 @@ from msgspec import Struct
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Executed, Executor, Refused, why_not
 from zktui.core.processes import SERVERS
-from zktui.core.x509 import Certificate, build_chain, parse_certificate
+from zktui.maintenance.facts.x509 import Certificate, build_chain, parse_certificate
 
 EXEC_TIMEOUT = 4.0
 """Each command gets this many seconds."""

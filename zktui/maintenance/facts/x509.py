@@ -1,15 +1,12 @@
-"""Read the names and the expiry date of X.509 certificates (RFC 5280). Signatures are not verified."""
+"""Read the names and the expiry date of X.509 certificates. Signatures are not verified."""
 
 from __future__ import annotations
 
 import base64
-from collections.abc import Iterator, Sequence
-from datetime import UTC, datetime
+import warnings
+from collections.abc import Sequence
 
 from msgspec import Struct
-
-_VERSION, _UTC_TIME = 0xA0, 0x17
-"""These are DER tags."""
 
 
 class Certificate(Struct, frozen=True):
@@ -26,15 +23,15 @@ class Certificate(Struct, frozen=True):
 
 def parse_certificate(body: str) -> Certificate:
     """Parse the base64 text between a certificate's PEM markers. Raise ValueError if it is malformed."""
-    [(_, signed)] = _split(base64.b64decode(body, validate=True))
-    (_, content), *_ = _split(signed)
-    fields = [value for tag, value in _split(content) if tag != _VERSION]
-    _serial, _algorithm, issuer, validity, subject, *_ = fields
-    _, (tag, not_after) = _split(validity)
-    stamp = not_after.decode("ascii")
-    if tag == _UTC_TIME:
-        stamp = ("19" if stamp >= "50" else "20") + stamp
-    return Certificate(subject, issuer, datetime.strptime(stamp, "%Y%m%d%H%M%SZ").replace(tzinfo=UTC).timestamp())
+    from cryptography import x509  # noqa: PLC0415 - slow to import, and most ensembles have no quorum certificates
+
+    try:
+        with warnings.catch_warnings(action="ignore"):  # A warning about an odd serial number would garble the screen.
+            parsed = x509.load_der_x509_certificate(base64.b64decode(body, validate=True))
+            subject, issuer = parsed.subject.public_bytes(), parsed.issuer.public_bytes()
+    except x509.InvalidVersion as error:
+        raise ValueError(str(error)) from error
+    return Certificate(subject, issuer, parsed.not_valid_after_utc.timestamp())
 
 
 def build_chain(certificates: Sequence[Certificate]) -> list[Certificate]:
@@ -49,17 +46,3 @@ def build_chain(certificates: Sequence[Certificate]) -> list[Certificate]:
     while parents := [parent for parent in issued if parent.subject == chain[-1].issuer and parent not in chain]:
         chain.append(parents[0])
     return chain
-
-
-def _split(der: bytes) -> Iterator[tuple[int, bytes]]:
-    """Yield the tag and the content of each DER element."""
-    while der:
-        tag, length = der[:2]
-        start = 2
-        if length & 0x80:
-            start += length & 0x7F
-            length = int.from_bytes(der[2:start], "big")
-        if len(der) < start + length:
-            raise ValueError("truncated DER element")
-        yield tag, der[start : start + length]
-        der = der[start + length :]
