@@ -205,9 +205,8 @@ async def _plain(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
     async with asyncio.TaskGroup() as group:
         node = group.create_task(_keyed({n: _read(cluster.node(n), f"node {n}") for n in scope.nodes}))
         on_node = group.create_task(_keyed({n: _read(cluster.pods_on(n), f"pods on {n}") for n in scope.nodes}))
-        own = {e.namespace for e in scope.ensembles}
-        node_lease = group.create_task(_node_lease(cluster, scope.node_lease))
         own = {part.namespace for e in scope.ensembles for part in e.parts}
+        node_lease = group.create_task(_node_lease(cluster, scope.node_lease))
         budgets = group.create_task(_budgets(cluster, own | scope.namespaces, waiting=scope.waits))
         decided = group.create_task(_decisive(cluster, own, facts, waiting=scope.waits)) if scope.decide else None
     facts = replace(

@@ -203,10 +203,10 @@ class PodRun(Struct, frozen=True):
     """Only of a ZooKeeper server that belongs to no known ensemble."""
     line: Lineage | None = None
     """Only of a member whose successor has another name: what that is known by."""
-    cause: str = ""
-    """This says why its replacement does not come back, if that is known. `note` includes it."""
     watermark: Watermark | None = None
     """Set for a member with the only copy of the data, until its replacement has been compared with it."""
+    cause: str = ""
+    """This says why its replacement does not come back, if that is known. `note` includes it."""
 
 
 class NodeRun(Struct, frozen=True):
