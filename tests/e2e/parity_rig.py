@@ -255,7 +255,7 @@ class Rig:
         lines = [ended.json()] if case.dry else ended.documents()
         plan, journal = lines[0], lines[1:]
         verdicts = {other["pod"]: other["verdict"] for other in plan["nodes"][0]["others"]}
-        if not plan["go"]:
+        if not plan["go"] and not journal:  # A run that would only wait is a no-go, and still begins.
             assert ended.code == 3, ended
             return End.REFUSED, self._named(n for n, v in verdicts.items() if v == "refuse"), said
         if case.dry:

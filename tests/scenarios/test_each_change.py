@@ -130,7 +130,7 @@ def test_a_node_that_somebody_uncordons_in_mid_drain_pauses_and_stays_theirs(sta
         eventually("the pod to leave", lambda: "deletionTimestamp" in api.get(path)["metadata"])
         api.patch(f"/api/v1/nodes/{node}", {"spec": {"unschedulable": None}})
         told = eventually("the run to pause", paused)
-        assert told == [f"someone uncordoned {node} while it was drained: resume to cordon it again"]
+        assert told == [f"someone uncordoned {node} while it was drained. Resume to cordon it again"]
         process.send_signal(signal.SIGINT)
         assert process.wait(CLUSTER_DEADLINE) == 130
     lines = journal(stage.folder, newest(stage.folder))

@@ -106,8 +106,8 @@ LAID_OUT: dict[Reached, str] = {
 REACHING = {
     "aimed": (40, 41, 43, 53, 126, 136, 156, 218),
     "directed": (17, 20, 21, 38),
-    "lossy": (11, 37, 44, 47, 55, 58, 82, 85, 276),
-    "stormy": (14, 24, 27, 29, 30, 34, 48, 49, 61, 75, 80, 84, 92, 103, 107, 109, 111, 114, 200, 207),
+    "lossy": (11, 12, 17, 24, 37, 40, 44, 47, 55, 58, 69, 82, 85, 276),
+    "stormy": (5, 8, 14, 24, 27, 29, 30, 34, 48, 49, 61, 75, 80, 84, 92, 103, 107, 109, 111, 114, 130, 200, 203, 207),
     "worst": (14, 15, 19, 36, 40, 45, 48, 50, 51, 78, 82, 84, 88, 95, 109),
 }
 """Seeds of each mix that together reach all that schedules must reach."""
@@ -173,15 +173,15 @@ def _broken_rules() -> dict[str, list[tuple[Any, str, Any]]]:
 
 
 FOUND_BY = {
-    "quorum": 23,
+    "quorum": 27,
     "settled": 17,
     "return": 6,
     "old evidence": 89,
     "lease": 0,
     "abort": 4,
     "cordon of a gateway": 74,
-    "another node of the name": 34,
-    "whose cordon": 2,
+    "another node of the name": 37,
+    "whose cordon": 44,
     "what is left at the end": 2,
     "what is left without a journal": 0,
 }
