@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.fakes import Bench, FakeMembers
 from tests.unit.maintenance.test_engine import QUICK
 from tests.unit.maintenance.world import World
+from zktui.core.storage import DataDirs
 from zktui.core.zookeeper import MemberReport, Mode
 from zktui.headless.maintain import go_or_no_go
 from zktui.maintenance.facts.survey import Scope, survey
@@ -70,6 +71,19 @@ async def test_a_member_that_is_down_does_not_wait_for_others_that_started_recen
     bench.desk.begin(plan)
     await bench.clock.until(lambda: f"evict {pod.name}" in bench.cluster.calls, 20)
     await bench.finish(bench.desk.leave())
+
+
+async def test_its_data_directories_are_taken_from_a_pod_of_the_same_template(tmp_path):
+    bench, pod = await break_follower(tmp_path, 3, "crash-looping")
+
+    async def data_dirs(ensemble, asked):
+        assert asked.uid != pod.uid
+        return DataDirs("/zk", "/txn")
+
+    bench.members.data_dirs = data_dirs
+    scope = Scope((bench.world.ensemble(),), (pod.node,), decide=True)
+    facts = await bench.finish(survey(bench.cluster, bench.members, bench.clock, scope))
+    assert facts.data_dirs == {pod.uid: DataDirs("/zk", "/txn")}
 
 
 async def test_the_survey_keeps_its_report_and_renews_everything_else(tmp_path):

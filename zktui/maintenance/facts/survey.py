@@ -27,6 +27,8 @@ POLL_TIMEOUT = 1.2
 """Seconds for a member's answer: with the pods' reading before it, still within the 2 s for which evidence holds."""
 LEAVING_TIMEOUT = 0.5
 """Seconds for that of a terminating pod: it may serve to its last second, and what dies lets nobody wait."""
+NOT_READY_TIMEOUT = 1.5
+"""Seconds for a member that is not Ready, including fallbacks. After that it counts as not serving."""
 SYNC_TIMEOUT = 1.5
 MAX_DELAY = 0.8
 """Seconds by which an unresponsive member may delay a survey before everything else is read again."""
@@ -370,7 +372,7 @@ async def _poll_all(members: Members, scope: Scope, facts: Facts, begun: _Begun)
     async with asyncio.TaskGroup() as group:
 
         def start(uid: str) -> asyncio.Task[MemberReport]:
-            return begun.polls.get(uid) or group.create_task(_poll(members, scope, *running[uid]))
+            return begun.polls.get(uid) or group.create_task(_poll_listed(members, scope, facts, *running[uid]))
 
         first = scope.leaders | scope.proven
         polls = {uid: start(uid) for uid, (_, pod) in running.items() if pod.terminating or uid in first}
@@ -378,6 +380,17 @@ async def _poll_all(members: Members, scope: Scope, facts: Facts, begun: _Begun)
         polls.update({uid: start(uid) for uid in running if uid not in polls})
         reports.update(await _keyed(polls))
     return reports
+
+
+async def _poll_listed(members: Members, scope: Scope, facts: Facts, ensemble: Ensemble, pod: Pod) -> MemberReport:
+    """Poll a pod that was just listed. First contact with a hung server takes seconds, so that is cut short."""
+    is_suspect = not pod.ready and any(other.ready for other in facts.members_pods(ensemble))
+    try:
+        async with asyncio.timeout(NOT_READY_TIMEOUT if is_suspect else None):
+            return await _poll(members, scope, ensemble, pod)
+    except TimeoutError:
+        error = f"not Ready, and no answer in {NOT_READY_TIMEOUT:g} s"
+        return MemberReport(pod.key, facts.at, Mode.UNKNOWN, error=error, took=NOT_READY_TIMEOUT)
 
 
 async def _poll(members: Members, scope: Scope, ensemble: Ensemble, pod: Pod) -> MemberReport:
@@ -404,17 +417,17 @@ async def _sessions(members: Members, scope: Scope, facts: Facts) -> dict[str, M
 
 async def _data_dirs(members: Members, scope: Scope, facts: Facts) -> dict[str, DataDirs]:
     """Look up the data directories of the members on the scope's nodes, or of all members if it names no node."""
-    if not scope.decide:
-        return {}
-    return await _keyed(
-        {
-            pod.uid: members.data_dirs(ensemble, pod)
-            for ensemble in scope.ensembles
-            for pod in facts.members_pods(ensemble)
-            if facts.reports[pod.uid].mode.serving and not pod.terminating
-            if not scope.nodes or pod.node in scope.nodes
-        }
-    )
+    lookups: dict[str, Awaitable[DataDirs]] = {}
+    for ensemble in scope.ensembles if scope.decide else ():
+        pods = facts.members_pods(ensemble)
+        serving = [pod for pod in pods if facts.reports[pod.uid].mode.serving and not pod.terminating]
+        for pod in (pod for pod in pods if not scope.nodes or pod.node in scope.nodes):
+            # A member that is down cannot be asked, but a pod from the same template uses the same paths.
+            twins = (other for other in serving if (other.owner, other.revision) == (pod.owner, pod.revision))
+            source = pod if pod in serving else next(twins, None) if pod.owner is not None else None
+            if source is not None:
+                lookups[pod.uid] = members.data_dirs(ensemble, source)
+    return await _keyed(lookups)
 
 
 async def _configs(
