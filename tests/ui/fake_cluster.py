@@ -10,8 +10,7 @@ from msgspec.structs import replace
 from zktui.core.deltas import Kind
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
 from zktui.core.ports import Answer, Evicted, Refused, Reply
-from zktui.core.storage import DataDirs
-from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, MemberSessions
+from zktui.core.zookeeper import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions
 
 if TYPE_CHECKING:
     from tests.ui.fakes import World

@@ -7,9 +7,8 @@ import posixpath
 import re
 from typing import NamedTuple
 
-from msgspec import Struct
-
 from zktui.core.kube import Container, Pod
+from zktui.core.zookeeper import DataDirs
 
 _SETTING = re.compile(r"^\s*(?P<name>dataDir|dataLogDir)\s*=\s*(?P<path>\S+?)(?:/version-2)?/?\s*$", re.MULTILINE)
 _DATA_IN_COMMAND = re.compile(r"(?:--data_dir[= ]|dataDir=)(/[\w./-]*)")
@@ -33,13 +32,6 @@ _USUAL_DATA_DIRS = (
     "/pulsar/data",
     "/tmp/zookeeper",  # noqa: S108 - the default of Kafka's distribution
 )
-
-
-class DataDirs(Struct, frozen=True):
-    """A server's dataDir and dataLogDir. An empty path is unknown."""
-
-    data: str = ""
-    log: str = ""
 
 
 class VolumeKind(enum.Enum):

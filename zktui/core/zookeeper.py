@@ -142,6 +142,13 @@ class MemberSessions(Struct, frozen=True):
     """Ephemeral znodes of the sessions through this member."""
 
 
+class DataDirs(Struct, frozen=True):
+    """A server's dataDir and dataLogDir. An empty path is unknown."""
+
+    data: str = ""
+    log: str = ""
+
+
 class ServerRole(enum.StrEnum):
     PARTICIPANT = "participant"
     OBSERVER = "observer"

@@ -11,8 +11,7 @@ from zktui.core.joining import Crew, united
 from zktui.core.kube import Pod
 from zktui.core.leading import with_leader
 from zktui.core.ports import Answer, Members, Reply, Words
-from zktui.core.storage import DataDirs
-from zktui.core.zookeeper import Ensemble, EnsembleConfig, EnsembleKey, MemberReport, MemberSessions
+from zktui.core.zookeeper import DataDirs, Ensemble, EnsembleConfig, EnsembleKey, MemberReport, MemberSessions
 
 
 class Servers(Members, Words, Protocol):

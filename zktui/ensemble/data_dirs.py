@@ -10,9 +10,9 @@ import msgspec
 
 from zktui.core.kube import Pod
 from zktui.core.ports import Clock, Dialer
-from zktui.core.storage import DataDirs, parse_data_dirs
+from zktui.core.storage import parse_data_dirs
 from zktui.core.threads import Threads
-from zktui.core.zookeeper import Ensemble
+from zktui.core.zookeeper import DataDirs, Ensemble
 from zktui.ensemble import adminserver
 from zktui.ensemble.approach import Approach, Approaches, Start, start_of
 from zktui.ensemble.asking import NoAnswer, ask

@@ -8,18 +8,18 @@ import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import partial
-from typing import TypeVar
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ours import is_ours
 from zktui.core.ports import Answer, Clock, Dialer, Executor, LogSource, Refused, Reply, Unanswered
-from zktui.core.storage import DataDirs
 from zktui.core.threads import Threads
 from zktui.core.zookeeper import (
     EVIDENCE_MAX_AGE,
+    DataDirs,
     Ensemble,
     EnsembleConfig,
     EnsembleKey,
@@ -32,7 +32,6 @@ from zktui.ensemble.ahead import PATIENCE, Ahead
 from zktui.ensemble.approach import Approach, Approaches, ForSessions
 from zktui.ensemble.asking import RETRY_PAUSE, NoAnswer, ask, line_of
 from zktui.ensemble.counting import Counting
-from zktui.ensemble.data_dirs import DataDirReader
 from zktui.ensemble.inside import Inside
 from zktui.ensemble.limit_lookup import LimitLookup
 from zktui.ensemble.limiter import BackgroundDialer, ConnectionLimiter, CountedExecutor
@@ -45,6 +44,9 @@ from zktui.ensemble.timings import Timings
 from zktui.ensemble.vouching import Vouching
 from zktui.ensemble.words import NOT_SERVING, Unreadable, closed, parse_clients, parse_conf, parse_cons, parse_dump
 from zktui.ensemble.written import WrittenMembership
+
+if TYPE_CHECKING:
+    from zktui.ensemble.data_dirs import DataDirReader
 
 _GRACE = 0.5
 
@@ -134,7 +136,6 @@ class PodMembers:
         self._inside = Inside(clock, counted, self._written) if counted is not None and self._written else None
         self._timings = Timings(self._written.read) if self._written is not None else None
         self._standing = Standing(dialer, clock, self._threads)
-        self._data_dirs = DataDirReader(self._dialer, clock, self._threads, self._approaches, self._written)
         self._roles = LastRoles(logs) if logs is not None else None
         self._fallback = PodAddressFallback(self._looker, clock, self._threads, self._approaches, counted, self._inside)
         self._counting = Counting(
@@ -404,6 +405,12 @@ class PodMembers:
         except (TimeoutError, RuntimeError):  # or the pool is closed: the program is ending
             return MemberSessions()
         return _sessions_of(conf, cons, dump)
+
+    @cached_property
+    def _data_dirs(self) -> DataDirReader:
+        from zktui.ensemble.data_dirs import DataDirReader  # noqa: PLC0415 - `status` and the first screen do not need it
+
+        return DataDirReader(self._dialer, self._clock, self._threads, self._approaches, self._written)
 
     async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         self._track(ensemble, pod)

@@ -6,17 +6,23 @@ import asyncio
 
 from msgspec.structs import replace
 
-from zktui.core.absences import CauseFinder, add_notes, find_absences
 from zktui.core.deltas import Kind
 from zktui.core.view import EnsembleView, View
 from zktui.maintenance.model.unread import never_listed
 from zktui.session import Session
 
 
+def _is_healthy(view: EnsembleView) -> bool:
+    expected = max(view.ensemble.statefulset.replicas, view.quorum.voters)
+    return sum(member.role.serving for member in view.members) == len(view.members) == expected
+
+
 async def add_causes(session: Session, view: View) -> View:
     """Return the view with the causes in members' notes and in `creation_failures`. Healthy members cost no request."""
-    if never_listed(view, Kind.PODS) is not None:
+    if never_listed(view, Kind.PODS) is not None or all(map(_is_healthy, view.ensembles)):
         return view
+    from zktui.core.absences import CauseFinder, add_notes, find_absences  # noqa: PLC0415 - keeps `status` fast
+
     finder = CauseFinder(session.logs, session.objects, session.cluster)
 
     async def explain(ensemble: EnsembleView) -> EnsembleView:

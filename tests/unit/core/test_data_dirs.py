@@ -3,7 +3,8 @@
 import pytest
 
 from zktui.core.kube import Container, Pod, PodSpec
-from zktui.core.storage import DataDirs, find_volatile_dirs, parse_data_dirs
+from zktui.core.storage import find_volatile_dirs, parse_data_dirs
+from zktui.core.zookeeper import DataDirs
 
 CONF = ("conf", "/conf")
 DATA = ("data", "/data")

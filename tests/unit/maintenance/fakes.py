@@ -14,9 +14,8 @@ from tests.unit.maintenance.world import NAMESPACE, World
 from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
 from zktui.core.ports import Answer, Evicted, Refused, Reply, Unanswered
 from zktui.core.quorum import judge, members_of
-from zktui.core.storage import DataDirs
 from zktui.core.view import EnsembleView, View
-from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, MemberSessions, Mode
+from zktui.core.zookeeper import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions, Mode
 from zktui.maintenance.desk import Desk
 
 T = TypeVar("T")

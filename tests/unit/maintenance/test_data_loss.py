@@ -12,8 +12,7 @@ from tests.unit.maintenance.test_engine import QUICK, begun, ended
 from tests.unit.maintenance.world import SPEC, World
 from zktui.core.data_watermark import Watermark, compare_watermarks
 from zktui.core.kube import Owner
-from zktui.core.storage import DataDirs
-from zktui.core.zookeeper import MemberDetail, Mode, Zxid
+from zktui.core.zookeeper import DataDirs, MemberDetail, Mode, Zxid
 from zktui.headless.maintain import exit_code
 from zktui.maintenance.facts.survey import Scope
 from zktui.maintenance.gates.data_loss import is_loss_accepted

@@ -9,8 +9,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.fakes import Bench, FakeMembers
 from tests.unit.maintenance.test_engine import QUICK
 from tests.unit.maintenance.world import World
-from zktui.core.storage import DataDirs
-from zktui.core.zookeeper import MemberReport, Mode
+from zktui.core.zookeeper import DataDirs, MemberReport, Mode
 from zktui.headless.maintain import go_or_no_go
 from zktui.maintenance.facts.survey import Scope, survey
 from zktui.maintenance.model.run import RunStatus

@@ -13,8 +13,7 @@ from tests.unit.core.facts import config, pod, statefulset
 from zktui.core.documents import Document
 from zktui.core.kube import Lease, Node, Pod, PodKey, PodSpec, StatefulSet
 from zktui.core.ports import Answer, Cluster, Evicted, Members, Objects, Refused, Reply, Unanswered, Where
-from zktui.core.storage import DataDirs
-from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberDetail, MemberReport, Mode, Zxid, ordinal
+from zktui.core.zookeeper import DataDirs, Ensemble, EnsembleConfig, MemberDetail, MemberReport, Mode, Zxid, ordinal
 from zktui.workload.reading import Ports
 
 OLD, NEW = "zk-old", "zk-new"

@@ -9,8 +9,7 @@ from typing import Protocol
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports.replies import Reply
 from zktui.core.rounds import Found, Round
-from zktui.core.storage import DataDirs
-from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, MemberSessions
+from zktui.core.zookeeper import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions
 
 
 class DialError(OSError):

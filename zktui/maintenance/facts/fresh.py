@@ -12,9 +12,9 @@ from zktui.core.labels import Selector
 from zktui.core.ports import Answer, Refused, Reply
 from zktui.core.quorum import Quorum, judge, members_of, odd_leader
 from zktui.core.standalone import mark_standalone
-from zktui.core.storage import DataDirs
 from zktui.core.zookeeper import (
     EVIDENCE_MAX_AGE,
+    DataDirs,
     Ensemble,
     EnsembleConfig,
     EnsembleKey,

@@ -17,8 +17,16 @@ from zktui.core.discovery import discover
 from zktui.core.kube import Budget, Lease, Pod, StatefulSet
 from zktui.core.leading import leads_unsaid, with_leader
 from zktui.core.ports import Answer, Clock, Cluster, Members, Reply
-from zktui.core.storage import DataDirs
-from zktui.core.zookeeper import Ensemble, EnsembleConfig, EnsembleKey, MemberReport, MemberSessions, Mode, Reports
+from zktui.core.zookeeper import (
+    DataDirs,
+    Ensemble,
+    EnsembleConfig,
+    EnsembleKey,
+    MemberReport,
+    MemberSessions,
+    Mode,
+    Reports,
+)
 from zktui.maintenance.facts.fresh import Facts, OwnerKey, Pods, Reading, reading_of
 from zktui.maintenance.facts.looking import AT_ONCE, Rooms, look_for_room
 from zktui.maintenance.model.run import LEASE_NAME
