@@ -18,7 +18,8 @@ from zktui.core.zookeeper import Ensemble, EnsembleKey, Mode
 from zktui.maintenance.facts.certificates import check_certificates
 from zktui.maintenance.facts.finding import find_ensembles
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.survey import Scope, survey
+from zktui.maintenance.facts.scope import Scope
+from zktui.maintenance.facts.survey import survey
 from zktui.maintenance.model.refusals import (
     READ_ONLY_REASON,
     CannotBegin,

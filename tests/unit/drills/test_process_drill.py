@@ -14,7 +14,7 @@ from zktui.core.kube import Lease, Owner, StatefulSet
 from zktui.core.ports import Answer, Executed, Refused
 from zktui.core.zookeeper import Ensemble
 from zktui.drills.following import STEP
-from zktui.maintenance.facts.survey import POLL_TIMEOUT
+from zktui.maintenance.facts.members import POLL_TIMEOUT
 from zktui.maintenance.model.refusals import CannotBegin, ReadOnlyError, WordMissing
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, GateName, Standing
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from tests.unit.maintenance.operators import Operator
 from tests.unit.maintenance.surveying import Look
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, Event
 from zktui.maintenance.planning.planner import plan
 from zktui.maintenance.record.journal import Fate, fate_of, last_holder

@@ -12,7 +12,7 @@ from tests.unit.maintenance.schedules import read
 from tests.unit.maintenance.world import EPOCH, NAMESPACE, World
 from zktui.core.kube import Budget
 from zktui.maintenance.facts.fresh import Facts, Reading
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.run import Level, Options, Plan
 from zktui.maintenance.planning.planner import plan
 

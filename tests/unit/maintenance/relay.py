@@ -17,7 +17,7 @@ from tests.unit.maintenance.surveying import Look, read
 from tests.unit.maintenance.world import EPOCH, NAMESPACE, World
 from zktui.core.kube import Lease
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.run import STATE_ANNOTATION, Event, Hold, HoldKind, NodeStep, Options, PodStep
 from zktui.maintenance.planning.planner import plan
 from zktui.maintenance.record.effects import Begin, Change, CordonNode, EvictPod, Input

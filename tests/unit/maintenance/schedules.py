@@ -21,7 +21,7 @@ from tests.unit.maintenance.surveying import read
 from tests.unit.maintenance.tally import WORKING
 from tests.unit.maintenance.world import EPOCH, World
 from zktui.core.zookeeper import Ensemble
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.lineage import CODE
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, Options, Plan
 from zktui.maintenance.planning.planner import plan

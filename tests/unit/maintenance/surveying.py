@@ -17,7 +17,8 @@ from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Refused, Reply, Unanswered
 from zktui.core.zookeeper import EnsembleKey, MemberReport, Mode
 from zktui.maintenance.facts.fresh import Facts, OwnerKey, Reading, reading_of
-from zktui.maintenance.facts.survey import POLL_TIMEOUT, Scope
+from zktui.maintenance.facts.members import POLL_TIMEOUT
+from zktui.maintenance.facts.scope import Scope
 
 
 @dataclass(frozen=True)

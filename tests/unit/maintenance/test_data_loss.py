@@ -14,7 +14,7 @@ from zktui.core.data_watermark import Watermark, compare_watermarks
 from zktui.core.kube import Owner
 from zktui.core.zookeeper import DataDirs, MemberDetail, Mode, Zxid
 from zktui.headless.maintain import exit_code
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.gates.data_loss import is_loss_accepted
 from zktui.maintenance.model.run import GateName, Level, PodStep
 

@@ -16,7 +16,8 @@ from tests.unit.maintenance.world import NAMESPACE
 from zktui.core.kube import Lease, Pod, PodKey
 from zktui.core.ports import Cause, Evicted, Refused, Reply, Unanswered
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport, Mode
-from zktui.maintenance.facts.survey import Scope, ensembles_in, survey
+from zktui.maintenance.facts.scope import Scope
+from zktui.maintenance.facts.survey import ensembles_in, survey
 from zktui.maintenance.model.refusals import PlanStopped, ReadOnlyError, RunUnderWay
 from zktui.maintenance.model.run import (
     Command,

@@ -12,7 +12,7 @@ from tests.unit.maintenance.schedules import HOLDER, read
 from tests.unit.maintenance.test_machine import QUICK, Stage, in_step, once, stage
 from tests.unit.maintenance.world import World
 from zktui.core.ports import Cause, Refused, Reply, Unanswered
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunStatus
 from zktui.maintenance.planning.planner import plan
 from zktui.maintenance.record.effects import Change, EvictPod

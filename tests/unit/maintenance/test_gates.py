@@ -14,7 +14,7 @@ from tests.unit.maintenance.world import EPOCH, NAMESPACE, World
 from zktui.core.kube import Container, Lease, PodSpec, StatefulSet, Taint
 from zktui.core.zookeeper import EnsembleConfig, MemberDetail, Mode, Server, ServerRole, Zxid
 from zktui.maintenance.facts.fresh import Facts, Reading
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.gates.conditions import Asked, Moved, judge
 from zktui.maintenance.model.run import ActionKind, Gate, GateName, Options, PodStep, Standing
 

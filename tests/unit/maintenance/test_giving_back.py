@@ -13,7 +13,7 @@ from tests.unit.maintenance.world import NAMESPACE
 from zktui.core.kube import Lease, Pod
 from zktui.core.ports import Reply, Unanswered
 from zktui.core.zookeeper import Ensemble, EnsembleConfig
-from zktui.maintenance.facts.survey import POLL_TIMEOUT
+from zktui.maintenance.facts.members import POLL_TIMEOUT
 from zktui.maintenance.gates.offers import out_of_service_offer
 from zktui.maintenance.model.run import (
     POWERED_OFF,

@@ -15,7 +15,7 @@ from zktui.core.kube import Pod
 from zktui.core.ports import Refused, Reply
 from zktui.core.zookeeper import MemberReport, Mode, Zxid
 from zktui.maintenance.facts.fresh import Reading
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.run import (
     Command,
     CommandKind,

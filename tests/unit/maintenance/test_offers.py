@@ -16,7 +16,7 @@ from tests.unit.maintenance.world import EPOCH, NAMESPACE, World
 from zktui.core.kube import Lease, Taint
 from zktui.core.zookeeper import Mode
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.gates.offers import NotNow, changes_for, discard_offer, out_of_service_offer, stranded
 from zktui.maintenance.model.refusals import CannotBegin, ReadOnlyError
 from zktui.maintenance.model.run import Action, ActionKind, CommandKind, GateName, Level, NodeStep, RunStatus

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules import HOLDER, read
 from tests.unit.maintenance.test_machine import QUICK, Stage, stage
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.run import CommandKind, RunStatus
 from zktui.maintenance.planning.planner import plan
 from zktui.maintenance.run.machine import begin

@@ -11,7 +11,7 @@ from tests.unit.maintenance.fakes import bench
 from tests.unit.maintenance.schedules import read
 from tests.unit.maintenance.test_machine import QUICK, Stage, both, in_step, once, resuming, stage
 from zktui.core.kube import Node, Taint
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.gates.offers import OUT_OF_SERVICE, NotNow, changes_for, out_of_service_offer
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunStatus
 from zktui.maintenance.record.service import (

@@ -11,7 +11,8 @@ from tests.unit.maintenance.test_engine import QUICK
 from tests.unit.maintenance.world import World
 from zktui.core.zookeeper import DataDirs, MemberReport, Mode
 from zktui.headless.maintain import go_or_no_go
-from zktui.maintenance.facts.survey import Scope, survey
+from zktui.maintenance.facts.scope import Scope
+from zktui.maintenance.facts.survey import survey
 from zktui.maintenance.model.run import RunStatus
 
 

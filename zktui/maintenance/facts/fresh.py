@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import asyncio
+from collections.abc import Awaitable, Hashable, Mapping
 from typing import Generic, TypeVar
 
 from msgspec import Struct
@@ -24,6 +25,7 @@ from zktui.core.zookeeper import (
     Mode,
 )
 
+K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
@@ -59,6 +61,15 @@ def reading_of(reply: Reply[T], what: str) -> Reading[T]:
             return Reading(at, None, f"{what} can't be read: {message}", denied=code in (401, 403))
         case _:
             return Reading(reply.at, None, f"{what} can't be read: {reply.why}", pending=reply.pending)
+
+
+async def await_reading(reply: Awaitable[Reply[T]], what: str) -> Reading[T]:
+    return reading_of(await reply, what)
+
+
+async def gather_by_key(reads: Mapping[K, Awaitable[T]]) -> dict[K, T]:
+    values = await asyncio.gather(*reads.values())
+    return dict(zip(reads.keys(), values, strict=True))
 
 
 Pods = tuple[Pod, ...]

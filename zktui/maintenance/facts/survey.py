@@ -6,9 +6,8 @@ A read that fails becomes an unknown reading with its reason, never an exception
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Hashable, Iterable, Mapping
+from collections.abc import Iterable
 from itertools import islice
-from typing import TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -16,74 +15,30 @@ from msgspec.structs import replace
 from zktui.core.discovery import discover
 from zktui.core.kube import Budget, Lease, Pod, StatefulSet
 from zktui.core.leading import leads_unsaid, with_leader
-from zktui.core.ports import Answer, Clock, Cluster, Members, Reply
+from zktui.core.ports import Clock, Cluster, Members
 from zktui.core.zookeeper import (
-    DataDirs,
     Ensemble,
-    EnsembleConfig,
-    EnsembleKey,
     MemberReport,
-    MemberSessions,
-    Mode,
     Reports,
 )
-from zktui.maintenance.facts.fresh import Facts, OwnerKey, Pods, Reading, reading_of
+from zktui.maintenance.facts.fresh import Facts, OwnerKey, Pods, Reading, await_reading, gather_by_key, reading_of
 from zktui.maintenance.facts.looking import AT_ONCE, Rooms, look_for_room
+from zktui.maintenance.facts.members import (
+    has_responded,
+    poll_member,
+    poll_members,
+    read_config,
+    read_configs,
+    read_data_dirs,
+    read_sessions,
+    sync_members,
+)
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.run import LEASE_NAME
 
-POLL_TIMEOUT = 1.2
-"""Seconds for a member's answer: with the pods' reading before it, still within the 2 s for which evidence holds."""
-LEAVING_TIMEOUT = 0.5
-"""Seconds for that of a terminating pod: it may serve to its last second, and what dies lets nobody wait."""
-NOT_READY_TIMEOUT = 1.5
-"""Seconds for a member that is not Ready, including fallbacks. After that it counts as not serving."""
-SYNC_TIMEOUT = 1.5
 MAX_DELAY = 0.8
 """Seconds by which an unresponsive member may delay a survey before everything else is read again."""
 NODE_LEASE_NAMESPACE = "kube-node-lease"
-
-K = TypeVar("K", bound=Hashable)
-T = TypeVar("T")
-
-
-class Scope(Struct, frozen=True):
-    """What to read. The ensembles' pods, their budgets and their members' answers are always read."""
-
-    ensembles: tuple[Ensemble, ...]
-    nodes: tuple[str, ...] = ()
-    """Nodes at work, each read with its pods."""
-    decide: bool = False
-    """Also what gates need: configuration, StatefulSets, leases, nodes with room, claims and volumes."""
-    exact: bool = True
-    """With `decide`: pods, budgets and StatefulSets as the server lists them now. Else a watch of them will do."""
-    counts: bool = True
-    """With `decide`: the configuration as well. It takes seconds where there is no quorum."""
-    everywhere: bool = False
-    """With `decide`: look for room on every node, however long that takes; gates have to be quick."""
-    hopeful: tuple[str, ...] = ()
-    """Nodes that had room for a member when the plan was made: they are looked at first."""
-    select: bool = False
-    """Also what sorting a node's pods needs: budgets of all their namespaces, owners, other ensembles."""
-    permissions: bool = False
-    sessions: bool = False
-    """Also what members tell of their clients' sessions."""
-    namespaces: frozenset[str] = frozenset()
-    """Further namespaces whose budgets are read."""
-    leaders: frozenset[str] = frozenset()
-    """UIDs of the pods that led last: they are asked before those that have to prove that they have caught up."""
-    proven: frozenset[str] = frozenset()
-    """UIDs of the pods that have proven it: they are asked beside their leader."""
-    sync: frozenset[str] = frozenset()
-    """UIDs of pods through which a sync and a read are tried."""
-    count_znodes: bool = False
-    """Whether to ask every member for `mntr`, which counts the ephemeral znodes."""
-    node_lease: str = ""
-    """The node whose kubelet Lease is read."""
-
-    @property
-    def waits(self) -> bool:
-        """Nothing is taken away on what this reads."""
-        return not (self.decide and self.exact)
 
 
 class _Begun(Struct, frozen=True):
@@ -114,14 +69,10 @@ async def survey(cluster: Cluster, members: Members, clock: Clock, scope: Scope,
 
 def _find_delaying_members(facts: Facts, now: float) -> dict[str, MemberReport]:
     """Return the reports of the members that did not respond, if the survey was slow and another member did."""
-    if now - facts.at <= MAX_DELAY or not any(map(_has_responded, facts.reports.values())):
+    if now - facts.at <= MAX_DELAY or not any(map(has_responded, facts.reports.values())):
         return {}
     running = {pod.uid for pods in facts.pods.values() for pod in pods.value or () if pod.phase == "Running"}
-    return {uid: report for uid, report in facts.reports.items() if uid in running and not _has_responded(report)}
-
-
-def _has_responded(report: MemberReport) -> bool:
-    return report.mode not in (Mode.SILENT, Mode.UNKNOWN)
+    return {uid: report for uid, report in facts.reports.items() if uid in running and not has_responded(report)}
 
 
 async def _read_all(
@@ -136,12 +87,12 @@ async def _read_all(
     async with asyncio.TaskGroup() as group:
         _foresee(group, cluster, members, scope, last, early)
         plain = group.create_task(_plain(cluster, scope, Facts(begun, wall)))
-        pods = await _keyed({e.key: pods_of(cluster, e, waiting=scope.waits) for e in scope.ensembles})
+        pods = await gather_by_key({e.key: pods_of(cluster, e, waiting=scope.waits) for e in scope.ensembles})
         facts = Facts(begun, wall, pods=pods)
         objects = group.create_task(_objects(cluster, scope, facts, plain, early))
-        synced = group.create_task(_sync_all(members, scope, facts, unresponsive))
-        configs = group.create_task(_configs(members, scope, facts, unresponsive))
-        facts = replace(facts, reports=await _poll_all(members, scope, facts, early))
+        synced = group.create_task(sync_members(members, scope, facts, unresponsive))
+        configs = group.create_task(read_configs(members, scope, facts, unresponsive))
+        facts = replace(facts, reports=await poll_members(members, scope, facts, early.polls, unresponsive))
         for poll in early.polls.values():  # Polls of pods that no longer exist are still pending.
             poll.cancel()
         if not unresponsive and _find_delaying_members(facts, clock.now()):
@@ -149,13 +100,13 @@ async def _read_all(
                 task.cancel()
             return facts
         # These come after the polls, whose pre-dialled connections they would otherwise take.
-        sessions = group.create_task(_sessions(members, scope, facts))
-        data_dirs = group.create_task(_data_dirs(members, scope, facts))
+        sessions = group.create_task(read_sessions(members, scope, facts))
+        data_dirs = group.create_task(read_data_dirs(members, scope, facts))
     reports, told = facts.reports, configs.result()
     for ensemble in scope.ensembles:
         pods = facts.members_pods(ensemble)
         if ensemble.key not in told and leads_unsaid(pods, reports):  # who leads is told by who else there is
-            told[ensemble.key] = await _config(members, scope, facts, ensemble, unresponsive)
+            told[ensemble.key] = await read_config(members, scope, facts, ensemble, unresponsive)
         reports = with_leader(pods, reports, told[ensemble.key].value if ensemble.key in told else None)
     return replace(
         objects.result(),
@@ -176,10 +127,10 @@ def _foresee(
     for ensemble in scope.ensembles:
         for pod in last.members_pods(ensemble) if ensemble.key in last.pods else ():
             if pod.phase == "Running" and pod.uid in (scope.leaders | scope.proven) - early.unresponsive.keys():
-                early.polls[pod.uid] = group.create_task(_poll(members, scope, ensemble, pod))
+                early.polls[pod.uid] = group.create_task(poll_member(members, scope, ensemble, pod))
     again = (name for name in last.on_node if name not in scope.nodes) if scope.decide else ()
     for name in islice(again, AT_ONCE):
-        early.on_node[name] = group.create_task(_read(cluster.pods_on(name), f"pods on {name}"))
+        early.on_node[name] = group.create_task(await_reading(cluster.pods_on(name), f"pods on {name}"))
 
 
 async def pods_of(cluster: Cluster, ensemble: Ensemble, *, waiting: bool = False) -> Reading[Pods]:
@@ -201,20 +152,13 @@ def ensembles_in(facts: Facts) -> tuple[Ensemble, ...]:
     return discover(s for listed in facts.statefulsets.values() for s in listed.value or ())
 
 
-async def _read(reply: Awaitable[Reply[T]], what: str) -> Reading[T]:
-    return reading_of(await reply, what)
-
-
-async def _keyed(reads: Mapping[K, Awaitable[T]]) -> dict[K, T]:
-    values = await asyncio.gather(*reads.values())
-    return dict(zip(reads.keys(), values, strict=True))
-
-
 async def _plain(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
     """What the API server can be asked without knowing the ensembles' pods."""
     async with asyncio.TaskGroup() as group:
-        node = group.create_task(_keyed({n: _read(cluster.node(n), f"node {n}") for n in scope.nodes}))
-        on_node = group.create_task(_keyed({n: _read(cluster.pods_on(n), f"pods on {n}") for n in scope.nodes}))
+        node = group.create_task(gather_by_key({n: await_reading(cluster.node(n), f"node {n}") for n in scope.nodes}))
+        on_node = group.create_task(
+            gather_by_key({n: await_reading(cluster.pods_on(n), f"pods on {n}") for n in scope.nodes})
+        )
         own = {part.namespace for e in scope.ensembles for part in e.parts}
         node_lease = group.create_task(_node_lease(cluster, scope.node_lease))
         budgets = group.create_task(_budgets(cluster, own | scope.namespaces, waiting=scope.waits))
@@ -238,7 +182,7 @@ async def _plain(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
 async def _node_lease(cluster: Cluster, node: str) -> Reading[Lease]:
     if not node:
         return Reading()
-    return await _read(cluster.lease(NODE_LEASE_NAMESPACE, node), f"Lease {NODE_LEASE_NAMESPACE}/{node}")
+    return await await_reading(cluster.lease(NODE_LEASE_NAMESPACE, node), f"Lease {NODE_LEASE_NAMESPACE}/{node}")
 
 
 async def _objects(cluster: Cluster, scope: Scope, facts: Facts, plain: asyncio.Task[Facts], early: _Begun) -> Facts:
@@ -264,25 +208,31 @@ async def _objects(cluster: Cluster, scope: Scope, facts: Facts, plain: asyncio.
 async def _budgets(
     cluster: Cluster, namespaces: Iterable[str], *, waiting: bool = False
 ) -> dict[str, Reading[tuple[Budget, ...]]]:
-    reads = {n: _read(cluster.budgets(n, waiting=waiting), f"budgets of {n}") for n in sorted(namespaces)}
-    return await _keyed(reads)
+    reads = {n: await_reading(cluster.budgets(n, waiting=waiting), f"budgets of {n}") for n in sorted(namespaces)}
+    return await gather_by_key(reads)
 
 
 async def _statefulsets(
     cluster: Cluster, namespaces: Iterable[str], *, waiting: bool = False
 ) -> dict[str, Reading[tuple[StatefulSet, ...]]]:
-    reads = {n: _read(cluster.statefulsets(n, waiting=waiting), f"StatefulSets of {n}") for n in sorted(namespaces)}
-    return await _keyed(reads)
+    reads = {
+        n: await_reading(cluster.statefulsets(n, waiting=waiting), f"StatefulSets of {n}") for n in sorted(namespaces)
+    }
+    return await gather_by_key(reads)
 
 
 async def _decisive(cluster: Cluster, namespaces: set[str], facts: Facts, *, waiting: bool) -> Facts:
     async with asyncio.TaskGroup() as group:
         sets = group.create_task(_statefulsets(cluster, namespaces, waiting=waiting))
-        nodes = group.create_task(_read(cluster.nodes(), "nodes"))
-        volumes = group.create_task(_read(cluster.volumes(), "volumes"))
-        claims = group.create_task(_keyed({n: _read(cluster.claims(n), f"claims of {n}") for n in namespaces}))
+        nodes = group.create_task(await_reading(cluster.nodes(), "nodes"))
+        volumes = group.create_task(await_reading(cluster.volumes(), "volumes"))
+        claims = group.create_task(
+            gather_by_key({n: await_reading(cluster.claims(n), f"claims of {n}") for n in namespaces})
+        )
         leases = group.create_task(
-            _keyed({n: _read(cluster.lease(n, LEASE_NAME), f"lease {n}/{LEASE_NAME}") for n in namespaces})
+            gather_by_key(
+                {n: await_reading(cluster.lease(n, LEASE_NAME), f"lease {n}/{LEASE_NAME}") for n in namespaces}
+            )
         )
     return replace(
         facts,
@@ -316,7 +266,7 @@ async def _room_for_others(cluster: Cluster, scope: Scope, facts: Facts) -> Fact
     if not leaving:
         return facts
     namespaces = {pod.namespace for pods in leaving.values() for pod in pods if pod.spec.claims} - facts.claims.keys()
-    claims = await _keyed({n: _read(cluster.claims(n), f"claims of {n}") for n in sorted(namespaces)})
+    claims = await gather_by_key({n: await_reading(cluster.claims(n), f"claims of {n}") for n in sorted(namespaces)})
     facts = replace(facts, claims={**facts.claims, **claims})
     return await look_for_room(Rooms(cluster, leaving, {}, everywhere=True), facts)
 
@@ -335,9 +285,11 @@ async def _sorting(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
         unread = {p.namespace for p in pods} - facts.budgets.keys()
         budgets = group.create_task(_budgets(cluster, unread, waiting=scope.waits))
         owners = group.create_task(
-            _keyed(
+            gather_by_key(
                 {
-                    key: _read(cluster.owner_exists(key.namespace, key.kind, owner.api_version, key.name), key.name)
+                    key: await_reading(
+                        cluster.owner_exists(key.namespace, key.kind, owner.api_version, key.name), key.name
+                    )
                     for key, owner in daemons.items()
                 }
             )
@@ -361,99 +313,4 @@ async def _permissions(cluster: Cluster, scope: Scope, facts: Facts) -> dict[str
         for verb in ("create", "update"):
             words = f"{verb} leases.coordination.k8s.io in {namespace}"
             asked[words] = cluster.allowed(verb, "leases.coordination.k8s.io", namespace)
-    return await _keyed({words: _read(reply, words) for words, reply in asked.items()})
-
-
-async def _poll_all(members: Members, scope: Scope, facts: Facts, begun: _Begun) -> dict[str, MemberReport]:
-    """Poll all members. Those whose zxid must be compared with the leader's wait for the presumed leaders."""
-    reports: dict[str, MemberReport] = {}
-    running: dict[str, tuple[Ensemble, Pod]] = {}
-    for ensemble in scope.ensembles:
-        for pod in facts.members_pods(ensemble):
-            if pod.phase != "Running":
-                # There is no process to ask, and that is known as of now.
-                reports[pod.uid] = MemberReport(pod.key, facts.at, Mode.SILENT, error=f"the pod is {pod.status}")
-            elif pod.uid in begun.unresponsive:
-                reports[pod.uid] = begun.unresponsive[pod.uid]
-            else:
-                running[pod.uid] = ensemble, pod
-    async with asyncio.TaskGroup() as group:
-
-        def start(uid: str) -> asyncio.Task[MemberReport]:
-            return begun.polls.get(uid) or group.create_task(_poll_listed(members, scope, facts, *running[uid]))
-
-        first = scope.leaders | scope.proven
-        polls = {uid: start(uid) for uid, (_, pod) in running.items() if pod.terminating or uid in first}
-        await asyncio.gather(*(poll for uid, poll in polls.items() if uid in scope.leaders))
-        polls.update({uid: start(uid) for uid in running if uid not in polls})
-        reports.update(await _keyed(polls))
-    return reports
-
-
-async def _poll_listed(members: Members, scope: Scope, facts: Facts, ensemble: Ensemble, pod: Pod) -> MemberReport:
-    """Poll a pod that was just listed. First contact with a hung server takes seconds, so that is cut short."""
-    is_suspect = not pod.ready and any(other.ready for other in facts.members_pods(ensemble))
-    try:
-        async with asyncio.timeout(NOT_READY_TIMEOUT if is_suspect else None):
-            return await _poll(members, scope, ensemble, pod)
-    except TimeoutError:
-        error = f"not Ready, and no answer in {NOT_READY_TIMEOUT:g} s"
-        return MemberReport(pod.key, facts.at, Mode.UNKNOWN, error=error, took=NOT_READY_TIMEOUT)
-
-
-async def _poll(members: Members, scope: Scope, ensemble: Ensemble, pod: Pod) -> MemberReport:
-    """Gates want the details of all who stay: which voters each counts, and whom the leader has synced."""
-    detail = scope.sessions or scope.count_znodes or (scope.decide and not pod.terminating)
-    return await members.poll(ensemble, pod, LEAVING_TIMEOUT if pod.terminating else POLL_TIMEOUT, detail=detail)
-
-
-async def _sync_all(members: Members, scope: Scope, facts: Facts, unresponsive: Reports) -> frozenset[str]:
-    uids = scope.sync - unresponsive.keys()
-    wanted = [(e, p) for e in scope.ensembles for p in facts.members_pods(e) if p.uid in uids]
-    replies = await asyncio.gather(*(members.synced_read(e, p, SYNC_TIMEOUT) for e, p in wanted))
-    return frozenset(
-        pod.uid for (_, pod), reply in zip(wanted, replies, strict=True) if isinstance(reply, Answer) and reply.value
-    )
-
-
-async def _sessions(members: Members, scope: Scope, facts: Facts) -> dict[str, MemberSessions]:
-    if not scope.sessions:
-        return {}
-    there = [(e, p) for e in scope.ensembles for p in facts.members_pods(e) if _has_responded(facts.reports[p.uid])]
-    return await _keyed({pod.uid: members.sessions(ensemble, pod, POLL_TIMEOUT) for ensemble, pod in there})
-
-
-async def _data_dirs(members: Members, scope: Scope, facts: Facts) -> dict[str, DataDirs]:
-    """Look up the data directories of the members on the scope's nodes, or of all members if it names no node."""
-    lookups: dict[str, Awaitable[DataDirs]] = {}
-    for ensemble in scope.ensembles if scope.decide else ():
-        pods = facts.members_pods(ensemble)
-        serving = [pod for pod in pods if facts.reports[pod.uid].mode.serving and not pod.terminating]
-        for pod in (pod for pod in pods if not scope.nodes or pod.node in scope.nodes):
-            # A member that is down cannot be asked, but a pod from the same template uses the same paths.
-            twins = (other for other in serving if (other.owner, other.revision) == (pod.owner, pod.revision))
-            source = pod if pod in serving else next(twins, None) if pod.owner is not None else None
-            if source is not None:
-                lookups[pod.uid] = members.data_dirs(ensemble, source)
-    return await _keyed(lookups)
-
-
-async def _configs(
-    members: Members, scope: Scope, facts: Facts, unresponsive: Reports
-) -> dict[EnsembleKey, Reading[EnsembleConfig]]:
-    if not scope.decide or not scope.counts:
-        return {}
-    return await _keyed({e.key: _config(members, scope, facts, e, unresponsive) for e in scope.ensembles})
-
-
-async def _config(
-    members: Members, scope: Scope, facts: Facts, ensemble: Ensemble, unresponsive: Reports
-) -> Reading[EnsembleConfig]:
-    what = f"configuration of {ensemble.name}"
-    running = [p for p in facts.members_pods(ensemble) if p.phase == "Running" and not p.terminating]
-    responsive = [pod for pod in running if pod.uid not in unresponsive]
-    if running and not responsive:
-        return Reading(facts.at, None, f"{what} can't be read: {unresponsive[running[0].uid].error}")
-    # The one that led last, then the ready ones: the first that answers decides.
-    responsive.sort(key=lambda pod: (pod.uid not in scope.leaders, not pod.ready))
-    return await _read(members.config(ensemble, responsive), what)
+    return await gather_by_key({words: await_reading(reply, words) for words, reply in asked.items()})

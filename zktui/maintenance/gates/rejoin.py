@@ -12,7 +12,7 @@ from zktui.core.kube import Pod
 from zktui.core.quorum import caught_up
 from zktui.core.zookeeper import EVIDENCE_MAX_AGE, Ensemble, Member, MemberReport, Mode
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.survey import POLL_TIMEOUT
+from zktui.maintenance.facts.members import POLL_TIMEOUT
 from zktui.maintenance.record.state import Good
 
 LONGEST_GAP = 5.0

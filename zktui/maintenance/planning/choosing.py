@@ -12,7 +12,8 @@ from zktui.core.store import natural
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.facts.landing import landing, unfit_nodes
-from zktui.maintenance.facts.survey import Scope, pods_of, survey
+from zktui.maintenance.facts.scope import Scope
+from zktui.maintenance.facts.survey import pods_of, survey
 from zktui.maintenance.facts.terrain import terrain_of
 from zktui.maintenance.model.refusals import NoNodes
 from zktui.maintenance.model.selectors import parse_selector

@@ -11,8 +11,8 @@ from zktui.core.quorum import Health, differences, needed
 from zktui.core.separate_servers import describe_separate_servers
 from zktui.core.zookeeper import Ensemble, Member
 from zktui.maintenance.facts.fresh import Facts
+from zktui.maintenance.facts.members import POLL_TIMEOUT
 from zktui.maintenance.facts.remaking import remaking_findings
-from zktui.maintenance.facts.survey import POLL_TIMEOUT
 from zktui.maintenance.gates import data_loss
 from zktui.maintenance.gates.offers import discard_offer, limit_in_words
 from zktui.maintenance.gates.returning import missing_before, next_revision

@@ -10,7 +10,7 @@ from zktui.core.absences import Explained
 from zktui.core.kube import Budget, Claim, Lease, Node, PodKey, Taint
 from zktui.core.ports import Evicted, Reply
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.run import Command, Event
 
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from zktui.core.kube import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.run import (
     Action,
     Event,

@@ -16,7 +16,8 @@ from zktui.core.kube import Lease, StatefulSet
 from zktui.core.ports import Answer, Clock, Cluster, Members, why_not
 from zktui.core.zookeeper import Ensemble, EnsembleKey
 from zktui.maintenance.facts.fresh import Facts, Reading
-from zktui.maintenance.facts.survey import Scope, survey
+from zktui.maintenance.facts.scope import Scope
+from zktui.maintenance.facts.survey import survey
 from zktui.maintenance.model.refusals import CannotBegin, NotFree, WordMissing
 from zktui.maintenance.model.run import (
     LEASE_NAME,

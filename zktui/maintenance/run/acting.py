@@ -9,7 +9,8 @@ from msgspec.structs import replace
 from zktui.core.ports import Answer, Clock, Cluster, Members, Refused, Reply, Unanswered
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.survey import Scope, survey
+from zktui.maintenance.facts.scope import Scope
+from zktui.maintenance.facts.survey import survey
 from zktui.maintenance.gates.conditions import Asked, judge_move
 from zktui.maintenance.gates.offers import NotNow, changes_for, find_member, words
 from zktui.maintenance.gates.strangers import tainted

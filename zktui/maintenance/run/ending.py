@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from zktui.core.kube import Lease
 from zktui.core.ports import Answer, Refused, Reply
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.run import STATE_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.record.annotations import undo_by_hand
 from zktui.maintenance.record.effects import UpdateLease

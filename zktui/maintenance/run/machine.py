@@ -15,7 +15,7 @@ from zktui.core.ports import Answer, Evicted, Reply
 from zktui.core.quorum import Health
 from zktui.core.text import listed
 from zktui.core.zookeeper import Ensemble, Mode
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.gates.strangers import foreign_drains, strangers
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Plan, PodStep, Run, RunStatus
 from zktui.maintenance.record.annotations import on_uncordon

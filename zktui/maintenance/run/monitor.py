@@ -15,7 +15,8 @@ from zktui.core.kube import Pod
 from zktui.core.ports import Clock, Cluster, Members
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.survey import Scope, survey
+from zktui.maintenance.facts.scope import Scope
+from zktui.maintenance.facts.survey import survey
 from zktui.maintenance.gates.conditions import Asked, Moved, judge_move
 from zktui.maintenance.gates.rejoin import is_back, lacks, track_members
 from zktui.maintenance.model.refusals import CannotBegin

@@ -15,7 +15,7 @@ from zktui.core.discovery import as_ensemble
 from zktui.core.kube import Pod, StatefulSet
 from zktui.core.zookeeper import Ensemble, Mode
 from zktui.maintenance.facts.fresh import Facts, Pods, Reading
-from zktui.maintenance.facts.survey import Scope
+from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.model.lineage import Lineage, related
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, NodeRun, PodRun, PodStep, Standing
 from zktui.maintenance.record.state import State, Turn
