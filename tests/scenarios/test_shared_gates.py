@@ -60,7 +60,7 @@ def list_uids(stage: Stage, shape: Shape) -> dict[str, str]:
 def deployed(stage: Stage, shape: Shape, folder: Path) -> Iterator[None]:
     """Apply a shape with any number of members, and delete its StatefulSet afterwards."""
     if CLUSTER != "embedded":
-        pytest.skip("it needs the demo's faults or its volume provisioner")
+        pytest.skip("not on real nodes: it needs the demo's faults or its volume provisioner")
     apply(stage, shape, folder)
     try:
         wait_for_serving(stage, shape, shape.members)

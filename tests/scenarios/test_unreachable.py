@@ -17,7 +17,7 @@ from tests.scenarios.stage import CLUSTER, Stage, eventually
 from tests.scenarios.theatre import NO_GO, SHORT, evicted, playing, pods, typed
 
 LABELS = {"app": "zk"}
-embedded_only = pytest.mark.skipif(CLUSTER != "embedded", reason="it needs the embedded cluster's own volumes")
+embedded_only = pytest.mark.skipif(CLUSTER != "embedded", reason="not on real nodes: it needs the demo's volumes")
 
 
 def format_host(namespace: str, ordinal: int) -> str:
