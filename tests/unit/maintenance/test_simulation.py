@@ -242,3 +242,15 @@ def test_a_voter_that_is_silent_now_costs_no_election() -> None:
     silent = replace(facts.reports["uid-zk-2"], mode=Mode.SILENT)
     facts = replace(facts, reports={**facts.reports, "uid-zk-2": silent})
     assert elections_of(facts, (ensemble,), ["uid-zk-0"]) == 0
+
+
+@pytest.mark.parametrize(("unknown", "serving"), [(("zk-1",), 2), (("zk-0", "zk-1", "zk-2"), None)])
+def test_serving_voters_are_counted_unless_quorum_is_unknown(unknown: tuple[str, ...], serving: int | None) -> None:
+    def edit(facts: Facts) -> Facts:
+        reports = {
+            uid: replace(r, mode=Mode.UNKNOWN) if r.pod.name in unknown else r for uid, r in facts.reports.items()
+        }
+        return replace(facts, reports=reports)
+
+    steps = planned(world(), ("node-2",), edit=edit).steps
+    assert next(step.serving for step in steps if step.member) == serving

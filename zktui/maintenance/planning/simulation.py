@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from zktui.core.disruption import Allowance, budgets_of, judge_eviction
 from zktui.core.kube import Budget, Pod
-from zktui.core.quorum import count_of
+from zktui.core.quorum import Health, count_of
 from zktui.core.votes import fewest, left
 from zktui.core.zookeeper import Count, Ensemble, EnsembleKey, Member, Mode, ServerRole
 from zktui.maintenance.facts.fresh import Facts
@@ -223,7 +223,7 @@ class Simulation:
         if ensemble is not None:
             config = self.facts.config(ensemble)
             weighed = config is not None and config.hierarchical
-            is_known = config is not None and all(m.role is not Mode.UNKNOWN for m in self._voters(ensemble))
+            is_known = self.facts.quorum(ensemble, self.facts.at).health is not Health.UNKNOWN
             serving = len(self._serving[ensemble.key]) if is_known else None
             need = self._need(ensemble)
         key = ensemble.key if ensemble is not None else None

@@ -124,7 +124,7 @@ def _find_closed(facts: Facts, ensemble: Ensemble, member: PlannedMember, node: 
 
 def _assume_leases(facts: Facts, ensembles: Sequence[Ensemble]) -> Facts:
     """Assume that the run has taken each of its Leases that is free."""
-    namespaces = {crew.namespace for ensemble in ensembles for crew in ensemble.parts}
+    namespaces = {part.namespace for ensemble in ensembles for part in ensemble.parts}
     leases = {namespace: lease for namespace, lease in facts.leases.items() if namespace in namespaces}
     for namespace, lease in leases.items():
         if lease.absent or (lease.value is not None and lease.value.expired(facts.wall)):
