@@ -1,0 +1,31 @@
+"""Sample inputs that several golden tests share."""
+
+import shlex
+from pathlib import Path
+
+from zktui.core.ports import Place, ProbeGap, ProbeSession, ProbeSummary
+from zktui.drills.undo import unfinished
+from zktui.flags import parser
+
+STORED = Path(__file__).parent / "stored"
+STORED_CLUSTER = Place("zktui-demo", "", "https://cluster.example:6443", "", "default")
+"""The cluster on which the stored files were written."""
+
+PROBE_SUMMARY = ProbeSummary(
+    10,
+    2,
+    1.5,
+    {"zk-0": 1.5},
+    (ProbeSession("default", "zk-0", "zk-1", 10, 2, 1.5, 0),),
+    (ProbeGap(1.0, 1.5, "zk-0", "zk-0", "zk-1", "no answer"), ProbeGap(5.0, 1.0, "zk-0", "zk-1", "", "no answer")),
+)
+"""One session, with a gap that has ended and one that is still open."""
+
+
+def parse_command(command):
+    return parser().parse_args(shlex.split(command))
+
+
+def read_unfinished_drill():
+    (drill,) = unfinished(STORED / "4ae89d2/state-unfinished/zktui", STORED_CLUSTER)
+    return drill

@@ -1,0 +1,57 @@
+"""Pins all values of the enums that are printed or stored, including those that no sample document has."""
+
+from tests.golden.compare import assert_golden
+from zktui.checks.model import Result
+from zktui.core.deltas import Kind
+from zktui.core.ports.znodes import Happening, Why
+from zktui.core.quorum import Health
+from zktui.core.zookeeper import Mode
+from zktui.demo.__main__ import State
+from zktui.logs.events import Level as LogLevel
+from zktui.maintenance.model.options import HoldKind
+from zktui.maintenance.model.plan import ActionKind, GateName, PlanAct, Standing
+from zktui.maintenance.model.plan import Level as FindingLevel
+from zktui.maintenance.model.plan import Verdict as EvictionVerdict
+from zktui.maintenance.model.replies import Outcome
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.record.lease import Work
+from zktui.workload.applying import Verdict as ApplyVerdict
+from zktui.workload.rolling import Status
+from zktui.workload.updating import Verb
+from zktui.znodes.compare import Differs
+from zktui.znodes.edit.merge import Verdict as ImportVerdict
+from zktui.znodes.edit.operations import Action
+
+ENUMS = {
+    "check result": Result,
+    "demo state": State,
+    "deploy outcome": ApplyVerdict,
+    "eviction outcome": Outcome,
+    "finding level": FindingLevel,
+    "gate name": GateName,
+    "gate standing": Standing,
+    "hold": HoldKind,
+    "lease purpose": Work,
+    "log level": LogLevel,
+    "member role": Mode,
+    "node step": NodeStep,
+    "operator command": CommandKind,
+    "plan action": PlanAct,
+    "pod step": PodStep,
+    "pod verdict": EvictionVerdict,
+    "quorum health": Health,
+    "repair": ActionKind,
+    "rollout status": Status,
+    "rollout verb": Verb,
+    "run status": RunStatus,
+    "stale source": Kind,
+    "znode change": Action,
+    "znode difference": Differs,
+    "znode error": Why,
+    "znode event": Happening,
+    "znode import verdict": ImportVerdict,
+}
+
+
+def test_enum_values():
+    assert_golden("enums", [f"{label}: {member.value!r}" for label, enum in ENUMS.items() for member in enum])

@@ -1,0 +1,147 @@
+"""Pins the names that users type and that zktui reads: flags, settings, keys and the fields of foreign formats."""
+
+import argparse
+import ast
+import importlib
+import pkgutil
+import re
+from pathlib import Path
+
+import msgspec.inspect
+import pytest
+from textual.binding import Binding
+
+import zktui
+from tests.golden.compare import assert_golden
+from zktui.checks.model import Chapter
+from zktui.cluster.execplugin import _ExecCredential
+from zktui.cluster.kubefile import _Config
+from zktui.cluster.objects import _Page
+from zktui.cluster.resources import BUDGETS, CLAIMS, CSI_NODES, LEASES, NODES, PODS, STATEFULSETS, VOLUMES
+from zktui.cluster.wire import ApiResources, Event, Page, Review, Status, Version
+from zktui.config import read_config
+from zktui.demo.__main__ import parser as build_demo_parser
+from zktui.ensemble.data_dirs import _AdminConfiguration
+from zktui.errors import UsageError
+from zktui.flags import parser
+from zktui.headless.check import chapters_of
+from zktui.maintenance.model.plan import Finding
+from zktui.ui.ensemble.members import EnsemblePane
+from zktui.ui.kit.theme import THEMES
+from zktui.ui.znodes.forms import MODES
+
+LITERALS = {
+    "environment variable": r"(ZKTUI|XDG|KUBERNETES)_[A-Z_]+|KUBECONFIG|POD_NAMESPACE|NO_COLOR|VISUAL|EDITOR|\w+_HOME",
+    "annotation, label or format": r"zktui(\.demo)?/[a-z0-9/-]*",
+    "Event reason": r"Zktui[A-Z][a-z]+ed",
+    "check code": r"(configuration|deploy|discovery|identity|logging|maintenance|nodes|process|process-failure|sanity"
+    r"|storage)\.[a-z-]+[a-z]",
+}
+
+
+def list_arguments(command, command_parser):
+    """Yield the arguments of a command and its subcommands. The common flags are listed for each that takes them."""
+    arguments = []
+    for action in command_parser._actions:
+        if isinstance(action, argparse._SubParsersAction):
+            for name, subparser in action.choices.items():
+                yield from list_arguments(f"{command} {name}", subparser)
+        else:
+            name = "/".join(action.option_strings) or action.metavar or action.dest
+            choices = f"={{{','.join(map(str, action.choices))}}}" if action.choices else ""
+            arguments.append(name + (choices or "=" * bool(action.option_strings and action.nargs != 0)))
+    yield f"{command}: {' '.join(sorted(arguments))}"
+
+
+def test_commands_and_flags():
+    assert_golden("flags", [*list_arguments("zktui", parser()), *list_arguments("demo server", build_demo_parser())])
+
+
+def list_suggestions(warnings):
+    """Return the names that a warning about an unknown name offers instead."""
+    (warning,) = warnings
+    return re.search(r"\(known: (.*?)\)", warning)[1].split(", ")
+
+
+def test_settings(tmp_path):
+    file = tmp_path / "config.toml"
+    lines = [f"theme: {theme.name}" for theme in THEMES] + [f"znode mode: {mode}" for mode in MODES]
+    lines += [f"column: {name}" for name in list_suggestions(EnsemblePane(("?",)).warnings)]
+    for section in ("", "[screen]", "[[context]]", "[[workload]]"):
+        file.write_text(f"{section}\nqqq = 1\n" + 'name = "a"\n' * section.startswith("[["))
+        lines += [f"{section or 'section'}: {key}" for key in list_suggestions(read_config(file).warnings)]
+    with pytest.raises(UsageError) as refusal:
+        chapters_of(["?"])
+    chapters = re.findall(r"\d+ [a-z-]+", refusal.value.hint)
+    assert len(chapters) == len(Chapter)
+    assert_golden("settings", lines + [f"chapter: {chapter}" for chapter in chapters])
+
+
+def list_finding_codes(call):
+    """Yield the literal codes, as `--acknowledge` takes them, if a call constructs a finding."""
+    if isinstance(call.func, ast.Name) and call.func.id == Finding.__name__:
+        field = Finding.__struct_fields__[3]
+        arguments = [*call.args[3:4], *(keyword.value for keyword in call.keywords if keyword.arg == field)]
+        yield from (argument.value for argument in arguments if isinstance(argument, ast.Constant))
+
+
+def test_literals():
+    """No small sample shows all of these names, so they are collected from the source."""
+    strings, lines = set(), set()
+    for file in Path(zktui.__file__).parent.rglob("*.py"):
+        for node in ast.walk(ast.parse(file.read_bytes())):
+            if isinstance(node, ast.Constant) and isinstance(node.value, str):
+                strings.add(node.value)
+            elif isinstance(node, ast.Call):
+                lines.update(f"finding code: {code}" for code in list_finding_codes(node))
+    for label, pattern in LITERALS.items():
+        lines.update(f"{label}: {string}" for string in filter(re.compile(pattern).fullmatch, strings))
+    assert_golden("literals", lines)
+
+
+def test_key_bindings():
+    """Each line holds the keys of one widget or screen."""
+    names = [module.name for module in pkgutil.walk_packages(zktui.__path__, "zktui.")]
+    widgets = {
+        value
+        for name in names
+        if "demo" not in name
+        for value in vars(importlib.import_module(name)).values()
+        if isinstance(value, type) and value.__module__ == name and vars(value).get("BINDINGS")
+    }
+    keys = [sorted(binding.key for binding in Binding.make_bindings(widget.BINDINGS)) for widget in widgets]
+    assert_golden("key-bindings", map(" ".join, keys))
+
+
+def list_decoded_keys(info, path=""):
+    """Yield, for each object that msgspec decodes into a Struct, its path and the keys that are read."""
+    if isinstance(info, msgspec.inspect.StructType):
+        yield f"{path or '.'} {' '.join(sorted(field.encode_name for field in info.fields))}"
+        for field in info.fields:
+            yield from list_decoded_keys(field.type, f"{path}.{field.encode_name}")
+    elif isinstance(info, msgspec.inspect.UnionType):
+        for member in info.types:
+            yield from list_decoded_keys(member, path)
+    elif isinstance(info, msgspec.inspect.CollectionType):
+        yield from list_decoded_keys(info.item_type, f"{path}[]")
+    elif isinstance(info, msgspec.inspect.DictType):
+        yield from list_decoded_keys(info.value_type, f"{path}.*")
+
+
+def test_fields_of_foreign_formats():
+    """These keys are derived from field names, and a renamed field would silently keep its default."""
+    resources = (BUDGETS, CLAIMS, CSI_NODES, LEASES, NODES, PODS, STATEFULSETS, VOLUMES)
+    formats = {resource.plural: resource.wire for resource in resources} | {
+        "access review": Review,
+        "admin server configuration": _AdminConfiguration,
+        "api status": Status,
+        "api version": Version,
+        "discovery": ApiResources,
+        "exec credential": _ExecCredential,
+        "kubeconfig": _Config,
+        "typed list": Page[int],
+        "untyped list": _Page,
+        "watch event": Event,
+    }
+    infos = {label: msgspec.inspect.type_info(struct) for label, struct in formats.items()}
+    assert_golden("decoded", [f"{label}: {line}" for label, info in infos.items() for line in list_decoded_keys(info)])

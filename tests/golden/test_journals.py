@@ -1,0 +1,127 @@
+"""Pins the keys of what runs and drills print and store: plans, journals, Lease records, reports and Events."""
+
+import contextlib
+import json
+import math
+import shutil
+
+from tests.golden.compare import assert_golden, describe_documents, parse_documents
+from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command
+from tests.ui.wizard_states import review
+from tests.unit.core.test_joining import ZOOS, crews
+from tests.unit.drills.fakes import DrillBench
+from tests.unit.drills.test_storage_drill import _left_behind
+from tests.unit.drills.test_storage_drill import drilled as run_storage_drill
+from tests.unit.maintenance.test_proof import ALL, QUICK, laid
+from tests.unit.maintenance.test_record import state
+from tests.unit.maintenance.test_schedules import DIRECTED, schedule
+from tests.unit.maintenance.test_stored import LINES
+from zktui.cluster.announcing import _body
+from zktui.commands.maintain import request_of
+from zktui.core.joining import join
+from zktui.headless.maintain import _Attendant, options_of
+from zktui.headless.plan import document as build_plan_document
+from zktui.headless.runs import RunsRequest, runs
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.plan import Level
+from zktui.maintenance.model.refusals import CannotBegin
+from zktui.maintenance.record.journal import to_json
+from zktui.maintenance.record.lease_record import from_record, to_record
+from zktui.maintenance.record.planned import options_data
+from zktui.maintenance.record.stored import crews_to_json
+
+ALL_OPTIONS = """
+    --grace-period 5 --timeout 9 --delete-emptydir-data --ignore-daemonsets --force --pod-selector a=b
+    --skip-wait-for-delete-timeout 7 --accept-outage --spare 0 --dwell 3 --hold 2 --no-cordon-ahead --keep-node
+    --no-probe --probe-writes --acknowledge emptydir
+"""
+
+
+def describe_events(label, events):
+    """Describe the lines of a journal. The Lease record inside them has the same keys on every kind of line."""
+    documents = [json.loads(json.dumps(to_json(event))) for event in events]
+    lines = set()
+    for data in (document["data"] for document in documents if "data" in document):
+        data.pop("place", None)  # It depends on what the process is connected to; the stored journals pin it.
+        if "state" in data:
+            lines |= describe_documents("lease record", [data["state"]])
+            data["state"] = None
+    return lines | describe_documents(label, documents)
+
+
+def test_options_from_flags_to_lease_and_journal():
+    """The stored names of the options are derived from field names."""
+    options = options_of(request_of(parse_command(f"maintain node-1 {ALL_OPTIONS}")), 1)
+    record = to_record(state(options))
+    stored = {"lease": json.loads(record)["options"], "journal": options_data(options)}
+    assert all(len(values) == len(options.__struct_fields__) for values in stored.values()), "add it to ALL_OPTIONS"
+    assert from_record(record).options == options
+    assert_golden(
+        "options", [f"{label}: {key} = {json.dumps(stored[label][key])}" for label in stored for key in stored[label]]
+    )
+
+
+async def test_maintenance(tmp_path, capsys):
+    bench = laid(tmp_path)
+    plan = await bench.finish(bench.desk.review(ALL, QUICK))
+    lines = describe_documents("plan", [build_plan_document(plan), build_plan_document(review(Level.STOP))])
+    engine = bench.desk.begin(plan, "new kernel")
+    bench.witnesses[0].felt = PROBE_SUMMARY
+    await bench.finish(_Attendant(engine, jsonl=True).attend())
+    *events, result = parse_documents(capsys.readouterr().out)
+    assert events == json.loads(json.dumps([to_json(event) for event in engine.journal.events]))
+    lines |= describe_documents("stream", [result]) | describe_events("journal", engine.journal.events)
+    lines |= describe_documents("event", [_body(notice, 0.0) for notice in bench.board.notices])
+    assert_golden("maintain", lines)
+
+
+def test_journal_lines_of_runs_with_faults():
+    """Fixed schedules of faults, takeovers and operator commands reach the rare kinds of lines."""
+    operators = {}
+    for mix, seeds in ((DIRECTED, range(10)), ("stormy", range(20)), ("worst", range(10))):
+        for seed in seeds:
+            simulation = schedule(mix, seed)
+            simulation.judge.on_step = lambda operator, *_: operators.setdefault(id(operator), operator)
+            simulation.play()
+    events = [event for operator in operators.values() for event in operator.journal]
+    lines = describe_events("journal", [event for event in events if event.kind != "plan"])
+    lines = {line for line in lines if ".options." not in line}  # Other tests pin plans and options, without chance.
+    (deployments,) = join(crews(ZOOS, LINES, LINES, LINES))
+    lines |= describe_documents("lease record", [{"crews": crews_to_json(deployments.ensemble)}])
+    lines |= describe_documents("lease record", [json.loads(to_record(state(Options())))])
+    assert_golden("journal", lines)
+
+
+def test_runs_and_reports(tmp_path, capsys):
+    folder = shutil.copytree(STORED / "4ae89d2/state/zktui", tmp_path / "zktui")
+    lines = set()
+    for output in ("json", "jsonl"):
+        for run in ("", "20261225-224003-feaa", "20261225-224025-eac9"):
+            runs(folder, RunsRequest(run, output))
+            lines |= describe_documents(f"runs -o {output}", parse_documents(capsys.readouterr().out))
+    assert_golden("runs", lines)
+
+
+async def test_process_drill(tmp_path):
+    """Another member is down for a while, so that the drill waits, or for good, so that it is refused."""
+    events = []
+    for downtime in (20.0, math.inf):
+        bench = DrillBench(tmp_path / str(downtime))
+        bench.executor.away = 30.0
+        leader, follower = bench.leader, bench.follower
+        drill = await bench.finish(bench.drills.review_process(bench.world.ensemble(), leader))
+        bench.world.crash(bench.world.named(follower), downtime)
+        bench.world.advance(bench.clock.now())
+        with contextlib.suppress(CannotBegin):
+            await bench.finish(bench.drills.process(drill, leader, events.append))
+    assert_golden("drill-process", describe_events("journal", events))
+
+
+async def test_storage_drill(tmp_path):
+    bench, interrupted = DrillBench(tmp_path / "whole"), DrillBench(tmp_path / "interrupted")
+    await run_storage_drill(bench)
+    await interrupted.finish(interrupted.drills.finish(await _left_behind(interrupted, "deleted"), bench.events.append))
+    (folder,) = (tmp_path / "whole/drills").iterdir()
+    lines = describe_events("journal", bench.events) | {f"folder: {file.name}" for file in folder.iterdir()}
+    lines |= describe_documents("drill.json", parse_documents((folder / "drill.json").read_text("utf-8")))
+    assert_golden("drill-storage", lines)

@@ -1,0 +1,190 @@
+"""Pins the keys that commands print as JSON. Runs and drills are in `test_journals.py`."""
+
+import asyncio
+import dataclasses
+import shlex
+from unittest.mock import Mock
+
+import pytest
+
+from tests.golden.compare import assert_golden, describe_documents, parse_documents
+from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command, read_unfinished_drill
+from tests.ui.check_reports import TROUBLED
+from tests.ui.fakes import World
+from tests.unit.headless.test_evidence import session_of
+from tests.unit.headless.test_incident import line
+from tests.unit.headless.test_where import IN_PROD, LEASE, PLACE, RUN
+from tests.unit.maintenance.test_proof import Witness
+from tests.unit.workload.test_desk import Api
+from tests.unit.workload.world import World as WorkloadWorld
+from tests.unit.znodes.memory import Memory
+from zktui.commands.deploy import request_of as build_deploy_request
+from zktui.commands.rollout import request_of as build_rollout_request
+from zktui.commands.znode import work_of
+from zktui.core.kube import Node
+from zktui.core.logring import LogLine
+from zktui.core.ports.znodes import Acl, Happening, Mode
+from zktui.errors import ZktuiError
+from zktui.headless.check import check
+from zktui.headless.deploy import deploy
+from zktui.headless.incident import IncidentRequest, incident
+from zktui.headless.loglines import as_documents
+from zktui.headless.overview import Overview
+from zktui.headless.probe import QUIET, ProbeRequest, probe
+from zktui.headless.rollout import rollout
+from zktui.headless.status import status
+from zktui.headless.where import document as build_where_document
+from zktui.headless.znode import Request, attend
+from zktui.incident.signs import SIGNS
+from zktui.maintenance.record.service import OutOfService
+from zktui.settings import Settings
+from zktui.workload.applying import Conflict, Outcome, Verdict, as_json
+
+
+@pytest.fixture
+async def world():
+    world = World()
+    world.ensemble()
+    return world
+
+
+@pytest.fixture
+def describe_output(capfd):
+    return lambda label: describe_documents(label, parse_documents(capfd.readouterr().out))
+
+
+async def test_status(world, tmp_path, describe_output):
+    await status(session_of(world, tmp_path), "json", explain=True)
+    assert_golden("status", describe_output("status"))
+
+
+def test_where():
+    drill, node = read_unfinished_drill(), Node("node-2", "n2")
+    tainted = OutOfService("node-3", "n3", "ann", False)
+    overview = Overview(PLACE, (RUN,), (IN_PROD,), (drill,), (), (node,), (tainted,), (LEASE,))
+    assert_golden("where", describe_documents("where", [build_where_document(overview)]))
+
+
+async def test_check(world, tmp_path, describe_output):
+    world.inspector.report = TROUBLED
+    await check(world.session(tmp_path), (), "json")
+    assert_golden("check", describe_output("check"))
+
+
+async def test_incident(world, tmp_path, describe_output):
+    world.logs.past["uid-zk-1"] = [line(1, 0, "LEADING - LEADER ELECTION TOOK - 230 MS")]
+    await incident(world.session(tmp_path), IncidentRequest(output="json"))
+    assert_golden("incident", [*describe_output("incident"), *(f"incident event: {sign.kind}" for sign in SIGNS)])
+
+
+def test_logs():
+    lines = (line(1, 0, "started"), LogLine("zk-1", "uid-zk-1", "", "restarted", marker=True))
+    output = "".join(map(as_documents("default"), lines))
+    assert_golden("logs", describe_documents("logs", parse_documents(output)))
+
+
+async def test_probe(world, tmp_path, describe_output):
+    session = dataclasses.replace(world.session(tmp_path), probe=lambda writes: Witness(writes, [], 0, PROBE_SUMMARY))
+    task = asyncio.ensure_future(probe(session, ProbeRequest(QUIET + 1, True, "jsonl")))
+    while not task.done():
+        await asyncio.sleep(0)
+        world.clock.advance(QUIET / 100)
+    await task
+    assert_golden("probe", describe_output("probe"))
+
+
+def build_workload_session(world, folder, *missing):
+    """Return a session on a simulated StatefulSet. Resources named in `missing` do not exist yet."""
+    simulation = WorkloadWorld()
+    ports, objects = simulation.ports(), Api(simulation, *missing)
+    objects.list = ports.objects.list
+    session = world.session(folder)
+    return dataclasses.replace(session, cluster=ports.cluster, members=ports.members, objects=objects, clock=simulation)
+
+
+async def test_rollout(world, tmp_path, describe_output):
+    lines = set()
+    for verb in ("status", "history", "pause", "restart -y"):
+        args = parse_command(f"rollout {verb} -o json")
+        await rollout(build_workload_session(world, tmp_path), build_rollout_request(args, verb.split()[0]))
+        lines |= describe_output(f"rollout {verb.split()[0]}")
+    assert_golden("rollout", lines)
+    (released,) = parse_documents((STORED / "4ae89d2/printed/rollout-result.json").read_text("utf-8"))
+    assert describe_documents("rollout restart", [released]) <= lines
+
+
+async def test_deploy(world, tmp_path, describe_output):
+    conflict = Outcome("service/zk", {}, Verdict.CONFLICT, conflicts=(Conflict("kubectl", ".spec"),))
+    lines = describe_documents("deploy object", [as_json(conflict)])
+    for flag, missing in (("--diff", ()), ("-y", ()), ("-y", ("statefulsets",))):
+        request = build_deploy_request(parse_command(f"deploy {flag} -o json"))
+        await deploy(build_workload_session(world, tmp_path, *missing), request)
+        lines |= describe_output("deploy")
+    assert_golden("deploy", lines)
+
+
+ZNODE_COMMANDS = """
+    ls /app
+    tree /app
+    get /app/text
+    get /app/binary
+    get /masked
+    stat /app/text
+    find /app
+    grep one /app
+    du /app
+    whoami
+    acl /app
+    diff /app /other
+    import /other EXPORT --overwrite --delete --plan
+    import /other EXPORT --overwrite --delete -y
+    set /app/text two --plan
+    set /app/text two
+    create /new value --plan
+    create /new value
+    acl /new --set world:anyone:cdrwa --set ip:10.0.0.1:r --plan
+    acl /new --set world:anyone:cdrwa --set ip:10.0.0.1:r
+    cp /app /copy --plan
+    cp /app /copy
+    mv /copy /moved --plan
+    mv /copy /moved
+    rm -r /owned --plan
+    rm -r /owned -y
+    undo --list
+    undo --plan
+    undo -y
+"""
+
+
+async def test_znode_commands_exports_and_undo_files(tmp_path, capfd, describe_output):
+    memory, export = Memory(), tmp_path / "export.jsonl"
+    for path, data in {"/app/text": b"one", "/app/binary": b"\xff", "/other/text": b"1", "/other/more": b""}.items():
+        memory.put(path, data)
+    memory.put("/owned/lock", b"", Mode.EPHEMERAL)
+    memory.put("/masked", b"", Mode.PERSISTENT, (Acl(1, "digest", "ann:x"),))
+    memory.put("/denied", b"", Mode.PERSISTENT, (Acl(2, "world", "anyone"),))
+
+    def watch_once(path, listener):
+        memory.watch = Mock(side_effect=ZktuiError("end of the test"))
+        listener(Happening.CREATED, path)
+        listener(Happening.LOST, path)
+
+    memory.watch = watch_once
+
+    async def run(command):
+        args = parse_command(f"znode {command}".replace("EXPORT", shlex.quote(str(export))))
+        await attend(memory.reopen, Request(tmp_path, "", True, 1e9), work_of(args, Settings()))
+
+    await run("export / --file EXPORT")
+    lines = describe_documents("export file", parse_documents(export.read_text("utf-8")))
+    await run("export /app --file EXPORT")
+    capfd.readouterr()
+    for command in ZNODE_COMMANDS.strip().splitlines():
+        await run(f"{command} -o json")
+        lines |= describe_output(f"znode {command.split()[0]}")
+    with pytest.raises(ZktuiError, match="end of the test"):
+        await run("watch /app -o json")
+    lines |= describe_output("znode watch")
+    for file in (tmp_path / "znodes").glob("*.jsonl"):
+        lines |= describe_documents("undo file", parse_documents(file.read_text("utf-8")))
+    assert_golden("znode", lines)

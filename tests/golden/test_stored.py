@@ -1,0 +1,246 @@
+"""Checks that what earlier releases stored is read back completely: every field, with its value."""
+
+import dataclasses
+import gzip
+import json
+import math
+import shutil
+from datetime import datetime
+
+import pytest
+from msgspec.structs import replace
+
+from tests.golden.compare import parse_documents
+from tests.golden.samples import STORED, STORED_CLUSTER, read_unfinished_drill
+from tests.ui.fakes import World
+from tests.unit.maintenance.test_remembered import STORED as V1_JOURNALS
+from tests.unit.znodes.test_files import RELEASED
+from zktui.cluster.decoding import lease_body
+from zktui.cluster.resources import LEASES, NODES
+from zktui.cluster.wire import decoder
+from zktui.config import read_config
+from zktui.core.kube import Node
+from zktui.drills.undo import cleared, unfinished, write
+from zktui.headless.runs import RunsRequest, runs
+from zktui.incident.fromevents import from_events
+from zktui.maintenance.model.run import STATE_ANNOTATION
+from zktui.maintenance.record.annotations import on_cordon, on_uncordon, run_of
+from zktui.maintenance.record.journal import read, to_json
+from zktui.maintenance.record.lease import Work, work_of
+from zktui.maintenance.record.lease_record import _options, from_record
+from zktui.maintenance.record.places import place_in
+from zktui.maintenance.record.places import to_json as encode_place
+from zktui.ui.lessons.panel import LessonPanel
+from zktui.ui.shell.looks import first_theme
+from zktui.ui.znodes.places import Places
+from zktui.workload.partition import is_held, released
+from zktui.znodes.edit.backup import _encode_entry, list_backups, read_entries
+from zktui.znodes.files import load_export
+from zktui.znodes.records import encode_record
+
+RELEASE = STORED / "4ae89d2"
+STATE = RELEASE / "state/zktui"
+CONFIG = RELEASE / "config/zktui/config.toml"
+JOURNALS = [file for file in (*STORED.rglob("*.jsonl"), *V1_JOURNALS.glob("*.jsonl")) if ".report" not in file.name]
+
+
+def load(file):
+    data = file.read_bytes()
+    return parse_documents((gzip.decompress(data) if file.suffix == ".gz" else data).decode())
+
+
+def for_each_file(files, count):
+    """Parametrize a test by files, whose count guards against a pattern that no longer matches."""
+    files = sorted(files)
+    assert len(files) == count
+    return pytest.mark.parametrize("file", files, ids=[file.name for file in files])
+
+
+def restrict(actual, stored):
+    """Return `actual` without the keys that were added after `stored` was written."""
+    if isinstance(actual, dict) and isinstance(stored, dict):
+        return {key: restrict(value, stored[key]) for key, value in actual.items() if key in stored}
+    if isinstance(actual, list) and isinstance(stored, list) and len(actual) == len(stored):
+        return list(map(restrict, actual, stored))
+    return actual
+
+
+def assert_record_is_read(stored):
+    """Check a Lease record against the attributes that it is read into."""
+    record = from_record(json.dumps(stored))
+
+    def encode_pod(pod):
+        return {
+            "ns": pod.pod.namespace,
+            "pod": pod.pod.name,
+            "uid": pod.pod.uid,
+            "step": pod.step,
+            "ensemble": record.ensembles.index(pod.ensemble) if pod.member else None,
+            "successor": pod.successor and pod.successor.uid,
+            "on": pod.successor_node,
+        }
+
+    def encode_node(node):
+        return {
+            "node": node.name,
+            "uid": node.uid,
+            "step": node.step,
+            "cordoned": node.cordoned_by_us,
+            "since": node.since,
+            "note": node.note,
+            "pods": list(map(encode_pod, node.pods)),
+        }
+
+    actual = {
+        "v": 1,
+        "run": record.run_id,
+        "who": record.who,
+        "started": record.started,
+        "status": record.status,
+        "at": record.current,
+        "ensembles": list(map(list, record.ensembles)),
+        "nodes": list(map(encode_node, record.nodes)),
+        "options": _options(record.options),
+        "sent": sorted(record.sent),
+        "doing": list(record.intent or ()),
+        "note": record.note,
+        "part": record.part,
+        "message": record.message,
+    }
+    assert restrict(actual, stored) == stored
+
+
+@for_each_file(JOURNALS, 10)
+def test_journal(file):
+    events = read(file)
+    assert list(map(to_json, events)) == load(file)
+    for event in events:
+        if "state" in event.data:
+            assert_record_is_read(event.data["state"])
+        if "place" in event.data:
+            assert encode_place(place_in(event.data)) == event.data["place"]
+
+
+@pytest.mark.parametrize(
+    ("journals", "run", "report"),
+    [
+        (V1_JOURNALS, "20261217-213833-4f71", STORED / "v1/20261217-213833-4f71"),
+        (STATE / "runs", "20261225-224003-feaa", STATE / "runs/20261225-224003-feaa"),
+        (STATE / "runs", "20261225-224025-eac9", STATE / "runs/20261225-224025-eac9"),
+        (RELEASE / "state-unfinished/zktui/runs", "20261225-224025-eac9", RELEASE / "printed/unfinished"),
+    ],
+    ids=["v1", "finished", "resumed", "unfinished"],
+)
+def test_journal_still_gives_its_stored_report(journals, run, report, tmp_path, capsys):
+    shutil.copytree(journals, tmp_path / "runs")
+
+    def print_report(output):
+        runs(tmp_path, RunsRequest(run, output))
+        return capsys.readouterr().out.replace("ann@laptop", "operator@workstation")  # as in the v1 report
+
+    def without_sentences(lines):
+        return [{key: None if key == "notes" else value for key, value in line.items()} for line in lines]
+
+    stored = without_sentences(load(report.with_suffix(".report.jsonl")))
+    actual = without_sentences(parse_documents(print_report("jsonl")))
+    kinds = {line["kind"] for line in stored}
+    assert restrict([line for line in actual if line["kind"] in kinds], stored) == stored
+    assert print_report("text").splitlines()[0] == report.with_suffix(".md").read_text("utf-8").splitlines()[0]
+
+
+@for_each_file(STORED.rglob("lease-*.json"), 6)
+def test_lease(file):
+    (stored,) = load(file)
+    del stored["metadata"]["creationTimestamp"]  # The API server owns it.
+    stored["spec"].setdefault("holderIdentity", "")
+    lease = LEASES.fact(decoder(LEASES.wire).decode(file.read_bytes()))
+    assert lease_body(lease) == stored
+    assert_record_is_read(json.loads(lease.annotations[STATE_ANNOTATION]))
+    assert work_of(lease.holder) is {"lease-drill": Work.DRILL, "lease-rollout": Work.ROLLOUT}.get(file.stem)
+
+
+def test_cordoned_node():
+    node = NODES.fact(decoder(NODES.wire).decode((RELEASE / "cluster/node-cordoned.json").read_bytes()))
+    assert run_of(node) == "20261225-224025-eac9"
+    assert on_uncordon(node) == dict.fromkeys(node.annotations)
+    assert on_cordon(Node(node.name, node.uid), run_of(node), keep=True) == node.annotations
+
+
+def test_statefulset_in_a_rollout():
+    (statefulset,) = load(RELEASE / "cluster/statefulset-in-rollout.json")
+    assert is_held(statefulset)
+    patch = released(statefulset)
+    assert patch["metadata"]["annotations"] == {"zktui/partition": None}
+    assert patch["spec"]["updateStrategy"]["rollingUpdate"] is None
+
+
+def test_events():
+    (events,) = load(RELEASE / "cluster/events.json")
+    stored = [e for e in events["items"] if e["reason"].startswith("Zktui") and e["involvedObject"]["kind"] == "Node"]
+    nodes = {event["involvedObject"]["name"] for event in stored}
+    assert stored
+    for event, entry in zip(stored, from_events(stored, (), nodes, 0, math.inf), strict=True):
+        assert entry.kind == event["reason"]
+        assert entry.wall == datetime.fromisoformat(event["firstTimestamp"]).timestamp()
+        assert entry.text.endswith(event["message"])
+
+
+def test_storage_drill(tmp_path):
+    drill = read_unfinished_drill()
+    write(replace(drill, folder=tmp_path))
+    for name in ("drill.json", "statefulset.json"):
+        assert load(tmp_path / name) == load(drill.folder / name)
+    assert not cleared(drill)
+    assert cleared(replace(drill, folder=STATE / "drills" / drill.folder.name))
+    assert unfinished(STATE, STORED_CLUSTER) == ()
+
+
+@for_each_file((RELEASED / "exports").iterdir(), 3)
+def test_znode_export(file):
+    _header, *stored, _end = load(file)
+    with load_export(str(file)) as records:
+        assert [encode_record(records.get(row["path"])) for row in stored] == stored
+
+
+@for_each_file((RELEASED / "znodes").glob("*.jsonl"), 10)
+def test_znode_undo_file(file):
+    header, *rows = load(file)
+    (backup,) = (backup for backup in list_backups(RELEASED) if backup.file == file)
+    assert (backup.place, backup.description, backup.created_at) == (header["place"], header["what"], header["at"])
+    assert backup.undone == (file.stem == "20261225-224000")
+    entries = list(read_entries(backup))
+    assert list(map(_encode_entry, entries)) == [row for row in rows if "do" in row]
+    assert [[entry.path, entry.mark] for entry in entries] == [mark for row in rows for mark in row.get("made", ())]
+
+
+def test_configuration():
+    config = read_config(CONFIG)
+    assert (config.warnings, config.keys) == ((), (("ctrl+d", "pagedown"), ("f2", "m")))
+    screen = config.screen
+    assert (screen.theme, screen.time_zone, screen.reduced_motion) == ("zktui-contrast", "Europe/Berlin", True)
+    assert screen.columns == ("node", "ready", "zxid", "lag", "conns", "lat", "rst", "age", "id")
+    assert [(context.name, context.read_only, context.confirm, context.banner) for context in config.contexts] == [
+        ("prod-*", False, True, "red"),
+        ("customer-?", True, False, ""),
+    ]
+
+    def flatten(rule):
+        override = rule.override
+        settings = (override.zookeeper, override.container, override.client_port, override.ensemble)
+        return (rule.names, rule.namespace, rule.context, *(setting and setting.value for setting in settings))
+
+    assert list(map(flatten, config.rules)) == [
+        (("statefulset/coordination",), "kafka", "prod-*", True, "server", 2281, None),
+        (("deployment/zk1", "deployment/zk2", "deployment/zk3"), "*", "*", None, None, None, "zk"),
+        (("mock-*",), "*", "*", False, None, None, None),
+    ]
+
+
+async def test_bookmarks_theme_and_lesson(tmp_path):
+    folder = shutil.copytree(STATE, tmp_path / "zktui")
+    bookmarks = Places(folder, f"{STORED_CLUSTER.context} {STORED_CLUSTER.server}")
+    bookmarks.aim("default/zk")
+    assert bookmarks.offers == ("/aaa",)
+    session = dataclasses.replace(World().session(folder), config=read_config(CONFIG))
+    assert first_theme(session, ("nord", "zktui-contrast")) == "nord"
+    assert LessonPanel(session, None)._number == 2
