@@ -33,7 +33,7 @@ from zktui.maintenance.model.run import (
 )
 from zktui.ui.kit.page import Row
 from zktui.ui.kit.text import Piece, plain
-from zktui.ui.kit.words import bar, span, table
+from zktui.ui.kit.words import bar, format_duration, table
 from zktui.ui.wizard import band, chart, figures, gates, journal, options, plan, shape, standing, steps, summary
 from zktui.ui.wizard.standing import Light
 
@@ -49,7 +49,7 @@ def said(rows: Sequence[Row]) -> str:
     [(0.21, "0.2 s"), (9.96, "10 s"), (59.4, "59 s"), (59.6, "1 min 00 s"), (192, "3 min 12 s"), (7500, "2 h 05 min")],
 )
 def test_a_span_reads_as_a_person_says_it(seconds: float, text: str) -> None:
-    assert span(seconds) == text
+    assert format_duration(seconds) == text
 
 
 def test_a_bar_is_full_only_when_nothing_is_left() -> None:

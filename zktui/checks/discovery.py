@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from zktui.checks.absent import is_own_name, pod_of
-from zktui.checks.inventory import Inventory, container_of
+from zktui.checks.inventory import Inventory, find_server_container
 from zktui.checks.model import Chapter, Check, Evidence, Result
 from zktui.checks.owners import mending, patches
 from zktui.checks.patching import patch
@@ -353,7 +353,7 @@ def _short_caches(inventory: Inventory) -> tuple[str, ...]:
     """The file for java.security in a ConfigMap of its own, mounted, and named in the flags that the server has now."""
     config, variable = f"{inventory.ensemble.name}-dns", _variable(inventory)
 
-    containers = [container_of(inventory, pod) for pod in inventory.pods]
+    containers = [find_server_container(inventory, pod) for pod in inventory.pods]
     listed = [each for container in containers if container is not None for each in objects(container, "env")]
     if any(text(each, "name") == variable and mapping(each, "valueFrom") for each in listed):
         return ()  # what a ConfigMap, say, holds for it would be lost

@@ -6,7 +6,7 @@ from datetime import datetime
 
 from zktui.checks.model import Evidence, Result
 from zktui.core.documents import Document, mapping, number, text
-from zktui.core.text import count, span
+from zktui.core.text import count, format_age
 
 RECENT = 3600.0
 """Seconds for which an exit is news."""
@@ -28,7 +28,7 @@ def exit_of(member: str, status: Document, wall: float) -> Evidence:
     ended = _seconds(text(last, "finishedAt"))
     age = wall - ended if ended is not None else 0.0
     times = f"{count(restarts, 'restart')}, the last end" if restarts else "it has ended"
-    when = f" {span(age)} ago" if ended is not None else ""
+    when = f" {format_age(age)} ago" if ended is not None else ""
     words = f"{times}{when}: {exit_words(last)}"
     if now_ended or waiting == "CrashLoopBackOff":
         return Evidence(member, Result.FAIL, f"{waiting or 'it does not run'}; {words}")

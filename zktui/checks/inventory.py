@@ -121,8 +121,8 @@ class Inventory(Struct, frozen=True):
         return self.inside.get(name, Inside())
 
 
-def container_of(inventory: Inventory, pod: Pod) -> Document | None:
-    """ZooKeeper's container in the pod's own specification."""
+def find_server_container(inventory: Inventory, pod: Pod) -> Document | None:
+    """Return ZooKeeper's container from the pod's own spec, or None if the pod was not read."""
     document = inventory.pod_documents.get(pod.name, {})
     found = objects(document, "spec", "containers")
     return next((c for c in found if text(c, "name") == inventory.ensemble.crew_of(pod).container), None)

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Iterator
 from decimal import Decimal
 
-from zktui.checks.inventory import Inventory, container_of
+from zktui.checks.inventory import Inventory, find_server_container
 from zktui.checks.model import Chapter, Check, Evidence, Result
 from zktui.checks.owners import mending, operated, patched, patches
 from zktui.checks.updates import strategy, update
@@ -40,7 +40,7 @@ def process(inventory: Inventory) -> Iterable[Check]:
 
 def _setting(inventory: Inventory, pod: Pod, field: str) -> object | None:
     """Of the container's securityContext, else of the pod's."""
-    own = child(container_of(inventory, pod), "securityContext", field)
+    own = child(find_server_container(inventory, pod), "securityContext", field)
     return own if own is not None else child(inventory.pod_documents.get(pod.name), "spec", "securityContext", field)
 
 
@@ -126,7 +126,7 @@ def _may_write(folder: re.Match[str], owner: re.Match[str], who: Whom) -> tuple[
 def _resources(inventory: Inventory) -> Check:
     def seen() -> Iterator[Evidence]:
         for pod in inventory.pods:
-            container = container_of(inventory, pod)
+            container = find_server_container(inventory, pod)
             if container is None:
                 yield Evidence(pod.name, Result.UNKNOWN, "its specification is not known")
                 continue
@@ -169,7 +169,7 @@ def _heap(inventory: Inventory) -> Check:
 
     def seen() -> Iterator[Evidence]:
         for pod in inventory.pods:
-            container = container_of(inventory, pod)
+            container = find_server_container(inventory, pod)
             if container is None:
                 yield Evidence(pod.name, Result.UNKNOWN, "its specification is not known")
                 continue

@@ -49,8 +49,8 @@ def printable(raw: str, tab: int = 0) -> str:
     return raw.translate(_TABLE)
 
 
-def span(seconds: float) -> str:
-    """A length of time as kubectl's AGE column puts it: 42s, 3m12s, 5h, 2d."""
+def format_age(seconds: float) -> str:
+    """Format a duration like kubectl's AGE column: 42s, 3m12s, 5h, 2d."""
     whole = max(0, int(seconds))
     if whole < 120:
         return f"{whole}s"

@@ -17,7 +17,7 @@ from zktui.core.ports import Clock, Dialer
 from zktui.core.zookeeper import EnsembleConfig, Mode, Server, ServerRole, Zxid
 from zktui.ensemble.approach import Approach
 from zktui.ensemble.asking import is_nobody, line_of
-from zktui.ensemble.words import NOT_SERVING, ServerStatus, parse_version, printable
+from zktui.ensemble.words import NOT_SERVING, ServerStatus, format_excerpt, parse_version
 
 SOURCE = "AdminServer"
 _LARGEST = 1_048_576
@@ -106,7 +106,7 @@ def parse_stats(text: bytes) -> ServerStatus:
         latency=(low, average, high) if low is not None and average is not None and high is not None else None,
         outstanding=_count(stats.get("outstanding_requests")),
         znodes=_count(found.get("node_count")),
-        error="" if mode is not Mode.UNKNOWN else f"{SOURCE} said: {printable(text.decode('utf-8', 'replace'))}",
+        error="" if mode is not Mode.UNKNOWN else f"{SOURCE} said: {format_excerpt(text.decode('utf-8', 'replace'))}",
     )
 
 
@@ -120,11 +120,11 @@ def parse_voting_view(text: bytes) -> EnsembleConfig | str:
     found = _object(text)
     view = _inner(found, "current_config")
     if not view:
-        return printable(str(found["error"])) if found.get("error") else "its answer has no current_config"
+        return format_excerpt(str(found["error"])) if found.get("error") else "its answer has no current_config"
     servers: list[Server] = []
     for myid, server in view.items():
         if not myid.isdecimal():
-            return f"{printable(myid)} is no server's id"
+            return f"{format_excerpt(myid)} is no server's id"
         servers.append(Server(int(myid), _host(server), ServerRole.PARTICIPANT))
     return EnsembleConfig(tuple(sorted(servers, key=lambda server: server.myid)), source=SOURCE)
 

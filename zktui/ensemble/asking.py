@@ -12,7 +12,7 @@ from collections.abc import Callable
 from zktui.core.kube import PodKey
 from zktui.core.ports import Dialer, DialError
 from zktui.core.ports.ways import Confirming, WayLost
-from zktui.ensemble.words import printable
+from zktui.ensemble.words import format_excerpt
 
 MAX_REPLY = 4 * 1024 * 1024
 """Bytes. `mntr` has 17 to 19 kB; what is longer than this is no ZooKeeper."""
@@ -240,7 +240,7 @@ def is_reset(error: OSError) -> bool:
 
 def _refused(told: str) -> str:
     """The kubelet's sentence names its sandbox and its addresses; what matters is that nothing listens."""
-    return "connection refused" if is_nobody(told) else printable(told, 160)
+    return "connection refused" if is_nobody(told) else format_excerpt(told, 160)
 
 
 def line_of(error: Exception) -> str:

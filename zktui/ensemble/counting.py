@@ -33,13 +33,7 @@ from zktui.ensemble.keeping import KeptSessions
 from zktui.ensemble.logged import read_id
 from zktui.ensemble.pod_address import Inconclusive, PodAddressFallback
 from zktui.ensemble.session import NotForUs, Refusal, Session, SessionLost
-from zktui.ensemble.words import (
-    NOT_SERVING,
-    Unreadable,
-    parse_conf,
-    parse_config,
-    printable,
-)
+from zktui.ensemble.words import NOT_SERVING, Unreadable, format_excerpt, parse_conf, parse_config
 from zktui.ensemble.written import WrittenMembership
 
 CONFIG_PATH = "/zookeeper/config"
@@ -206,7 +200,7 @@ class Counting:
         if task.cancelled():
             return
         if (error := task.exception()) is not None:
-            told = Told(why=printable(str(error)) or type(error).__name__, until=time.monotonic() + _EACH)
+            told = Told(why=format_excerpt(str(error)) or type(error).__name__, until=time.monotonic() + _EACH)
         else:
             told = task.result()
         before = self._told.get(start, Told())

@@ -13,7 +13,7 @@ from zktui.core.logend import read_end
 from zktui.core.ports import LogBatch, LogSource
 from zktui.core.zookeeper import Mode
 from zktui.ensemble.identity import UNTOLD, Identity
-from zktui.ensemble.words import printable
+from zktui.ensemble.words import format_excerpt
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
@@ -68,7 +68,7 @@ async def read_role(logs: LogSource, pod: PodKey, container: str) -> Logged:
         if told:
             found = Logged(_ROLES[(told[-1][1] or told[-1][2]).lower()], "")
         elif batch.ended and not batch.lines and found.why:
-            return Logged(why=f"its log, which shows its role, can't be read: {printable(batch.ended, 160)}")
+            return Logged(why=f"its log, which shows its role, can't be read: {format_excerpt(batch.ended, 160)}")
     return found
 
 

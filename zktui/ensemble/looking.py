@@ -21,10 +21,10 @@ from zktui.ensemble.words import (
     Monitor,
     ServerStatus,
     closed,
+    format_excerpt,
     is_zookeeper,
     parse_mntr,
     parse_srvr,
-    printable,
     told_all,
 )
 
@@ -106,7 +106,7 @@ class Looker:
         if is_zookeeper(text):
             approach.known = True
         elif not approach.known:
-            approach.stranger = f"what answers on port {port} is no ZooKeeper server: {printable(text, 60)}"
+            approach.stranger = f"what answers on port {port} is no ZooKeeper server: {format_excerpt(text, 60)}"
             return Look(MemberReport(pod, asked, error=approach.stranger, source="srvr"), reached=True)
         report = self._report(port, pod, asked, timeout or TIMEOUT, text, detail)
         leads = self._leads(approach, pod, timeout or TIMEOUT) if report.mode is Mode.LOOKING else None

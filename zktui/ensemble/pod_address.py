@@ -23,7 +23,7 @@ from zktui.ensemble.approach import Approach, Approaches
 from zktui.ensemble.asking import NoAnswer, is_nobody
 from zktui.ensemble.inside import Inside
 from zktui.ensemble.looking import REFUSED, TIMEOUT, Look, Looker
-from zktui.ensemble.words import is_zookeeper, printable
+from zktui.ensemble.words import format_excerpt, is_zookeeper
 
 _BASH = (
     'LC_ALL=C; exec 3<>"/dev/tcp/$1/$2" || exit 1; printf %s "$3" >&3; '
@@ -129,7 +129,7 @@ class PodAddressFallback:
         if not approach.secured:
             reply = await self.ask(ensemble, pod, "srvr", timeout)
             if not is_zookeeper(reply.value):
-                raise Inconclusive(f"the reply is not ZooKeeper's: {printable(reply.value, 60)}")
+                raise Inconclusive(f"the reply is not ZooKeeper's: {format_excerpt(reply.value, 60)}")
             return reply
         over_tls = await self._inside.ask(ensemble, pod, approach, timeout, pod.ip) if self._inside else None
         if over_tls is None:
@@ -149,11 +149,11 @@ class PodAddressFallback:
             sent_at = self._clock.now()
             reply = await self._executor.run(pod.key, ensemble.container, commands[tool], timeout=wait + _EXEC_OVERHEAD)
             if isinstance(reply, Refused) and reply.forbidden:
-                raise Inconclusive(printable(why_not(reply), 160), _RETRY_UNAVAILABLE)
+                raise Inconclusive(format_excerpt(why_not(reply), 160), _RETRY_UNAVAILABLE)
             if isinstance(reply, Refused):
                 continue  # The container has no such program.
             if not isinstance(reply, Answer):
-                raise Inconclusive(printable(why_not(reply), 160))
+                raise Inconclusive(format_excerpt(why_not(reply), 160))
             result = reply.value
             # Without -v, nc reports a refused connection by its exit code alone.
             refused = is_nobody(result.err) or (tool == "nc" and result.code == 1 and not result.err)

@@ -62,7 +62,9 @@ def parse_srvr(text: str) -> ServerStatus:
     mode = next((m for m in _MODES if m == found.get("Mode")), Mode.UNKNOWN)
     error = ""
     if mode is Mode.UNKNOWN:
-        error = f"its mode is {printable(found['Mode'])}" if "Mode" in found else f"it said: {printable(text)}"
+        error = (
+            f"its mode is {format_excerpt(found['Mode'])}" if "Mode" in found else f"it said: {format_excerpt(text)}"
+        )
     return ServerStatus(
         mode,
         zxid=_zxid(found.get("Zxid", "")),
@@ -210,7 +212,7 @@ def parse_config(text: str) -> EnsembleConfig:
         if key == "version":
             version = value
         elif kind in ("server", "group", "weight") and not number.isdecimal():
-            raise Unreadable(f"{printable(key)} has no number")
+            raise Unreadable(f"{format_excerpt(key)} has no number")
         elif kind == "server":
             lines[int(number)] = value
         elif kind == "group":
@@ -248,15 +250,15 @@ def parse_server(myid: int, line: str, *, group: int | None = None, weight: int 
     for address in peers.split("|"):
         match = _ADDRESS.fullmatch(address.strip())
         if match is None or match["role"] not in (None, "participant", "observer"):
-            raise Unreadable(f"server.{myid}={printable(line)} is not understood")
+            raise Unreadable(f"server.{myid}={format_excerpt(line)} is not understood")
         hosts.append(match["host"].strip("[]"))
         role = ServerRole(match["role"]) if match["role"] else role
     port = _whole(client.rpartition(":")[2])
     return Server(myid, hosts[0], role, port, group, weight, more_hosts=tuple(hosts[1:]))
 
 
-def printable(text: str, limit: int = 80) -> str:
-    """Untrusted text as one short line without control characters."""
+def format_excerpt(text: str, limit: int = 80) -> str:
+    """Return untrusted text as one line of at most `limit` characters, with control characters replaced."""
     line = " ".join(text.split())
     safe = "".join(char if char.isprintable() else "\N{REPLACEMENT CHARACTER}" for char in line)
     return safe if len(safe) <= limit else safe[: limit - 1] + "…"
@@ -271,7 +273,7 @@ def _pairs(text: str, separator: str) -> Iterator[tuple[str, str]]:
 
 def _member(text: str) -> int:
     if not text.strip().isdecimal():
-        raise Unreadable(f"{printable(text)} is not a number")
+        raise Unreadable(f"{format_excerpt(text)} is not a number")
     return int(text)
 
 

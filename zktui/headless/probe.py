@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from zktui import streams
 from zktui.core.ports import Probe, ProbeGap, ProbeSummary
-from zktui.core.text import count, printable, span
+from zktui.core.text import count, format_age, printable
 from zktui.errors import EXIT_BLOCKED, EXIT_DONE, Blocked, UsageError, ZktuiError
 from zktui.headless.console import interrupts
 from zktui.headless.output import say, say_json, table
@@ -120,7 +120,7 @@ class _Watch:
             return
         lasting = ", ".join(printable(gap.session) for gap in list_open_gaps(felt))
         failed = f"{felt.failures} failed" if felt.failures else "none failed"
-        words = f"{felt.operations} operations in {span(seconds)}, {failed}, longest gap {felt.longest_gap:.1f} s"
+        words = f"{felt.operations} operations in {format_age(seconds)}, {failed}, longest gap {felt.longest_gap:.1f} s"
         say(f"{_clock(now)}  {words}{f'; no answer in the session of {lasting}' if lasting else ''}")
 
 

@@ -9,7 +9,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from zktui.core.text import printable, span
+from zktui.core.text import format_age, printable
 from zktui.errors import EXIT_DONE, EXIT_FAILED, UsageError
 from zktui.headless.output import say, say_json, table, warn
 from zktui.maintenance.model.jsonvalues import texts_of
@@ -67,7 +67,7 @@ def _cells(run: PastRun) -> tuple[str, ...]:
     return (
         run.id,
         datetime.fromtimestamp(told.began).astimezone().strftime("%Y-%m-%d %H:%M:%S"),
-        span(told.ended - told.began),
+        format_age(told.ended - told.began),
         run.status,
         str(len(told.evicted)),
         str(len(told.elections)),

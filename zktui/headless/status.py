@@ -12,7 +12,7 @@ from zktui.core.kube import Budget, Node
 from zktui.core.ports import Answer
 from zktui.core.quorum import Health, count_of, heard
 from zktui.core.separate_servers import describe_separate_data, describe_separate_servers
-from zktui.core.text import listed, printable, span
+from zktui.core.text import format_age, listed, printable
 from zktui.core.view import EnsembleView, SourceState, View
 from zktui.core.zookeeper import EnsembleConfig, Member, Mode
 from zktui.errors import (
@@ -393,7 +393,7 @@ def _member_row(member: Member, nodes: Mapping[str, Node], wall: float) -> tuple
         _or_dash(member.lag),
         _or_dash(report.connections),
         str(pod.restarts),
-        "-" if pod.created_at is None else span(wall - pod.created_at),
+        "-" if pod.created_at is None else format_age(wall - pod.created_at),
     )
 
 

@@ -8,7 +8,7 @@ from datetime import datetime
 
 from zktui.core import shell
 from zktui.core.kube import Node
-from zktui.core.text import printable, span
+from zktui.core.text import format_age, printable
 from zktui.drills.undo import BY_HAND, Undo
 from zktui.headless.output import say, say_json, table
 from zktui.headless.overview import Overview, overview
@@ -159,7 +159,7 @@ _WORDS = {
 
 def standing(run: Unfinished, wall: float) -> str:
     """Whether somebody is at it, and since when not."""
-    renewed = f"its lease was renewed {span(max(0.0, wall - run.renewed))} ago by its holder's clock"
+    renewed = f"its lease was renewed {format_age(max(0.0, wall - run.renewed))} ago by its holder's clock"
     if not run.holder:
         return "its lease was released"
     if run.free and not run.word:
@@ -193,7 +193,7 @@ def _typed(verb: str, take: tuple[str, ...], run: Unfinished) -> str:
 
 def _moment(at: float, wall: float) -> str:
     clock = datetime.fromtimestamp(at).astimezone().strftime("%Y-%m-%d %H:%M:%S")
-    return f"{clock} ({span(max(0.0, wall - at))} ago)"
+    return f"{clock} ({format_age(max(0.0, wall - at))} ago)"
 
 
 def document(found: Overview) -> Document:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
 
-from zktui.core.text import span
+from zktui.core.text import format_age
 from zktui.incident.model import Happening
 from zktui.maintenance.model.run import Event
 
@@ -37,7 +37,7 @@ def timeline(happenings: Iterable[Happening]) -> tuple[Happening, ...]:
             cause = _cause(told, leader if each.kind == "leader-lost" else each.member, each.wall)
             if cause is not None:
                 who = f"{cause.member} " if cause.source == "log" else f"{cause.member}: "
-                found = replace(each, text=f"{each.text}, {span(each.wall - cause.wall)} after {who}{cause.text}")
+                found = replace(each, text=f"{each.text}, {format_age(each.wall - cause.wall)} after {who}{cause.text}")
         elif each.kind == "leads":
             leader = each.member
         told.append(found)

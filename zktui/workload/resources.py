@@ -47,7 +47,7 @@ def patch(container: str, wish: Wish) -> Document:
     return {"spec": {"template": {"spec": {"containers": [{"name": container, "resources": resources}]}}}}
 
 
-def container_of(statefulset: Document, name: str) -> Document | None:
+def find_template_container(statefulset: Document, name: str) -> Document | None:
     found = objects(statefulset, "spec", "template", "spec", "containers")
     return next((c for c in found if text(c, "name") == name), None)
 

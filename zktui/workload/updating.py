@@ -18,7 +18,7 @@ from zktui.workload.differences import differences
 from zktui.workload.obstacles import Code, Obstacle, unread
 from zktui.workload.partition import holding, is_held, partition_of, replicas_of
 from zktui.workload.reading import Snapshot
-from zktui.workload.resources import Wish, container_of, objection, patch
+from zktui.workload.resources import Wish, find_template_container, objection, patch
 from zktui.workload.revisions import Revision, chosen, is_rollback
 from zktui.workload.turns import describe_order
 
@@ -158,7 +158,7 @@ def _pause(update: Update, ensemble: Ensemble, document: Document) -> Review:
 
 def _resources(update: Update, ensemble: Ensemble, document: Document) -> Review:
     name, wish = update.container or ensemble.container, update.wish
-    container = container_of(document, name)
+    container = find_template_container(document, name)
     if not wish:
         why = Obstacle(Code.REQUEST, "Nothing was asked for", "Give requests or limits, such as cpu=300m")
         return Review(ensemble, update, obstacles=(why,))

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from msgspec import Struct
 
 from zktui.core.ports import Znode
-from zktui.core.text import span
+from zktui.core.text import format_age
 from zktui.core.zookeeper import Stat, Zxid
 from zktui.znodes.layers import peel
 
@@ -201,7 +201,7 @@ def moment(millis: int, now: float) -> str:
     except (ValueError, OverflowError, OSError):
         return f"{millis} ms"
     zone = f" {at:%Z}" if at.utcoffset() else "Z"
-    return f"{at:%Y-%m-%d %H:%M:%S}{zone}, {span(now - millis / 1000)} ago"
+    return f"{at:%Y-%m-%d %H:%M:%S}{zone}, {format_age(now - millis / 1000)} ago"
 
 
 def summary(znode: Znode, shown: str) -> list[str]:

@@ -19,6 +19,7 @@ from zktui.ensemble.asking import NoAnswer, ask
 from zktui.ensemble.words import (
     Unreadable,
     closed,
+    format_excerpt,
     parse_conf,
     parse_config,
     parse_cons,
@@ -26,7 +27,6 @@ from zktui.ensemble.words import (
     parse_mntr,
     parse_server,
     parse_srvr,
-    printable,
     told_all,
 )
 
@@ -196,8 +196,8 @@ def test_groups_and_weights() -> None:
 
 
 def test_printable_is_one_short_line() -> None:
-    assert printable("a\n\tb \x1b]0;x\x07") == "a b \N{REPLACEMENT CHARACTER}]0;x\N{REPLACEMENT CHARACTER}"
-    assert printable("x" * 100) == "x" * 79 + "…"
+    assert format_excerpt("a\n\tb \x1b]0;x\x07") == "a b \N{REPLACEMENT CHARACTER}]0;x\N{REPLACEMENT CHARACTER}"
+    assert format_excerpt("x" * 100) == "x" * 79 + "…"
 
 
 def test_a_reply_longer_than_one_read_is_whole(scripted: Make) -> None:

@@ -7,7 +7,7 @@ import pytest
 from zktui.cli import main
 from zktui.commands.maintain import request_of
 from zktui.core.kube import PodKey
-from zktui.core.text import count, printable, span
+from zktui.core.text import count, format_age, printable
 from zktui.flags import as_kubectl, parser
 from zktui.headless.maintain import exit_code, go_or_no_go, line
 from zktui.headless.output import table
@@ -138,7 +138,7 @@ def test_nothing_from_outside_is_obeyed(raw: str, shown: str) -> None:
     ],
 )
 def test_ages_as_kubectl_shows_them(seconds: float, shown: str) -> None:
-    assert span(seconds) == shown
+    assert format_age(seconds) == shown
 
 
 def test_counting() -> None:

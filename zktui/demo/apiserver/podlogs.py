@@ -15,8 +15,8 @@ from zktui.demo.objects.names import parse_time
 from zktui.demo.objects.reading import Object, child, children
 
 
-def container_of(pod: Object, wanted: str) -> str:
-    """The container that a log or exec request means; 400 in Kubernetes' words when that isn't clear."""
+def resolve_container_name(pod: Object, wanted: str) -> str:
+    """Return the container that a log or exec request selects. Raise a 400 if it is invalid or ambiguous."""
     name = pod["metadata"]["name"]
     names: list[str] = [entry["name"] for entry in children(pod, "spec", "containers")]
     if wanted:
@@ -59,7 +59,7 @@ def log_options(info: RequestInfo, pod: Object) -> LogOptions:
     if causes:
         raise errors.invalid("PodLogOptions", info.name, causes)
     return LogOptions(
-        container=container_of(pod, info.query.get("container", "")),
+        container=resolve_container_name(pod, info.query.get("container", "")),
         follow=info.flag("follow"),
         tail=tail,
         since=start,

@@ -16,7 +16,7 @@ from typing import Protocol
 from aiohttp import WSMsgType, web
 
 from zktui.demo.apiserver import spdy
-from zktui.demo.apiserver.podlogs import check_host, container_of
+from zktui.demo.apiserver.podlogs import check_host, resolve_container_name
 from zktui.demo.apiserver.requests import RequestInfo
 from zktui.demo.node.runtime import CannotStart, ExecProcess, PodRuntime
 from zktui.demo.objects.errors import bad_request
@@ -166,7 +166,7 @@ async def serve_exec(request: web.Request, info: RequestInfo, pod: Object, runti
     command = request.query.getall("command", [])
     if not command:
         raise bad_request("you must specify at least one command for the container")
-    container = container_of(pod, info.query.get("container", ""))
+    container = resolve_container_name(pod, info.query.get("container", ""))
     check_host(pod)
     if request.headers.get("Upgrade", "").lower() not in ("websocket", "spdy/3.1"):
         raise bad_request("Upgrade request required")

@@ -15,7 +15,7 @@ from typing import cast
 
 from zktui.core.kube import Container, Pod
 from zktui.core.ports import Executor, LogBatch, LogSource, Past
-from zktui.core.text import listed, span
+from zktui.core.text import format_age, listed
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.keystore import Expiry, KeyStoreReader, Unreadable
 from zktui.maintenance.model.run import Finding, Level, Needs
@@ -164,7 +164,7 @@ def _evaluate(name: str, members: Sequence[_Member], wall: float, acknowledged: 
             unblock = f"renew the certificate; or --acknowledge {EXPIRED}"
             yield Finding(Level.STOP, text, unblock, EXPIRED, acknowledge=True, needs=Needs.OPTION)
     if expiring:
-        remaining = span(min(expiry.not_after for expiry in expiring.values()) - wall)
+        remaining = format_age(min(expiry.not_after for expiry in expiring.values()) - wall)
         text = (
             f"{name}: the quorum certificate expires in {remaining}, on {_format_dates(expiring)}. "
             "After that, a restarted member cannot rejoin"

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
-from zktui.core.text import printable, span
+from zktui.core.text import format_age, printable
 from zktui.maintenance.model.jsonvalues import texts_of
 from zktui.maintenance.record.places import place_in, reach_of
 from zktui.maintenance.report.outline import Section, clock, outline
@@ -29,7 +29,7 @@ def plain(text: str) -> str:
 
 def _head(report: Report) -> list[str]:
     nodes = ", ".join(plain(node) for node in texts_of(report.plan, "nodes")) or "no node"
-    took = span(report.ended - report.began)
+    took = format_age(report.ended - report.began)
     lines = [f"# Maintenance of {nodes}: {report.status}", ""]
     lines += [f"- run {plain(report.run_id) or 'without an id'}, by {plain(report.who) or 'an unknown user'}"]
     lines += [f"- {_date(report.began)} to {_date(report.ended)}, {took}"]

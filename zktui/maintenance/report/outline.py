@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from zktui.core.ports import ProbeSession
 from zktui.core.quorum import Health
-from zktui.core.text import count, span
+from zktui.core.text import count, format_age
 from zktui.maintenance.model.jsonvalues import objects_of, text_of, texts_of
 from zktui.maintenance.record.planned import typed
 from zktui.maintenance.report.gaps import describe_longest_gap
@@ -127,7 +127,7 @@ def _outage(report: Report, what: str) -> Cell:
 
 
 def _stretch(stretch: Unwatched) -> str:
-    return f"{clock(stretch.began)} to {clock(stretch.ended)} ({span(stretch.seconds)})"
+    return f"{clock(stretch.began)} to {clock(stretch.ended)} ({format_age(stretch.seconds)})"
 
 
 def _plan(report: Report) -> Section:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
-from zktui.core.text import count, span
+from zktui.core.text import count, format_age
 from zktui.maintenance.model.run import Event
 
 
@@ -64,7 +64,7 @@ def seconds_of(stretches: Sequence[Unwatched]) -> float:
 
 def not_watched(stretches: Sequence[Unwatched], programs: int = 0, verb: str = "watched") -> str:
     """What follows a figure that does not speak of these, nor of what so many programs did elsewhere; may be empty."""
-    told = [f"{span(seconds_of(stretches))} not {verb}"] if stretches else []
+    told = [f"{format_age(seconds_of(stretches))} not {verb}"] if stretches else []
     return ", ".join([*told, *(["earlier programs not counted"] if programs else [])])
 
 

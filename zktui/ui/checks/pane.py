@@ -14,7 +14,7 @@ from textual.containers import Horizontal
 from textual.message import Message
 
 from zktui.checks.model import Chapter, Check, Skipped
-from zktui.core.text import span
+from zktui.core.text import format_age
 from zktui.core.view import EnsembleView
 from zktui.core.zookeeper import EnsembleKey
 from zktui.session import Session
@@ -139,7 +139,7 @@ class ChecksPane(Fed, Horizontal):
         if running is not None:
             what = f"chapter {int(running.chapters[0])}" if len(running.chapters) == 1 else "every chapter"
             where = "" if self._view and running.key == self._view.key else f" of {running.key.name}"
-            return _line(f"… looking, {what}{where}: {span(now - running.since)}", Tone.WAITING)
+            return _line(f"… looking, {what}{where}: {format_age(now - running.since)}", Tone.WAITING)
         why = words.nothing_told(found)
         if why:
             return _line(f"✗ No check could be made: {why}", Tone.BLOCKED)

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from zktui.checks.model import Chapter, Check, Evidence, Report, Result, Skipped, next_step
 from zktui.core import shell
-from zktui.core.text import count, span
+from zktui.core.text import count, format_age
 from zktui.ui.kit import grid
 from zktui.ui.kit.columns import Column
 from zktui.ui.kit.grid import Cell, cell
@@ -78,7 +78,7 @@ def nothing_told(findings: Findings) -> str:
 
 
 def ago(seconds: float) -> str:
-    return "just now" if seconds < JUST_NOW else f"{span(seconds)} ago"
+    return "just now" if seconds < JUST_NOW else f"{format_age(seconds)} ago"
 
 
 # -- the list
@@ -116,7 +116,7 @@ def _heading(chapter: Chapter, looked: Looked | None, now: float) -> grid.Row:
     if looked.result is None:
         words = "– skipped" if looked.skipped else "– none"
         return grid.Row(heading_uid(chapter), (cell(words, Tone.DIM), name, cell(""), code))
-    age = cell(span(now - looked.at), Tone.DIM, now - looked.at)
+    age = cell(format_age(now - looked.at), Tone.DIM, now - looked.at)
     return grid.Row(heading_uid(chapter), (Cell((sign(looked.result),)), name, age, code))
 
 

@@ -9,7 +9,7 @@ from typing import cast
 
 from zktui.core.documents import Document, child, flag, mapping, number, objects, text, texts
 from zktui.core.kube import Pod
-from zktui.core.text import count, listed, span
+from zktui.core.text import count, format_age, listed
 from zktui.maintenance.model.run import RUN_ANNOTATION
 from zktui.secrecy import HIDDEN, without_secrets
 from zktui.ui.kit.page import Row, row
@@ -285,7 +285,7 @@ def _wall(written: str) -> float | None:
 
 def _since(written: str, now: float) -> str:
     at = _wall(written)
-    return "?" if at is None else span(now - at)
+    return "?" if at is None else format_age(now - at)
 
 
 def _ago(written: str, now: float) -> str:

@@ -10,7 +10,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.core.text import clock, count, span
+from zktui.core.text import clock, count, format_age
 from zktui.core.view import EnsembleView, View
 from zktui.incident.reading import Sources, gather
 from zktui.session import Session
@@ -86,7 +86,7 @@ class HistoryScreen(Fed, Screen[None]):
         for number, member in enumerate(members):
             pod = member.pod
             started = pod.started(self._ensemble.ensemble.crew_of(pod).container)
-            up = f"up {span(view.wall - started)}, " if started is not None else ""
+            up = f"up {format_age(view.wall - started)}, " if started is not None else ""
             name = Piece(f"{pod.name}  ", Tone.STRONG)
             yield row([name, role_piece(member, view.at)], f"  {up}{count(pod.restarts, 'restart')}")
             for title, figure, top in zip(FIGURES, lines, tops, strict=True):
@@ -98,5 +98,5 @@ class HistoryScreen(Fed, Screen[None]):
                 yield row(
                     [Piece(f"  {title:<12}{GAP * (cells - len(bars))}", Tone.DIM), Piece(bars, Tone.KEY), figures]
                 )
-        legend = f"{span(step)} a cell; {GAP} not seen serving. Latency is the server's average since its start."
+        legend = f"{format_age(step)} a cell; {GAP} not seen serving. Latency is the server's average since its start."
         yield row("  ", Piece(legend, Tone.DIM))

@@ -8,7 +8,7 @@ from textual import on
 from textual.app import ComposeResult
 
 from zktui.core.deltas import Kind
-from zktui.core.text import span
+from zktui.core.text import format_age
 from zktui.core.view import EnsembleView, SourceState, View
 from zktui.core.zookeeper import Member, MemberReport, Mode
 from zktui.ui.ensemble.budget import BudgetLines
@@ -80,7 +80,7 @@ def member_row(member: Member, view: View) -> Row:
             cell(latency, told, report.latency[1] if report.latency else None),
             cell(str(pod.restarts), Tone.WAITING if pod.restarts else Tone.DIM, pod.restarts),
             # Ranked by what does not change by itself: a row that differs is painted again.
-            cell(span(age) if age is not None else NOT_TOLD, Tone.DIM, -(pod.created_at or 0)),
+            cell(format_age(age) if age is not None else NOT_TOLD, Tone.DIM, -(pod.created_at or 0)),
             cell(number(member.myid), Tone.DIM, member.myid),
         ),
     )
@@ -123,15 +123,15 @@ def detail_line(member: Member | None, view: View, *, configured: bool) -> Line:
     if pod.message and not pod.ready:
         parts.append(Part((Piece(pod.message, Tone.WAITING),)))
     elif pod.terminating and pod.deleting_since is not None:
-        parts.append(Part((Piece(f"terminating for {span(view.wall - pod.deleting_since)}", Tone.WAITING),)))
+        parts.append(Part((Piece(f"terminating for {format_age(view.wall - pod.deleting_since)}", Tone.WAITING),)))
     if configured and member.server is None and report.mode is not Mode.UNKNOWN:
         parts.append(Part((Piece("not in the running configuration", Tone.WAITING),)))
     if member.server is not None:
         parts.append(Part((Piece(f"myid {member.server.myid}", Tone.DIM),), 1))
     if report.source:
         age = report.age(view.at)
-        now = f"at most {span(report.figures_age)} ago" if report.figures_age else "just now"
-        asked = now if age < 1.5 else f"{span(age + report.figures_age)} ago"
+        now = f"at most {format_age(report.figures_age)} ago" if report.figures_age else "just now"
+        asked = now if age < 1.5 else f"{format_age(age + report.figures_age)} ago"
         parts.append(Part((Piece(f"{report.source}, {asked}", Tone.DIM if report.fresh(view.at) else Tone.STALE),), 1))
     if report.version:
         parts.append(Part((Piece(f"ZooKeeper {report.version}", Tone.DIM),), 2))

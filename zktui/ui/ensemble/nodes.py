@@ -6,7 +6,7 @@ from functools import lru_cache
 
 from zktui.core.deltas import Kind
 from zktui.core.kube import Node
-from zktui.core.text import span
+from zktui.core.text import format_age
 from zktui.core.view import EnsembleView, View
 from zktui.core.zookeeper import Mode
 from zktui.ui.ensemble.members import NOT_TOLD, is_stale
@@ -105,7 +105,7 @@ class NodesPane(GridPane):
         on, stale, before = members_by_node(ensemble), is_stale(view, Kind.NODES), self._made
         self._made = {}
         for node in view.nodes:
-            age = NOT_TOLD if node.created_at is None else span(view.wall - node.created_at)
+            age = NOT_TOLD if node.created_at is None else format_age(view.wall - node.created_at)
             of = (node, on.get(node.name, ()), age, stale)
             known = before.get(node.uid)
             if known is None or known[0] is not node or known[1] != of[1] or known[3] != stale:

@@ -14,8 +14,8 @@ OK, WAIT, STOP, NOW, NEXT = "✓", "…", "■", "▸", "·"
 Cell = Sequence[Piece] | Piece | str
 
 
-def span(seconds: float) -> str:
-    """A length of time as a person says it: `0.2 s`, `12 s`, `3 min 12 s`, `2 h 05 min`."""
+def format_duration(seconds: float) -> str:
+    """Format a duration with spaced units: `0.2 s`, `12 s`, `3 min 12 s`, `2 h 05 min`."""
     seconds = max(0.0, seconds)
     if seconds < 9.95:
         return f"{seconds:.1f} s"

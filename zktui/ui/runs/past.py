@@ -19,7 +19,7 @@ from zktui.ui.kit import grid
 from zktui.ui.kit.page import Row, row
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.kit.words import LEADER_SIGN, Cell, span, table
+from zktui.ui.kit.words import LEADER_SIGN, Cell, format_duration, table
 
 BLANK = row()
 LOOKS = {
@@ -50,7 +50,7 @@ def row_of(run: PastRun) -> grid.Row:
             status,
             grid.cell(", ".join(texts_of(told.plan, "nodes")) or "–"),
             grid.cell(str(len(told.evicted)), rank=len(told.evicted)),
-            grid.cell(span(took), rank=took),
+            grid.cell(format_duration(took), rank=took),
             _below(told),
             _format_gap(told),
             grid.cell(signature(told.who).who or "–", Tone.DIM),
@@ -73,7 +73,9 @@ def _format_gap(report: Report) -> grid.Cell:
     probe = report.probe
     if probe is None or not probe.sessions:
         return grid.cell("–", Tone.DIM)
-    return grid.cell(span(probe.longest_gap) + (", open" if list_open_gaps(probe) else ""), rank=probe.longest_gap)
+    return grid.cell(
+        format_duration(probe.longest_gap) + (", open" if list_open_gaps(probe) else ""), rank=probe.longest_gap
+    )
 
 
 def rows(run: PastRun) -> list[Row]:
@@ -114,7 +116,9 @@ def _head(run: PastRun, told: Report) -> list[Row]:
     tone = STATUS_TONES.get(run.status, Tone.WAITING)
     lines = [
         row(" ", [Piece(told.message, tone)]),
-        row(" ", f"{_date(told.began)}, {span(told.ended - told.began)}, by {told.who or 'an unknown user'}"),
+        row(
+            " ", f"{_date(told.began)}, {format_duration(told.ended - told.began)}, by {told.who or 'an unknown user'}"
+        ),
     ]
     if told.parts > 1:
         lines.append(row(" ", [Piece(f"resumed: {told.parts} programs worked at it", Tone.DIM)]))

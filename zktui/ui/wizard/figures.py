@@ -7,7 +7,7 @@ from zktui.core.quorum import Health, Quorum
 from zktui.maintenance.model.run import BudgetSample, Run
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.kit.words import span, stopwatch
+from zktui.ui.kit.words import format_duration, stopwatch
 
 LONG_GAP = 0.5
 """Seconds from which a gap is one that a person may ask about."""
@@ -59,4 +59,4 @@ def felt(probe: ProbeSummary | None) -> list[Piece]:
     what = Piece(f"writes lost {lost}", Tone.BLOCKED if lost else Tone.SAFE)
     if not writes and not lost:
         what = Piece(f"reads failed {probe.failures}", Tone.WAITING if probe.failures else Tone.DIM)
-    return [what, Piece(" · ", Tone.DIM), Piece(f"longest gap {span(probe.longest_gap)}", worst)]
+    return [what, Piece(" · ", Tone.DIM), Piece(f"longest gap {format_duration(probe.longest_gap)}", worst)]

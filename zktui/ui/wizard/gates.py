@@ -8,7 +8,7 @@ from zktui.maintenance.model.run import Action, ActionKind, Gate, NodeStep, PodR
 from zktui.ui.kit.page import Row, row
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.kit.words import OK, STOP, WAIT, bar, key, span
+from zktui.ui.kit.words import OK, STOP, WAIT, bar, format_duration, key
 
 UNCORDON = "u"
 KEYS = {ActionKind.UNCORDON: UNCORDON, ActionKind.OVERRIDE: "o", ActionKind.ABORT: "a"}
@@ -73,7 +73,7 @@ def rows(run: Run, now: float) -> list[Row]:
 def _reason(gate: Gate, run: Run, now: float) -> list[Row]:
     lines = [row([Piece(f" {STOP} {gate.name.value} ", Tone.BLOCKED)], [Piece(gate.evidence, Tone.STRONG)])]
     if gate.since is not None:
-        lines.append(row("   ", [Piece(f"closed for {span(now - gate.since)}", Tone.DIM)]))
+        lines.append(row("   ", [Piece(f"closed for {format_duration(now - gate.since)}", Tone.DIM)]))
     if gate.unblock and (gate.action is None or gate.action.text != gate.unblock):
         lines.append(row("   ", [Piece("What would open it: "), Piece(gate.unblock)]))
     if gate.final:
@@ -107,7 +107,7 @@ def _gate(gate: Gate, now: float) -> list[Row]:
     if gate.overridden:
         body.append(Piece(" · overridden by you for this one step", Tone.WAITING))
     if gate.progress is None and gate.standing is Standing.WAITING and gate.since is not None:
-        body.append(Piece(f" · waiting for {span(now - gate.since)}", Tone.DIM))
+        body.append(Piece(f" · waiting for {format_duration(now - gate.since)}", Tone.DIM))
     lines = [row(head, body)]
     if gate.standing is Standing.WAITING and gate.unblock and not gate.overridden:
         lines.append(row(" " * INDENT, [Piece(f"What would open it: {gate.unblock}", Tone.DIM)]))
@@ -161,7 +161,7 @@ def _where(pod: PodRun) -> str:
 
 
 def _since(when: float | None, now: float) -> str:
-    return "" if when is None else f"{span(now - when)} ago"
+    return "" if when is None else f"{format_duration(now - when)} ago"
 
 
 def holding(run: Run, now: float) -> list[Row]:
@@ -185,12 +185,20 @@ def holding(run: Run, now: float) -> list[Row]:
         done = now - node.since
         left = max(0.0, hold.seconds - done)
         lines.append(
-            row(" ", [Piece(f"or wait: uncordoned automatically in {span(left)}  {bar(done, hold.seconds)}", Tone.DIM)])
+            row(
+                " ",
+                [
+                    Piece(
+                        f"or wait: uncordoned automatically in {format_duration(left)}  {bar(done, hold.seconds)}",
+                        Tone.DIM,
+                    )
+                ],
+            )
         )
     waits = [pod for pod in node.pods if pod.member and pod.step is PodStep.WAITS]
     lines.append(BLANK)
     for pod in waits:
-        out = f", away for {span(now - pod.evicted_at)}" if pod.evicted_at is not None else ""
+        out = f", away for {format_duration(now - pod.evicted_at)}" if pod.evicted_at is not None else ""
         text = f"{pod.pod.name} has nowhere else to run and waits for the uncordon{out}."
         lines.append(row([Piece(f" {WAIT} ", Tone.WAITING)], [Piece(text)]))
     lines += returned(run)

@@ -22,7 +22,7 @@ from zktui.ui.kit.grid import Grid
 from zktui.ui.kit.prompt import Prompt
 from zktui.ui.kit.text import Piece, content
 from zktui.ui.kit.theme import Tone
-from zktui.ui.kit.words import span
+from zktui.ui.kit.words import format_duration
 
 COLUMNS = (Column("OPTION", 28), Column("VALUE", 16, 44))
 MOST_DIGITS = 6
@@ -67,7 +67,7 @@ def _hold_value(options: Options) -> str:
         case HoldKind.ASK:
             return "until u"
         case HoldKind.SECONDS:
-            return span(options.hold.seconds)
+            return format_duration(options.hold.seconds)
         case HoldKind.LEAVE:
             return "left cordoned"
 
@@ -96,7 +96,7 @@ def _dwell_steps(options: Options) -> Sequence[Options]:
 def _grace_value(options: Options) -> str:
     if options.grace_period is None:
         return "the pod's own"
-    return span(options.grace_period) if options.grace_period else "0 s: not for members"
+    return format_duration(options.grace_period) if options.grace_period else "0 s: not for members"
 
 
 def _grace_steps(options: Options) -> Sequence[Options]:
@@ -122,7 +122,7 @@ CHOICES = (
     ),
     Choice(
         "timeout",
-        lambda options: span(options.timeout) if options.timeout else "none",
+        lambda options: format_duration(options.timeout) if options.timeout else "none",
         _timeout_steps,
         lambda options, seconds: replace(options, timeout=float(seconds)),
         lambda options: options.timeout,
@@ -136,7 +136,9 @@ CHOICES = (
     ),
     Choice(
         "skip_wait_for_delete_timeout",
-        lambda options: span(options.skip_wait_for_delete_timeout) if options.skip_wait_for_delete_timeout else "wait",
+        lambda options: (
+            format_duration(options.skip_wait_for_delete_timeout) if options.skip_wait_for_delete_timeout else "wait"
+        ),
         _skip_steps,
         lambda options, seconds: replace(options, skip_wait_for_delete_timeout=seconds),
         lambda options: options.skip_wait_for_delete_timeout,
@@ -158,7 +160,7 @@ CHOICES = (
     ),
     Choice(
         "dwell",
-        lambda options: "syncLimit" if options.dwell is None else span(options.dwell),
+        lambda options: "syncLimit" if options.dwell is None else format_duration(options.dwell),
         _dwell_steps,
         lambda options, seconds: replace(options, dwell=float(seconds)),
         lambda options: options.dwell or 0.0,

@@ -24,7 +24,7 @@ from zktui.maintenance.record.planned import options_data, typed
 from zktui.ui.kit.page import Row, row
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.kit.words import NEXT, OK, STOP, Cell, key, role, span, table
+from zktui.ui.kit.words import NEXT, OK, STOP, Cell, format_duration, key, role, table
 from zktui.ui.wizard.standing import Answer, Light
 
 BLANK = row()
@@ -190,8 +190,8 @@ def who_feels_it(plan: Plan) -> list[Row]:
             sign, tone, end = "·", Tone.DIM, ": one with that timeout may expire, and its ephemeral znodes go too"
         else:
             sign, tone, end = "!", Tone.WAITING, ": some may expire, and their ephemeral znodes go too"
-        words = f"A client is without its member for about {span(plan.gap)}; a session may time out after "
-        lines.append(row([Piece(f" {sign} ", tone)], [Piece(f"{words}{span(plan.session_timeout)}{end}.")]))
+        words = f"A client is without its member for about {format_duration(plan.gap)}; a session may time out after "
+        lines.append(row([Piece(f" {sign} ", tone)], [Piece(f"{words}{format_duration(plan.session_timeout)}{end}.")]))
     return lines
 
 
@@ -319,11 +319,11 @@ def options(chosen: Options) -> list[Row]:
         case HoldKind.ASK:
             hold = "until you press u"
         case HoldKind.SECONDS:
-            hold = f"for {span(chosen.hold.seconds)}"
+            hold = f"for {format_duration(chosen.hold.seconds)}"
         case HoldKind.LEAVE:
             hold = "left cordoned"
     told = {name: value for name, value in options_data(chosen).items() if name not in ALWAYS}
-    timeout = span(chosen.timeout) if chosen.timeout else "none"
-    grace = "each pod's own" if chosen.grace_period is None else span(chosen.grace_period)
+    timeout = format_duration(chosen.timeout) if chosen.timeout else "none"
+    grace = "each pod's own" if chosen.grace_period is None else format_duration(chosen.grace_period)
     words = f"hold {hold} · timeout {timeout} · grace period {grace}"
     return [row("   ", [Piece(words), Piece("".join(f" · {flag}" for flag in typed(told)), Tone.WAITING)])]

@@ -23,7 +23,7 @@ from zktui.ui.kit.page import Page, Row, row
 from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.kit.words import span
+from zktui.ui.kit.words import format_duration
 from zktui.ui.wizard import asking
 from zktui.ui.wizard import plan as words
 from zktui.ui.wizard.band import Band
@@ -227,7 +227,15 @@ def _start(plan: Plan, note: str) -> Confirm:
     lines += [row("", [Piece(f"! {told}", Tone.WAITING)]) for told in losses]
     if options.timeout:
         lines.append(
-            row("", [Piece(f"It fails when one pod or one gate takes longer than {span(options.timeout)}.", Tone.DIM)])
+            row(
+                "",
+                [
+                    Piece(
+                        f"It fails when one pod or one gate takes longer than {format_duration(options.timeout)}.",
+                        Tone.DIM,
+                    )
+                ],
+            )
         )
     word = (plan.ensembles[0].name if plan.ensembles else plan.nodes[0].name) if losses else ""
     return Confirm(f"Drain {names}?", lines, "start", word=word, danger=bool(losses))

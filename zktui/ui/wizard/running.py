@@ -28,7 +28,7 @@ from zktui.ui.kit.page import Page, Row
 from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece, content, printable
 from zktui.ui.kit.theme import Tone
-from zktui.ui.kit.words import span
+from zktui.ui.kit.words import format_duration
 from zktui.ui.wizard import asking, gates, journal, shape, steps, summary
 from zktui.ui.wizard.band import Band
 from zktui.ui.wizard.figures import figures
@@ -212,7 +212,7 @@ class RunScreen(WizardScreen[None]):
         if run.started_at is not None:
             end = run.ended_at if run.ended_at is not None else now
             pieces.append(Piece(f" · begun {clock(self._begun(run, now), seconds=False)}", Tone.DIM))
-            pieces.append(Piece(f" · {span(end - run.started_at)}"))
+            pieces.append(Piece(f" · {format_duration(end - run.started_at)}"))
         self.say(*pieces)
 
     def _offer(self) -> None:

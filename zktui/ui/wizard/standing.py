@@ -12,7 +12,7 @@ from zktui.core.text import listed
 from zktui.core.zookeeper import EnsembleKey
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.ui.ensemble.alarm import unplanned
-from zktui.ui.kit.words import span
+from zktui.ui.kit.words import format_duration
 
 
 class Light(enum.StrEnum):
@@ -172,4 +172,4 @@ def _exposed(run: Run, now: float) -> str:
 def _since(gone: Sequence[PodRun], now: float) -> str:
     """For how long the first of them is away; empty where it is not known: the run was resumed from somebody."""
     since = min((pod.evicted_at for pod in gone if pod.evicted_at is not None), default=None)
-    return "" if since is None else span(now - since)
+    return "" if since is None else format_duration(now - since)

@@ -7,7 +7,7 @@ from zktui.maintenance.model.run import NodePlan, NodeRun, NodeStep, PodRun, Pod
 from zktui.ui.kit.page import Row, row
 from zktui.ui.kit.text import Piece, fit, printable
 from zktui.ui.kit.theme import Tone
-from zktui.ui.kit.words import LEADER_SIGN, NEXT, NOW, OK, STOP, WAIT, padded, span
+from zktui.ui.kit.words import LEADER_SIGN, NEXT, NOW, OK, STOP, WAIT, format_duration, padded
 
 ORDER = (
     NodeStep.CLAIM,
@@ -80,7 +80,7 @@ def _heading(node: NodeRun, plan: NodePlan | None, working: bool) -> Row:
             sign = Piece(f" {NOW} ", Tone.STRONG) if working else Piece("   ")
     total = sum(seconds for _, seconds in node.took)
     if total and node.step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED):
-        body.append(Piece(f"  {span(total)}", Tone.DIM))
+        body.append(Piece(f"  {format_duration(total)}", Tone.DIM))
     return row([sign], body)
 
 
@@ -115,7 +115,7 @@ def _step(step: NodeStep, here: bool, spent: float | None, over: bool) -> Row:
         sign, tone = OK, Tone.PLAIN
     else:
         sign, tone = " ", Tone.DIM
-    time = "" if spent is None else span(spent)
+    time = "" if spent is None else format_duration(spent)
     mark = Piece(f"   {sign} ", Tone.SAFE if over and not here else tone)
     return row(
         [mark, *padded(Piece(NAMES[step], tone), LABEL), *padded(Piece(time, Tone.DIM), TIME, "right")],

@@ -8,7 +8,7 @@ from zktui.maintenance.record.annotations import undo_by_hand
 from zktui.ui.kit.page import Row, row
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.kit.words import OK, STOP, WAIT, Cell, span, table
+from zktui.ui.kit.words import OK, STOP, WAIT, Cell, format_duration, table
 from zktui.ui.wizard.standing import away
 
 BLANK = row()
@@ -49,7 +49,7 @@ def _node(node: NodeRun) -> list[Cell]:
         word = "stopped"
     took = sum(seconds for _, seconds in node.took)
     note = f"  {node.note}" if node.note else ""
-    time = f"{span(took) if took else '':>12}"
+    time = f"{format_duration(took) if took else '':>12}"
     return [[Piece(f" {sign} ", tone), Piece(node.name)], Piece(word, tone), Piece(f"{time}{note}", Tone.DIM)]
 
 
@@ -63,7 +63,7 @@ def _members(run: Run) -> list[Row]:
             where = f"{node.name} → {pod.successor_node}" if pod.successor_node else node.name
             out = "back" if back else "not back"
             if pod.evicted_at is not None and pod.rejoined_at is not None:
-                out = f"away for {span(pod.rejoined_at - pod.evicted_at)}"
+                out = f"away for {format_duration(pod.rejoined_at - pod.evicted_at)}"
             told.append(
                 [
                     Piece("   "),
@@ -86,7 +86,7 @@ def _total(run: Run) -> list[Row]:
     rest = len(evicted) - members
     words = count(members, "member") + (f" and {count(rest, 'other pod')}" if rest else "") + " evicted"
     if run.started_at is not None and run.ended_at is not None:
-        words += f" in {span(run.ended_at - run.started_at)}"
+        words += f" in {format_duration(run.ended_at - run.started_at)}"
     return [BLANK, row(" ", [Piece(f"{words[:1].upper()}{words[1:]}.")])]
 
 

@@ -25,7 +25,7 @@ from zktui.ui.kit.page import Page, Row, row
 from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.kit.words import NEXT, NOW, OK, STOP, WAIT, key, span
+from zktui.ui.kit.words import NEXT, NOW, OK, STOP, WAIT, format_duration, key
 from zktui.ui.wizard.band import Band
 from zktui.ui.wizard.frame import WizardScreen
 from zktui.ui.wizard.running import RunScreen
@@ -199,7 +199,7 @@ def _row(one: Unfinished, now: float) -> grid.Row:
 def _when(wall: float, now: float) -> str:
     if not wall:
         return "not known"
-    return f"{span(now - wall)} ago" if now - wall < 36_000 else clock(wall)
+    return f"{format_duration(now - wall)} ago" if now - wall < 36_000 else clock(wall)
 
 
 def answer(one: Unfinished | None, now: float) -> Answer:
@@ -210,13 +210,15 @@ def answer(one: Unfinished | None, now: float) -> Answer:
         return Answer(Light.BLOCKED, STOP, "BY HAND", f"It can't be resumed. {one.refused}")
     if not one.free:
         wait = (
-            f"Its lease expires in {span(one.wait)} unless it is renewed." if one.wait is not None else "It is active."
+            f"Its lease expires in {format_duration(one.wait)} unless it is renewed."
+            if one.wait is not None
+            else "It is active."
         )
         return Answer(
             Light.WAITING,
             "…",
             "HELD",
-            f"{one.holder or 'Somebody'} holds it, renewed {span(now - one.renewed)} ago. {wait}",
+            f"{one.holder or 'Somebody'} holds it, renewed {format_duration(now - one.renewed)} ago. {wait}",
         )
     if one.status.ended:
         return Answer(
@@ -227,7 +229,7 @@ def answer(one: Unfinished | None, now: float) -> Answer:
 
 def rows(one: Unfinished, now: float) -> list[Row]:
     """Whose, where, what next, and how to finish by hand."""
-    begun = f"{clock(one.started)}, {span(now - one.started)} ago" if one.started else "not known"
+    begun = f"{clock(one.started)}, {format_duration(now - one.started)} ago" if one.started else "not known"
     lines = [
         _fact("run", [Piece(one.run_id, Tone.STRONG), Piece(f" in {one.namespace}", Tone.DIM)]),
         _fact("whose", [Piece(_whose(one), Tone.STRONG), Piece(_alive(one, now), Tone.DIM)]),
@@ -267,7 +269,7 @@ def _fact(name: str, body: list[Piece]) -> Row:
 def _alive(one: Unfinished, now: float) -> str:
     if not one.holder:
         return ""
-    renewed = f", renewed {span(now - one.renewed)} ago" if one.renewed else ""
+    renewed = f", renewed {format_duration(now - one.renewed)} ago" if one.renewed else ""
     return renewed + (", from this machine" if one.here else "")
 
 
