@@ -20,6 +20,7 @@ from typing import Any, NamedTuple, cast
 from msgspec import Struct
 
 from zktui.config_guards import find_guard_key, infer_scope, infer_scope_from_text, resembles_context
+from zktui.core.documents import mapping
 from zktui.core.overrides import WORDS, Rule, override
 from zktui.core.text import homely, printable
 from zktui.secrecy import without_secrets
@@ -167,7 +168,7 @@ class _Reader:
     def _values(self, table: _Table, known: Mapping[str, _Expected]) -> dict[str, Any]:
         """Those of a section's lines that are as expected."""
         found: dict[str, Any] = {}
-        for key, value in _mapping(table.value).items():
+        for key, value in mapping(table.value).items():
             if key not in known:
                 self._warn(table.line_of(key), f"[{table.name}] has no key {key}{_near(key, tuple(known))}")
             elif known[key].fits(value):
@@ -177,7 +178,7 @@ class _Reader:
         return found
 
     def _keys(self, table: _Table) -> Iterator[tuple[str, str]]:
-        for key, value in _mapping(table.value).items():
+        for key, value in mapping(table.value).items():
             if isinstance(value, str) and _KEY.fullmatch(key) and _KEY.fullmatch(value):
                 yield key, value
             else:
@@ -185,7 +186,7 @@ class _Reader:
 
     def _care(self, table: _Table) -> Iterator[Care]:
         """Yield the valid part of a context section, and record each of its errors as a guard error."""
-        entry = _mapping(table.value)
+        entry = mapping(table.value)
         for line, problem in _find_context_errors(table):
             self._reject(line, problem, infer_scope(entry))
         valid: dict[str, Any] = {key: entry[key] for key in _CONTEXT if key in entry and _CONTEXT[key].fits(entry[key])}
@@ -204,7 +205,7 @@ class _Reader:
         """Reject another table that looks like a context section or holds a guard. Return whether it was rejected."""
         if resembles_context(table.name):
             problem = f"{table.name} must be written as a [[context]] section"
-            self._reject(table.line_of(table.name), problem, infer_scope(_mapping(table.value)))
+            self._reject(table.line_of(table.name), problem, infer_scope(mapping(table.value)))
             return True
         if key := find_guard_key(table.name, table.value):
             self._reject(table.line_of(key), f"{key} is outside a [[context]] section", EVERY_CONTEXT)
@@ -224,7 +225,7 @@ class _Reader:
 
     def _rules(self, table: _Table) -> Iterator[Rule]:
         """An entry whose choice of workloads is not understood says nothing: it could hit others than were meant."""
-        entry = _mapping(table.value)
+        entry = mapping(table.value)
         known = (*_WHICH, *WORDS)
         if unknown := next((key for key in entry if key not in known), ""):
             self._warn(table.line_of(unknown), f"[[workload]] has no key {unknown}{_near(unknown, known)}")
@@ -296,7 +297,7 @@ class _Reader:
 
 def _find_context_errors(table: _Table) -> Iterator[tuple[int, str]]:
     """Yield the line and a description of each error in a context section."""
-    entry = _mapping(table.value)
+    entry = mapping(table.value)
     if not table.is_array:
         yield table.line_of(table.name), "a context section must start with [[context]], in double brackets"
     for key, value in entry.items():
@@ -313,10 +314,6 @@ def _sanitize(text: str) -> str:
 
 
 _EXAMPLES = {"name": '"statefulset/zk" or "zk-*"', "namespace": '"default"', "context": '"production"'}
-
-
-def _mapping(value: object) -> Mapping[str, object]:
-    return cast("Mapping[str, object]", value) if isinstance(value, dict) else {}
 
 
 def _several(value: object) -> list[object]:

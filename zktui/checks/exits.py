@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from datetime import datetime
-
 from zktui.checks.model import Evidence, Result
 from zktui.core.documents import Document, mapping, number, text
-from zktui.core.text import count, format_age
+from zktui.core.text import count, format_age, parse_timestamp
 
 RECENT = 3600.0
 """Seconds for which an exit is news."""
@@ -25,7 +23,7 @@ def exit_of(member: str, status: Document, wall: float) -> Evidence:
         if restarts:
             return Evidence(member, Result.PASS, f"{count(restarts, 'restart')}, the last one long ago")
         return Evidence(member, Result.PASS, "it has never ended")
-    ended = _seconds(text(last, "finishedAt"))
+    ended = parse_timestamp(text(last, "finishedAt"))
     age = wall - ended if ended is not None else 0.0
     times = f"{count(restarts, 'restart')}, the last end" if restarts else "it has ended"
     when = f" {format_age(age)} ago" if ended is not None else ""
@@ -43,10 +41,3 @@ def exit_words(ended: Document) -> str:
     named = f" ({_SIGNALS[code]})" if code in _SIGNALS else ""
     said = text(ended, "message").strip().splitlines()
     return f"{text(ended, 'reason') or 'ended'}, exit code {code}{named}{': ' + said[-1] if said else ''}"
-
-
-def _seconds(stamp: str) -> float | None:
-    try:
-        return datetime.fromisoformat(stamp).timestamp()
-    except ValueError:
-        return None

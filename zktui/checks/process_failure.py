@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 from zktui.checks.discovery import hiding, publish
 from zktui.checks.exits import exit_of
-from zktui.checks.inventory import Inventory, Known
+from zktui.checks.inventory import Inventory, Known, find_server_container
 from zktui.checks.model import Chapter, Check, Evidence, Result
 from zktui.checks.owners import crews_of, mending, operated, patched, patches, pods_of
 from zktui.checks.patching import patch_template
@@ -43,13 +43,6 @@ def process_failure(inventory: Inventory) -> Iterable[Check]:
     yield _question(inventory)
     yield _exits(inventory)
     yield _tree(inventory)
-
-
-def container_in(inventory: Inventory, pod: Pod) -> Document:
-    """The server's container in the pod's specification; empty where the pod is not known."""
-    found = objects(inventory.pod_documents.get(pod.name, {}), "spec", "containers")
-    nothing: Document = {}
-    return next((c for c in found if text(c, "name") == inventory.ensemble.crew_of(pod).container), nothing)
 
 
 def _each(inventory: Inventory, judge: Callable[[Pod, Document], Evidence]) -> tuple[Evidence, ...]:
@@ -82,7 +75,7 @@ def _restarts(inventory: Inventory) -> Check:
 
 
 def _probe(inventory: Inventory, pod: Pod, which: str) -> Probe:
-    container = container_in(inventory, pod)
+    container = find_server_container(inventory, pod) or {}
     path = script_of(container, which)
     script = inventory.in_pod(pod.name).output(f"probe {path}").value if path else None
     return probe_of(container, which, {path: script} if script else {})
@@ -135,13 +128,13 @@ def _liveness(inventory: Inventory) -> Check:
 
 def _asked(inventory: Inventory, which: str) -> str:
     """The probe's own command, to be typed; the tutorial's where it has none."""
-    found = (texts(container_in(inventory, pod), which, "exec", "command") for pod in inventory.pods)
+    found = (texts(find_server_container(inventory, pod), which, "exec", "command") for pod in inventory.pods)
     return next((shlex.join(command) for command in found if command), "zookeeper-ready 2181")
 
 
 def _breaking(inventory: Inventory) -> str:
     """The tutorial takes the script of its image away, and watches the restart; one from a ConfigMap is only run."""
-    paths = {script_of(container_in(inventory, pod), "livenessProbe") for pod in inventory.pods}
+    paths = {script_of(find_server_container(inventory, pod) or {}, "livenessProbe") for pod in inventory.pods}
     doing = _asked(inventory, "livenessProbe") if any(paths) else "rm /usr/bin/zookeeper-ready"
     return f"kubectl exec zk-0 -- {doing}; kubectl get pod -w -l app=zk"
 
@@ -214,7 +207,7 @@ def _of_server(crew: Ensemble, change: Document) -> Document:
 def _serving_command(inventory: Inventory, crew: Ensemble) -> list[str]:
     """By the script that the members have already, where that knows the question; else by nc."""
     for pod in pods_of(inventory, crew):
-        container = container_in(inventory, pod)
+        container = find_server_container(inventory, pod) or {}
         for which in ("livenessProbe", "startupProbe", "readinessProbe"):
             path, command = script_of(container, which), texts(container, which, "exec", "command")
             script = inventory.in_pod(pod.name).output(f"probe {path}").value or ""
@@ -281,7 +274,9 @@ def _question(inventory: Inventory) -> Check:
 def _shown(inventory: Inventory) -> str:
     """The script that asks, the tutorial's among them; a question that needs none is asked."""
     asked = _asked(inventory, PROBES[0])
-    path = next((p for pod in inventory.pods if (p := script_of(container_in(inventory, pod), PROBES[0]))), "")
+    path = next(
+        (p for pod in inventory.pods if (p := script_of(find_server_container(inventory, pod) or {}, PROBES[0]))), ""
+    )
     return f"cat {path or '/usr/bin/zookeeper-ready'}" if path or "zookeeper-ready" in asked else asked
 
 
@@ -300,7 +295,7 @@ def _asking_anew(inventory: Inventory) -> tuple[str, ...]:
 
 
 def _printed(inventory: Inventory, pod: Pod, which: str) -> list[str]:
-    own = texts(container_in(inventory, pod), which, "exec", "command")
+    own = texts(find_server_container(inventory, pod), which, "exec", "command")
     said = [re.sub(r"\becho(?=\s)", "printf", word) for word in own]
     if said != [*own]:
         return said

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-from datetime import UTC, datetime
 
 from zktui.cluster import wire
 from zktui.cluster.resources import CORE
 from zktui.cluster.transport import Transport, path_of
 from zktui.core.ports import Notice, Reply
+from zktui.core.text import format_rfc3339
 from zktui.core.threads import Threads
 
 COMPONENT = "zktui"
@@ -56,7 +56,7 @@ def _body(notice: Notice, wall: float) -> dict[str, object]:
         "namespace": notice.namespace,
         "uid": notice.uid,
     }
-    at = datetime.fromtimestamp(wall, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    at = format_rfc3339(wall)
     return {
         "apiVersion": "v1",
         "kind": "Event",

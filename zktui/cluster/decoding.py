@@ -8,7 +8,7 @@ from zktui.cluster import wire
 from zktui.cluster.podspecs import container, node_terms, pod_spec, selector
 from zktui.cluster.podstatus import condition, reason_and_message
 from zktui.cluster.quantities import millicores, whole
-from zktui.cluster.times import epoch, micro_time
+from zktui.cluster.times import micro_time
 from zktui.core.kube import (
     MIRROR_ANNOTATION,
     AttachLimits,
@@ -25,6 +25,7 @@ from zktui.core.kube import (
 from zktui.core.labels import NO_LABELS, Labels, Requirement
 from zktui.core.overrides import annotated
 from zktui.core.recogniser import only_sleeps, server_in
+from zktui.core.text import parse_timestamp
 
 ZONE_LABELS = (
     "topology.kubernetes.io/zone",
@@ -53,7 +54,7 @@ def pod(item: wire.Pod) -> Pod:
     reason, message = reason_and_message(item)
     statuses = status.container_statuses or ()
     grace = meta.deletion_grace_period_seconds or 0
-    deleted = epoch(meta.deletion_timestamp)
+    deleted = parse_timestamp(meta.deletion_timestamp)
     return Pod(
         namespace=meta.namespace,
         name=meta.name,
@@ -62,11 +63,11 @@ def pod(item: wire.Pod) -> Pod:
         node=item.spec.node_name,
         phase=status.phase or "Unknown",
         ready=is_ready,
-        ready_since=epoch(ready.last_transition_time) if ready is not None and is_ready else None,
+        ready_since=parse_timestamp(ready.last_transition_time) if ready is not None and is_ready else None,
         containers_ready=sum(s.ready for s in statuses),
         restarts=sum(s.restart_count for s in statuses),
         starts=_starts(statuses),
-        created_at=epoch(meta.creation_timestamp),
+        created_at=parse_timestamp(meta.creation_timestamp),
         # The API server sets deletionTimestamp to the moment at which the grace period will be over.
         deleting_since=None if deleted is None else deleted - grace,
         deletion_grace=grace,
@@ -93,7 +94,9 @@ def may_run_a_server(item: wire.Pod) -> bool:
 def _starts(statuses: Iterable[wire.ContainerStatus]) -> tuple[tuple[str, float], ...]:
     running = ((s.name, s.state.running) for s in statuses if s.state is not None)
     return tuple(
-        (name, at) for name, state in running if state is not None and (at := epoch(state.started_at)) is not None
+        (name, at)
+        for name, state in running
+        if state is not None and (at := parse_timestamp(state.started_at)) is not None
     )
 
 
@@ -121,7 +124,7 @@ def node(item: wire.Node) -> Node:
         memory=whole(allocatable.get("memory", "0")),
         pod_limit=whole(allocatable.get("pods", "0")),
         more={name: whole(amount) for name, amount in allocatable.items() if name not in ("cpu", "memory", "pods")},
-        created_at=epoch(meta.creation_timestamp),
+        created_at=parse_timestamp(meta.creation_timestamp),
         pressures=tuple(c.type for c in status.conditions or () if c.status == "True" and c.type != "Ready"),
     )
 
@@ -153,14 +156,14 @@ def statefulset(item: wire.StatefulSet) -> StatefulSet:
         selector=selector(spec.selector),
         template_labels=template_labels,
         template=pod_spec(spec.template.spec, template_labels),
-        created_at=epoch(meta.creation_timestamp),
+        created_at=parse_timestamp(meta.creation_timestamp),
         override=annotated(spec.template.metadata.annotations),
     )
 
 
 def budget(item: wire.Budget) -> Budget:
     meta, spec, status = item.metadata, item.spec, item.status
-    granted = ((name, epoch(at)) for name, at in (status.disrupted_pods or {}).items())
+    granted = ((name, parse_timestamp(at)) for name, at in (status.disrupted_pods or {}).items())
     told = condition(status.conditions, "DisruptionAllowed")
     failed = told is not None and told.reason == "SyncFailed"
     return Budget(
@@ -235,8 +238,8 @@ def lease(item: wire.Lease) -> Lease:
         resource_version=meta.resource_version,
         holder=spec.holder_identity or "",
         duration=spec.lease_duration_seconds or 0,
-        acquired_at=epoch(spec.acquire_time),
-        renewed_at=epoch(spec.renew_time),
+        acquired_at=parse_timestamp(spec.acquire_time),
+        renewed_at=parse_timestamp(spec.renew_time),
         transitions=spec.lease_transitions or 0,
         annotations=meta.annotations or NO_LABELS,
     )

@@ -24,8 +24,7 @@ import msgspec
 from zktui.cluster import wire
 from zktui.cluster.kubeconfig import Chosen
 from zktui.cluster.kubefile import Cluster, Exec
-from zktui.cluster.times import epoch
-from zktui.core.text import printable
+from zktui.core.text import parse_timestamp, printable
 from zktui.errors import CredentialsRefused, UsageError
 from zktui.secrecy import remember, without_secrets
 
@@ -203,7 +202,7 @@ def _credential(command: str, version: str, output: bytes) -> Credential:
         raise refused("answered with a certificate or a key alone", _LOG_IN)
     if not token and not certificate:
         raise refused("answered without a token or a certificate with its key", _LOG_IN)
-    expires_at = epoch(status.expiration_timestamp)
+    expires_at = parse_timestamp(status.expiration_timestamp)
     if status.expiration_timestamp is not None and (
         expires_at is None or not _TIME.fullmatch(status.expiration_timestamp)
     ):

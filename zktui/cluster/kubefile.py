@@ -13,6 +13,7 @@ from typing import Any, TypeVar, cast
 
 import msgspec
 
+from zktui.core.documents import get_string
 from zktui.errors import UsageError
 
 T = TypeVar("T")
@@ -227,8 +228,8 @@ def _named(tree: dict[str, Any], place: str) -> str:
         return place.removeprefix(".") or "the file"
     present = [item for item in tree[f"{entry[1]}s"] if item is not None]
     item = present[int(entry[2])]
-    name = cast("dict[str, Any]", item).get("name") if isinstance(item, dict) else None
-    which = f"{entry[1]} {name}" if isinstance(name, str) and name else f"{entry[1]} no. {int(entry[2]) + 1}"
+    name = get_string(item, "name")
+    which = f"{entry[1]} {name}" if name else f"{entry[1]} no. {int(entry[2]) + 1}"
     return f"{entry[3]} of {which}" if entry[3] else which
 
 

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from zktui.cluster import wire
 from zktui.cluster.loglines import since_time
-from zktui.cluster.times import epoch
+from zktui.core.text import parse_timestamp
 
 HEAD_BYTES = 16_384
 """How much of a log's beginning is read for the check."""
@@ -30,7 +30,7 @@ class Lifetime(Struct, frozen=True):
 
     def may_lack_lines(self, since: float, first_stamp: str) -> bool:
         """Return whether lines between `since` and a line with this timestamp (empty for no line) may be missing."""
-        return (epoch(first_stamp) or self.ended) > max(since, self.started + START_GRACE)
+        return (parse_timestamp(first_stamp) or self.ended) > max(since, self.started + START_GRACE)
 
 
 def find_lifetime(status: wire.ContainerStatus | None, now: float, *, previous: bool) -> Lifetime | None:
@@ -49,8 +49,8 @@ def find_lifetime(status: wire.ContainerStatus | None, now: float, *, previous: 
         started, finished = state.terminated.started_at, state.terminated.finished_at
     else:
         return None
-    at = epoch(started)
-    return Lifetime(at, epoch(finished) or now) if at else None
+    at = parse_timestamp(started)
+    return Lifetime(at, parse_timestamp(finished) or now) if at else None
 
 
 def describe_rotation(head: str, lifetime: Lifetime, since: float) -> str:

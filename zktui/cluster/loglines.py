@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import re
 
-from zktui.cluster.times import epoch
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
+from zktui.core.text import parse_timestamp
 from zktui.core.tuples import make_tuple
 
 _KUBELET_ERROR = re.compile(
@@ -124,7 +124,7 @@ def since_time(stamp: str) -> str:
 
 def _instant(stamp: str) -> tuple[float, int] | None:
     """Whole seconds and nanoseconds: one float can't hold both."""
-    seconds = epoch(since_time(stamp))
+    seconds = parse_timestamp(since_time(stamp))
     _, _, fraction = stamp.partition(".")
     digits = fraction[: len(fraction) - len(fraction.lstrip("0123456789"))]
     return None if seconds is None else (seconds, int(digits.ljust(9, "0")[:9]))

@@ -20,12 +20,12 @@ from zktui.cluster.handover import Outbox
 from zktui.cluster.log_rotation import HEAD_BYTES, describe_rotation, find_lifetime
 from zktui.cluster.loglines import LogBlocks, since_time
 from zktui.cluster.resources import PODS
-from zktui.cluster.times import epoch
 from zktui.cluster.transport import Query, Stream, StreamBroken, Transport
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
 from zktui.core.ports import LogBatch, Past, Refused, Unanswered
 from zktui.core.tasks import contained
+from zktui.core.text import parse_timestamp
 
 READ_SIZE = 262_144
 BATCHES = 8
@@ -284,7 +284,7 @@ class _Reader(_Follower):
         cursor: LogCursor | None,
     ) -> None:
         super().__init__(transport, rhythm, outbox, pod, query, cursor)
-        self._since = epoch(cursor.stamp) if cursor is not None else None
+        self._since = parse_timestamp(cursor.stamp) if cursor is not None else None
         """The requested time, until the log has been checked for rotation."""
 
     def _give(self, lines: tuple[LogLine, ...]) -> None:

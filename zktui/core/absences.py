@@ -10,13 +10,12 @@ import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import datetime
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.causes import read_logged_cause
-from zktui.core.documents import Document, text
+from zktui.core.documents import Document, find_timestamp, text
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Clock, Cluster, LogSource, Objects, Refused, Where
 from zktui.core.quorum import without_pod
@@ -148,10 +147,8 @@ def _quote_latest(events: Sequence[Document], failures: Sequence[str], successes
 
 
 def _parse_last_time(event: Document) -> float:
-    for path in (("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",), ("metadata", "creationTimestamp")):
-        with suppress(ValueError):
-            return datetime.fromisoformat(text(event, *path)).timestamp()
-    return 0.0
+    paths = (("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",), ("metadata", "creationTimestamp"))
+    return find_timestamp(event, *paths) or 0.0
 
 
 def add_notes(members: Sequence[Member], causes: Iterable[Explained]) -> tuple[Member, ...]:

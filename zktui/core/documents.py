@@ -1,6 +1,7 @@
-"""Kubernetes objects as the server shows them: read-only access by path, never an error for what is missing.
+"""Read-only access by path to decoded JSON, such as Kubernetes objects, journal events and AdminServer replies.
 
-For what is only looked at and shown (checks, differences, revisions). What decisions rest on is typed in `core.kube`.
+A value that is missing or of another type gives a default, never an error. The objects that decisions rest on are
+typed in `core.kube`.
 """
 
 from __future__ import annotations
@@ -8,6 +9,8 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from typing import cast
+
+from zktui.core.text import parse_timestamp
 
 Document = Mapping[str, object]
 """A JSON object."""
@@ -33,6 +36,18 @@ def text(document: object, *path: str | int) -> str:
     return str(found)
 
 
+def get_string(document: object, *path: str | int) -> str:
+    """Return the string at the path, or "" for any other value. Unlike `text`, it does not convert numbers."""
+    value = child(document, *path)
+    return value if isinstance(value, str) else ""
+
+
+def get_float(document: object, *path: str | int) -> float:
+    """Return the number at the path, or 0.0 if there is none."""
+    value = child(document, *path)
+    return float(value) if isinstance(value, int | float) else 0.0
+
+
 def number(document: object, *path: str | int) -> int | None:
     """The whole number there; None for anything else."""
     found = child(document, *path)
@@ -44,24 +59,46 @@ def flag(document: object, *path: str | int) -> bool:
     return child(document, *path) is True
 
 
+def get_items(document: object, *path: str | int) -> Sequence[object]:
+    """Return the items of the list at the path, or no items if there is no list."""
+    value = child(document, *path)
+    return cast("Sequence[object]", value) if isinstance(value, list | tuple) else ()
+
+
 def objects(document: object, *path: str | int) -> tuple[Document, ...]:
     """The JSON objects of the list there, in their order; whatever else it holds is left out."""
-    found = child(document, *path)
-    items = cast("Sequence[object]", found) if isinstance(found, list | tuple) else ()
-    return tuple(cast("Document", item) for item in items if isinstance(item, Mapping))
+    return tuple(cast("Document", item) for item in get_items(document, *path) if isinstance(item, Mapping))
 
 
 def texts(document: object, *path: str | int) -> tuple[str, ...]:
     """The strings of the list there."""
-    found = child(document, *path)
-    items = cast("Sequence[object]", found) if isinstance(found, list | tuple) else ()
-    return tuple(item for item in items if isinstance(item, str))
+    return tuple(item for item in get_items(document, *path) if isinstance(item, str))
 
 
 def mapping(document: object, *path: str | int) -> Document:
     """The object there; empty for anything else."""
     found = child(document, *path)
     return cast("Document", found) if isinstance(found, Mapping) else {}
+
+
+def find_timestamp(document: object, *paths: tuple[str, ...]) -> float | None:
+    """Return the first valid RFC 3339 time at any of the paths as seconds since the epoch, or None."""
+    timestamps = (parse_timestamp(text(document, *path)) for path in paths)
+    return next((timestamp for timestamp in timestamps if timestamp is not None), None)
+
+
+def get_replicas(workload: Document) -> int:
+    """Return a workload's `spec.replicas`, which Kubernetes defaults to 1."""
+    replicas = number(workload, "spec", "replicas")
+    return 1 if replicas is None else replicas
+
+
+def parse_object(encoded: str | bytes) -> Document:
+    """Decode a JSON object. Malformed JSON and values of any other type give an empty object."""
+    try:
+        return mapping(json.loads(encoded))
+    except ValueError:
+        return {}
 
 
 def as_json(document: object, *, ascii_only: bool = False, indent: int | None = None) -> str:

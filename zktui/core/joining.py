@@ -7,7 +7,6 @@ ensembles of `zk1`, `zk2` and `zk3` in two namespaces tell the same text.
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import compress, groupby, takewhile
 from typing import NamedTuple
@@ -187,16 +186,16 @@ def united(crews: Sequence[Crew]) -> EnsembleConfig | None:
     told = [(crew, config) for crew, config in told if crew.pods] or told
     if len(told) < 2:
         return told[0][1] if told else None
-    newest = max(_number(config.version) for _, config in told)
+    newest = max(config.version_number for _, config in told)
     servers: dict[int, Server] = {}
     counts: dict[str, Count] = {}
     for crew, config in told:
-        if _number(config.version) == newest:
+        if config.version_number == newest:
             _add(servers, crew, config)
         counts.update(config.counts or {pod.uid: Count(config.servers, config.source) for pod in crew.pods})
     return EnsembleConfig(
         tuple(servers[myid] for myid in sorted(servers)),
-        next(config.version for _, config in told if _number(config.version) == newest),
+        next(config.version for _, config in told if config.version_number == newest),
         told[0][1].source,
         min(config.at for _, config in told),
         counts,
@@ -217,9 +216,3 @@ def _add(servers: dict[int, Server], crew: Crew, config: EnsembleConfig) -> None
         named = server if lines[server.myid] is not None else before
         role = ServerRole.PARTICIPANT if ServerRole.PARTICIPANT in (before.role, server.role) else ServerRole.OBSERVER
         servers[server.myid] = replace(named, role=role, group=weighs.group, weight=weighs.weight)
-
-
-def _number(version: str) -> int:
-    with contextlib.suppress(ValueError):
-        return int(version, 16)
-    return 0

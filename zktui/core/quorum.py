@@ -64,6 +64,11 @@ class Quorum(Struct, frozen=True):
         return majority(self.voters) if self.weighed is None else self.weighed.fewest
 
     @property
+    def is_fully_serving(self) -> bool:
+        """Whether there is a quorum and every voter serves."""
+        return self.health is Health.QUORUM and self.serving == self.voters
+
+    @property
     def enough(self) -> bool:
         """Those who serve would be a quorum, if one of them leads."""
         return self._plain >= 0

@@ -7,7 +7,9 @@ import threading
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
+
+T = TypeVar("T")
 
 CONTAINED = "contained"
 """Key of a loop's exception context: the error was dealt with where it came up."""
@@ -40,6 +42,19 @@ async def cancel_leftover_tasks() -> AsyncGenerator[None]:
             for task in leftovers:
                 task.cancel()
             await asyncio.wait(leftovers)
+
+
+async def await_despite_cancellation(future: asyncio.Future[T]) -> T:
+    """Wait until `future` is done, however often the caller is cancelled, and only then raise the cancellation."""
+    cancelled: asyncio.CancelledError | None = None
+    while not future.done():
+        try:
+            await asyncio.shield(future)
+        except asyncio.CancelledError as error:
+            cancelled = error
+    if cancelled is not None:
+        raise cancelled
+    return future.result()
 
 
 def contained(error: Exception, where: str) -> str:

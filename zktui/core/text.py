@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 import unicodedata
 from collections.abc import Iterable
+from datetime import UTC, datetime
 from pathlib import Path
 
 _CONTROL_PICTURES = 0x2400
@@ -92,3 +93,23 @@ def listed(names: Iterable[str], none: str = "–") -> str:
 def clock(wall: float, *, seconds: bool = True) -> str:
     """Local time of day of an instant in seconds since the epoch."""
     return time.strftime("%H:%M:%S" if seconds else "%H:%M", time.localtime(wall))
+
+
+def format_datetime(timestamp: float) -> str:
+    """Format seconds since the epoch as a local date and time, such as `2026-01-31 14:05:09`."""
+    return datetime.fromtimestamp(timestamp).astimezone().strftime("%Y-%m-%d %H:%M:%S")
+
+
+def format_rfc3339(timestamp: float) -> str:
+    """Format seconds since the epoch like a Kubernetes `Time`: in UTC, to the second."""
+    return datetime.fromtimestamp(timestamp, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def parse_timestamp(text: str | None) -> float | None:
+    """Return an RFC 3339 time as seconds since the epoch, or None if it is absent or malformed."""
+    if not text:
+        return None
+    try:
+        return datetime.fromisoformat(text).timestamp()
+    except ValueError:
+        return None

@@ -229,6 +229,14 @@ class EnsembleConfig(Struct, frozen=True):
     """Where several members have told, that of the slowest."""
 
     @property
+    def version_number(self) -> int:
+        """The hexadecimal `version` as a number, or 0 if it is not one."""
+        try:
+            return int(self.version, 16)
+        except ValueError:
+            return 0
+
+    @property
     def voters(self) -> tuple[Server, ...]:
         return tuple(server for server in self.servers if server.role is ServerRole.PARTICIPANT)
 

@@ -19,7 +19,7 @@ from zktui.core.processes import Process, processes_in, servers_of
 from zktui.core.zookeeper import Ensemble, Mode
 from zktui.drills.following import Following
 from zktui.drills.model import DrillPorts, ProcessOutcome, ProcessReview, Tell
-from zktui.drills.monitoring import create_monitor, review_certificates
+from zktui.drills.monitoring import review_certificates
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.facts.remaking import updating
 from zktui.maintenance.gates.returning import node_gate
@@ -30,7 +30,7 @@ from zktui.maintenance.model.run import Event, Gate, GateName, Standing
 from zktui.maintenance.record.holder import Holder, anybody_else
 from zktui.maintenance.record.journal import MAKE_ROOM, FileJournal, JournalError
 from zktui.maintenance.record.lease import Work, new_number, signed
-from zktui.maintenance.run.monitor import MemberMonitor
+from zktui.maintenance.run.monitor import MemberMonitor, create_monitor
 
 COMMAND_TIMEOUT = 5.0
 

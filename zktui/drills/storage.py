@@ -12,21 +12,21 @@ from msgspec.structs import replace
 
 from zktui.checks.gather import STATEFULSETS
 from zktui.core import shell
-from zktui.core.documents import Document, child, flag, mapping, objects, text
+from zktui.core.documents import Document, child, flag, objects, text
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Place, why_not
 from zktui.core.quorum import Health
 from zktui.core.standalone import find_standalone_members
 from zktui.core.zookeeper import Ensemble
 from zktui.drills.model import DrillPorts, StorageReview
-from zktui.drills.monitoring import create_monitor, review_certificates
+from zktui.drills.monitoring import review_certificates
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.gates.data_loss import find_volatile_data
 from zktui.maintenance.gates.stops import check_restarts
 from zktui.maintenance.gates.updating import held_update, under_way
 from zktui.maintenance.model.run import GateName, Standing
 from zktui.maintenance.record.holder import Holder, anybody_else
-from zktui.maintenance.run.monitor import MemberMonitor
+from zktui.maintenance.run.monitor import MemberMonitor, create_monitor
 
 MANAGER = "zktui"
 """Field manager of what zktui applies."""
@@ -155,8 +155,3 @@ def made_by_zktui(document: Document) -> bool:
 def kubectl_for(place: Place, namespace: str) -> tuple[str, ...]:
     """How a kubectl line for this very cluster and namespace begins."""
     return tuple(shlex.split(shell.Reach.lasting(place.context, place.kubeconfig).kubectl(namespace=namespace)))
-
-
-def replicas_of(document: Document) -> int:
-    found = child(mapping(document, "spec"), "replicas")
-    return found if isinstance(found, int) else 1

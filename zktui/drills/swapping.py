@@ -11,14 +11,14 @@ from msgspec.structs import replace
 
 from zktui.checks.gather import STATEFULSETS
 from zktui.core.discovery import recognise
-from zktui.core.documents import Document, text
+from zktui.core.documents import Document, get_replicas, text
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Place, Refused, Reply, why_not
+from zktui.core.tasks import await_despite_cancellation
 from zktui.core.zookeeper import Ensemble
 from zktui.drills import undo as written
 from zktui.drills.model import DrillPorts, StorageOutcome, StorageReview, Tell
-from zktui.drills.monitoring import create_monitor
-from zktui.drills.storage import evaluate, kubectl_for, made_by_zktui, replicas_of
+from zktui.drills.storage import evaluate, kubectl_for, made_by_zktui
 from zktui.drills.undo import Undo
 from zktui.maintenance.gates.stops import require_acknowledged
 from zktui.maintenance.model.refusals import CannotBegin
@@ -26,7 +26,7 @@ from zktui.maintenance.model.run import Event, Gate
 from zktui.maintenance.record.holder import Holder
 from zktui.maintenance.record.journal import MAKE_ROOM, FileJournal, JournalError
 from zktui.maintenance.record.lease import LEASE_SECONDS, Work, new_number, signed
-from zktui.maintenance.run.monitor import MemberMonitor
+from zktui.maintenance.run.monitor import MemberMonitor, create_monitor
 
 STEP = 0.5
 GONE = 120.0
@@ -100,7 +100,7 @@ class StorageDrill:
             await self._leave_mark(fresh)
             # Once it is deleted it is created again, whoever loses patience meanwhile.
             swapping = asyncio.ensure_future(self._swap(fresh))
-            return await _to_its_end(swapping)
+            return await await_despite_cancellation(swapping)
         except CannotBegin as refused:
             self._say("refused", refused.message)
             raise
@@ -286,7 +286,7 @@ class StorageDrill:
                         monitor = create_monitor(self._ports, ensemble)
                         await stack.enter_async_context(monitor.reporting_causes(lambda text: self._say("note", text)))
                     pods = (await monitor.poll()).members_pods(ensemble)
-                    if len(pods) == replicas_of(self._undo.manifest) and monitor.are_all_back():
+                    if len(pods) == get_replicas(self._undo.manifest) and monitor.are_all_back():
                         self._found = replace(self._found, whole=self._since())
                         self._say("whole", f"all {len(pods)} members serve", seconds=self._found.whole)
                         return ensemble, tuple(sorted(pods, key=lambda pod: pod.name))
@@ -334,16 +334,3 @@ def _journal(path: Path) -> FileJournal:
         return FileJournal(path)
     except JournalError as error:
         raise CannotBegin(str(error), MAKE_ROOM) from error
-
-
-async def _to_its_end(work: asyncio.Future[StorageOutcome]) -> StorageOutcome:
-    """Await it, also when cancelled; the cancellation then counts once it has ended."""
-    cancelled: asyncio.CancelledError | None = None
-    while not work.done():
-        try:
-            await asyncio.shield(work)
-        except asyncio.CancelledError as error:
-            cancelled = error
-    if cancelled is not None:
-        raise cancelled
-    return work.result()

@@ -6,12 +6,10 @@ It answers also where `srvr` is out of reach: behind TLS, and at a leader that s
 from __future__ import annotations
 
 import errno
-import json
 import socket
-from collections.abc import Mapping
 from http.client import HTTPException, HTTPResponse
-from typing import cast
 
+from zktui.core.documents import get_string, mapping, objects, parse_object
 from zktui.core.kube import PodKey
 from zktui.core.ports import Clock, Dialer
 from zktui.core.zookeeper import EnsembleConfig, Mode, Server, ServerRole, Zxid
@@ -90,10 +88,10 @@ def _put(sock: socket.socket, command: str, timeout: float) -> bytes:
 
 def parse_stats(text: bytes) -> ServerStatus:
     """Read `server_stats`. Whatever it is, the outcome is a status."""
-    found = _object(text)
+    found = parse_object(text)
     if str(found.get("error") or "").startswith(NOT_SERVING):
         return ServerStatus(Mode.LOOKING)
-    stats = _inner(found, "server_stats")
+    stats = mapping(found, "server_stats")
     mode = next((m for m in Mode if m.serving or m is Mode.READ_ONLY if m == stats.get("server_state")), Mode.UNKNOWN)
     zxid = _count(stats.get("last_processed_zxid"))
     times = [stats.get(f"{which}_latency") for which in ("min", "avg", "max")]
@@ -112,13 +110,13 @@ def parse_stats(text: bytes) -> ServerStatus:
 
 def parse_client_port(text: bytes) -> int | None:
     """Return the client port in a reply to `configuration`, or None if it names none."""
-    return _count(_object(text).get("client_port"))
+    return _count(parse_object(text).get("client_port"))
 
 
 def parse_voting_view(text: bytes) -> EnsembleConfig | str:
     """Read `voting_view`: the voters alone. A text says why it is not understood."""
-    found = _object(text)
-    view = _inner(found, "current_config")
+    found = parse_object(text)
+    view = mapping(found, "current_config")
     if not view:
         return format_excerpt(str(found["error"])) if found.get("error") else "its answer has no current_config"
     servers: list[Server] = []
@@ -131,12 +129,10 @@ def parse_voting_view(text: bytes) -> EnsembleConfig | str:
 
 def parse_clients(text: bytes) -> dict[str, str]:
     """Read a reply to `connections`: session (0x…) to its client's address."""
-    told = _object(text)
+    told = parse_object(text)
     found: dict[str, str] = {}
     for kind in ("connections", "secure_connections"):
-        listed = told.get(kind)
-        for one in cast("list[object]", listed) if isinstance(listed, list) else ():
-            client = cast("dict[str, object]", one) if isinstance(one, dict) else {}
+        for client in objects(told, kind):
             session, address = client.get("session_id"), client.get("remote_socket_address")
             if isinstance(session, int) and isinstance(address, str):
                 # As Java writes it: a name, if one is known, a slash, and the address with its port.
@@ -145,22 +141,7 @@ def parse_clients(text: bytes) -> dict[str, str]:
 
 
 def _host(server: object) -> str:
-    addresses = cast("dict[str, object]", server).get("server_addresses") if isinstance(server, dict) else None
-    first = cast("list[object]", addresses)[0] if isinstance(addresses, list) and addresses else ""
-    return str(first).rpartition(":")[0].strip("[]") if isinstance(first, str) else ""
-
-
-def _object(text: bytes) -> Mapping[str, object]:
-    try:
-        found: object = json.loads(text)
-    except ValueError:
-        return {}
-    return cast("dict[str, object]", found) if isinstance(found, dict) else {}
-
-
-def _inner(found: Mapping[str, object], key: str) -> Mapping[str, object]:
-    inner = found.get(key)
-    return cast("dict[str, object]", inner) if isinstance(inner, dict) else {}
+    return get_string(server, "server_addresses", 0).rpartition(":")[0].strip("[]")
 
 
 def _count(value: object) -> int | None:

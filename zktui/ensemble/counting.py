@@ -443,8 +443,8 @@ def merge(told: Sequence[Told]) -> EnsembleConfig | None:
     known = [config for config in counted if config.servers] or shown
     if not known:
         return None
-    newest = max(_number(config.version) for config in known)
-    known = [config for config in known if _number(config.version) == newest or config.version == _LIVE]
+    newest = max(config.version_number for config in known)
+    known = [config for config in known if config.version_number == newest or config.version == _LIVE]
     known.sort(key=lambda config: config.version == _LIVE)
     servers: dict[int, Server] = {}
     for server in (server for config in known for server in config.servers):
@@ -457,9 +457,3 @@ def merge(told: Sequence[Told]) -> EnsembleConfig | None:
             servers[server.myid] = replace(before, host=server.host, more_hosts=server.more_hosts)
     timing = slowest(config.timing for config in counted if config.timing is not None)
     return replace(known[0], servers=tuple(servers[myid] for myid in sorted(servers)), timing=timing)
-
-
-def _number(version: str) -> int:
-    with contextlib.suppress(ValueError):
-        return int(version, 16)
-    return 0

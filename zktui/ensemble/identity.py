@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
-from typing import cast
 
 from msgspec import Struct
 
+from zktui.core.documents import number
 from zktui.core.zookeeper import Server
 
 
@@ -46,5 +46,4 @@ def parse_configuration(text: bytes) -> Identity:
         found: object = json.loads(text)
     except ValueError:
         return UNTOLD
-    myid = cast("dict[str, object]", found).get("server_id") if isinstance(found, dict) else None
-    return Identity(myid if isinstance(myid, int) and not isinstance(myid, bool) else None)
+    return Identity(number(found, "server_id"))

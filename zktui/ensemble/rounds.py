@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Answer, Clock, Dialer, Refused, Reply, Unanswered
 from zktui.core.rounds import Found, Read, Round, Trouble, Write
+from zktui.core.tasks import await_despite_cancellation
 from zktui.core.threads import Threads
 from zktui.core.zookeeper import Ensemble, Zxid
 from zktui.ensemble.limit_lookup import LimitLookup
@@ -57,7 +58,7 @@ class MemberRounds:
         finally:
             # Its own threads: those of the round may still wait for an answer when it is cancelled.
             ending = asyncio.ensure_future(_end(members))
-            ended = await _finish(ending)
+            ended = await await_despite_cancellation(ending)
             threads.close()
         left = tuple(member.path for member in members if not ended[member.path])
         return Round(tuple(writes), tuple(read for look in looks for read in look), left, SESSION_TIMEOUT)
@@ -243,16 +244,3 @@ async def _end(members: Sequence[_Member]) -> dict[str, bool]:
     finally:
         threads.close()
     return {member.path: gone for member, gone in zip(members, ended, strict=True)}
-
-
-async def _finish(ending: asyncio.Future[dict[str, bool]]) -> dict[str, bool]:
-    """Await it whatever comes: who cancels a round twice waits for its clearing up all the same, which is bounded."""
-    cancelled: asyncio.CancelledError | None = None
-    while not ending.done():
-        try:
-            await asyncio.shield(ending)
-        except asyncio.CancelledError as error:
-            cancelled = error
-    if cancelled is not None:
-        raise cancelled
-    return ending.result()

@@ -9,7 +9,6 @@ serves.
 from __future__ import annotations
 
 import asyncio
-import json
 import re
 from dataclasses import dataclass
 from functools import partial
@@ -17,6 +16,7 @@ from typing import Literal, NamedTuple, cast
 
 from msgspec.structs import replace
 
+from zktui.core.documents import parse_object
 from zktui.core.kube import PodKey
 from zktui.core.ports import Clock, Dialer
 from zktui.core.tasks import begin
@@ -229,11 +229,7 @@ def read(reply: bytes) -> Following | Literal[False] | None:
         return False
     if len(body) < int(length[1]):
         return None
-    try:
-        said: object = json.loads(body)
-    except ValueError:
-        return False
-    told = cast("dict[str, object]", said) if isinstance(said, dict) else {}
+    told = parse_object(body)
     leads, leader = told.get("is_leader"), told.get("leader_id")
     if told.get("error") is not None or not isinstance(leads, bool) or not isinstance(leader, int):
         return False

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from datetime import datetime
 from typing import Literal, TypeVar
 
 from msgspec import Struct
 
-from zktui.core.text import printable
+from zktui.core.text import clock, printable
 from zktui.drills.desk import Drills
 from zktui.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.drills.undo import Undo
@@ -100,10 +99,9 @@ def teller(output: Output) -> Callable[[Event], None]:
         if output == "jsonl":
             say_json(to_json(event))
             return
-        at = datetime.fromtimestamp(event.wall).astimezone().strftime("%H:%M:%S")
         seconds = event.data.get("seconds")
         after = f"   +{seconds:.1f} s" if isinstance(seconds, int | float) else ""
-        say(f"{at}  {printable(event.text)}{after}")
+        say(f"{clock(event.wall)}  {printable(event.text)}{after}")
 
     return tell
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from datetime import datetime
 from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core import shell
-from zktui.core.text import printable
+from zktui.core.text import clock, printable
 from zktui.errors import (
     EXIT_BLOCKED,
     EXIT_DONE,
@@ -262,5 +261,4 @@ def _leftovers(run: Run) -> str:
 
 def line(event: Event) -> str:
     """One line of the journal for people, in local time."""
-    clock = datetime.fromtimestamp(event.wall).astimezone().strftime("%H:%M:%S")
-    return f"{clock}  {printable(event.text)}"
+    return f"{clock(event.wall)}  {printable(event.text)}"

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from datetime import datetime
 from typing import Literal
 
 from msgspec import Struct
 
 from zktui import streams
 from zktui.core.ports import Probe, ProbeGap, ProbeSummary
-from zktui.core.text import count, format_age, printable
+from zktui.core.text import clock, count, format_age, printable
 from zktui.errors import EXIT_BLOCKED, EXIT_DONE, Blocked, UsageError, ZktuiError
 from zktui.headless.console import interrupts
 from zktui.headless.output import say, say_json, table
@@ -107,7 +106,7 @@ class _Watch:
                 say_json(gap_document(gap))
             return bool(new)
         if began:
-            say(f"{_clock(self._session.clock.wall())}  {count(len(known), 'session')}: {', '.join(known)}")
+            say(f"{clock(self._session.clock.wall())}  {count(len(known), 'session')}: {', '.join(known)}")
         for gap in new:
             say(gap_line(gap))
         return bool(new) or began
@@ -121,14 +120,14 @@ class _Watch:
         lasting = ", ".join(printable(gap.session) for gap in list_open_gaps(felt))
         failed = f"{felt.failures} failed" if felt.failures else "none failed"
         words = f"{felt.operations} operations in {format_age(seconds)}, {failed}, longest gap {felt.longest_gap:.1f} s"
-        say(f"{_clock(now)}  {words}{f'; no answer in the session of {lasting}' if lasting else ''}")
+        say(f"{clock(now)}  {words}{f'; no answer in the session of {lasting}' if lasting else ''}")
 
 
 def gap_line(gap: ProbeGap) -> str:
     """One line for people, in local time."""
     then = f", then {printable(gap.found)} answered" if gap.found else ", and it lasts"
     return (
-        f"{_clock(gap.wall)}  session of {printable(gap.session)}: {gap.seconds:.1f} s without an answer from "
+        f"{clock(gap.wall)}  session of {printable(gap.session)}: {gap.seconds:.1f} s without an answer from "
         f"{printable(gap.lost) or 'any member'} ({printable(gap.why)}){then}"
     )
 
@@ -179,7 +178,3 @@ def _conclude(felt: ProbeSummary, request: ProbeRequest) -> None:
         say(gap_line(gap))
     say("")
     say(table(header, cells, right=frozenset({2, 3, 4, 5})))
-
-
-def _clock(wall: float) -> str:
-    return datetime.fromtimestamp(wall).astimezone().strftime("%H:%M:%S")

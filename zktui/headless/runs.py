@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import datetime
 from pathlib import Path
 from typing import Literal
 
 from msgspec import Struct
 
-from zktui.core.text import format_age, printable
+from zktui.core.documents import texts
+from zktui.core.text import format_age, format_datetime, printable
 from zktui.errors import EXIT_DONE, EXIT_FAILED, UsageError
 from zktui.headless.output import say, say_json, table, warn
-from zktui.maintenance.model.jsonvalues import texts_of
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.record.places import place_in
 from zktui.maintenance.report.as_json import to_document, to_jsonl
@@ -66,13 +65,13 @@ def _cells(run: PastRun) -> tuple[str, ...]:
         return (run.id, "", "", run.status, "", "", "", "", "")
     return (
         run.id,
-        datetime.fromtimestamp(told.began).astimezone().strftime("%Y-%m-%d %H:%M:%S"),
+        format_datetime(told.began),
         format_age(told.ended - told.began),
         run.status,
         str(len(told.evicted)),
         str(len(told.elections)),
         ",".join(told.cordoned) or "none",
-        ",".join(texts_of(told.plan, "nodes")),
+        ",".join(texts(told.plan, "nodes")),
         place.context if (place := place_in(told.plan)) is not None else "?",
     )
 
@@ -88,7 +87,7 @@ def _row(run: PastRun) -> dict[str, JsonValue]:
         "who": told.who if told else None,
         "began": told.began if told else None,
         "ended": told.ended if told else None,
-        "nodes": [*texts_of(told.plan, "nodes")] if told else [],
+        "nodes": [*texts(told.plan, "nodes")] if told else [],
         "membersMoved": len(told.evicted) if told else None,
         "electionsSeen": len(told.elections) if told else None,
         "cordoned": [*told.cordoned] if told else [],

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable
-from datetime import datetime
 
 from zktui.core import shell
 from zktui.core.kube import Node
-from zktui.core.text import format_age, printable
+from zktui.core.text import format_age, format_datetime, printable
 from zktui.drills.undo import BY_HAND, Undo
 from zktui.headless.output import say, say_json, table
 from zktui.headless.overview import Overview, overview
@@ -192,7 +191,7 @@ def _typed(verb: str, take: tuple[str, ...], run: Unfinished) -> str:
 
 
 def _moment(at: float, wall: float) -> str:
-    clock = datetime.fromtimestamp(at).astimezone().strftime("%Y-%m-%d %H:%M:%S")
+    clock = format_datetime(at)
     return f"{clock} ({format_age(max(0.0, wall - at))} ago)"
 
 

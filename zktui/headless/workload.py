@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import signal
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from datetime import datetime
 from typing import Literal, TypeVar
 
 from msgspec import Struct
@@ -14,7 +13,7 @@ from zktui.core import shell
 from zktui.core.deltas import Kind
 from zktui.core.discovery import recognise
 from zktui.core.ports import Answer, Refused, Unanswered
-from zktui.core.text import listed, printable
+from zktui.core.text import clock, listed, printable
 from zktui.core.zookeeper import Ensemble
 from zktui.errors import (
     EXIT_BLOCKED,
@@ -194,8 +193,7 @@ def teller(output: Output) -> Callable[[Told], None]:
 
     def tell(told: Told) -> None:
         if output == "text":
-            clock = datetime.fromtimestamp(told.wall).astimezone().strftime("%H:%M:%S")
-            say(f"{clock}  {printable(told.text)}")
+            say(f"{clock(told.wall)}  {printable(told.text)}")
 
     return tell
 

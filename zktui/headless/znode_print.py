@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import sys
 import time
-from datetime import UTC, datetime
 
 from zktui import streams
 from zktui.core.documents import as_json
-from zktui.core.text import printable
+from zktui.core.text import format_rfc3339, printable
 from zktui.core.zookeeper import Stat
 from zktui.znodes.acls import format_entry, is_masked
 from zktui.znodes.kinds import session_of
@@ -102,6 +101,6 @@ def stat_document(stat: Stat) -> dict[str, object]:
 def moment(millis: int) -> str | None:
     """In UTC; None for a time that is none."""
     try:
-        return datetime.fromtimestamp(millis / 1000, UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if millis > 0 else None
+        return format_rfc3339(millis / 1000) if millis > 0 else None
     except (ValueError, OverflowError, OSError):
         return None

@@ -14,7 +14,7 @@ from zktui.core.ordering import in_order
 from zktui.core.ports import Znode
 from zktui.core.ports.trees import TreeError
 from zktui.core.ports.znodes import Happening, Link, LinkLost, ZnodeError
-from zktui.core.text import count, printable
+from zktui.core.text import clock, count, printable
 from zktui.core.zookeeper import Stat
 from zktui.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN
 from zktui.headless.output import table, warn
@@ -238,10 +238,9 @@ def _tell_event(desk: Desk, event: _Event, now: Stat | None) -> None:
         stat = stat_document(now) if now is not None else {}
         desk.out.document({"time": at, "event": event.what.value, "path": event.path, **stat})
         return
-    clock = datetime.fromtimestamp(event.at).astimezone().strftime("%H:%M:%S")
     figures = f"  v{now.version}, {size(now.data_length)}" if now is not None else ""
     owner = f", session {session_of(now)}" if now is not None and now.ephemeral_owner else ""
-    desk.out.line(f"{clock}  {event.what.value:<8} {event.path}{figures}{owner}")
+    desk.out.line(f"{clock(event.at)}  {event.what.value:<8} {event.path}{figures}{owner}")
 
 
 def _again(desk: Desk) -> Link:

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from datetime import datetime
 
-from zktui.core.documents import Document, number, text
+from zktui.core.documents import Document, find_timestamp, number, text
 from zktui.core.ports import Where
 from zktui.incident.model import Happening
 
@@ -41,8 +40,8 @@ def from_events(
         if name not in (pods if kind == "Pod" else nodes if kind == "Node" else ()):
             continue
         reason = text(each, "reason")
-        last = _wall(each, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",))
-        first = _wall(each, ("firstTimestamp",), ("eventTime",)) or last
+        last = find_timestamp(each, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",))
+        first = find_timestamp(each, ("firstTimestamp",), ("eventTime",)) or last
         if reason in _USUAL or last is None or first is None or last < since or first > until:
             continue
         words = _WORDS.get(reason, reason)
@@ -54,13 +53,3 @@ def from_events(
         sentence = told if kind == "Pod" else f"{name}: {told}"
         found.append(Happening(max(first, since), last, reason, about, sentence, warning, count, (), "event"))
     return found
-
-
-def _wall(document: Document, *paths: tuple[str, ...]) -> float | None:
-    for path in paths:
-        if written := text(document, *path):
-            try:
-                return datetime.fromisoformat(written).timestamp()
-            except ValueError:
-                continue
-    return None

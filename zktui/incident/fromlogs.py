@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from datetime import datetime
+from operator import attrgetter
 
 from zktui.core.logring import LogLine
+from zktui.core.text import parse_timestamp
 from zktui.incident.model import EVIDENCE, Happening
 from zktui.incident.signs import Sign, sign_in
 
@@ -54,7 +55,7 @@ class LogReader:
         for line in lines:
             if line.marker or (sign := sign_in(line.text)) is None:
                 continue
-            wall = _wall(line.stamp)
+            wall = parse_timestamp(line.stamp)
             if wall is None:
                 continue
             key = (line.uid, sign.kind)
@@ -66,15 +67,4 @@ class LogReader:
             going.add(line, wall)
 
     def happenings(self) -> list[Happening]:
-        return sorted([*self._found, *(going.done() for going in self._going.values())], key=_began)
-
-
-def _began(one: Happening) -> float:
-    return one.wall
-
-
-def _wall(stamp: str) -> float | None:
-    try:
-        return datetime.fromisoformat(stamp).timestamp()
-    except ValueError:
-        return None
+        return sorted([*self._found, *(going.done() for going in self._going.values())], key=attrgetter("wall"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from operator import attrgetter
 
 from msgspec.structs import replace
 
@@ -31,7 +32,7 @@ def timeline(happenings: Iterable[Happening]) -> tuple[Happening, ...]:
     """Sorted by when each began. A loss names what had happened to the leader shortly before: not proof, but a lead."""
     told: list[Happening] = []
     leader = ""
-    for each in sorted(happenings, key=_began):
+    for each in sorted(happenings, key=attrgetter("wall")):
         found = each
         if each.kind in _LOSSES:
             cause = _cause(told, leader if each.kind == "leader-lost" else each.member, each.wall)
@@ -60,7 +61,3 @@ def _cause(told: Sequence[Happening], member: str, wall: float) -> Happening | N
         if member and each.member == member and each.kind in _CAUSES and each.until >= wall - WITHIN:
             return each
     return None
-
-
-def _began(one: Happening) -> float:
-    return one.wall

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.core.documents import Document, child, mapping, number, text
+from zktui.core.documents import Document, child, get_replicas, mapping, number, text
 
 HELD_ANNOTATION = "zktui/partition"
 """On a StatefulSet whose update is held: the partition that it had before, or `NONE`."""
@@ -15,11 +15,6 @@ NONE = "none"
 
 FILLED_IN: Document = {"maxUnavailable": 1}
 """What Kubernetes 1.37 fills into a `rollingUpdate` beside the partition, and means where there is none."""
-
-
-def replicas_of(document: Document) -> int:
-    found = number(document, "spec", "replicas")
-    return 1 if found is None else found
 
 
 def partition_of(document: Document) -> int:
@@ -49,7 +44,7 @@ def holding(document: Document) -> Document:
     else:
         bare = not mapping(document, "spec", "updateStrategy", "rollingUpdate")
         note = NONE if bare else str(partition_of(document))
-    return {"metadata": _of(document, note), **partitioned(replicas_of(document))}
+    return {"metadata": _of(document, note), **partitioned(get_replicas(document))}
 
 
 def released(document: Document) -> Document:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.absences import CauseFinder
 from zktui.core.kube import StatefulSet
 from zktui.core.ports import Clock, Cluster, Executor, LogSource, Members, Objects
 from zktui.core.quorum import Health, Quorum
@@ -13,7 +12,7 @@ from zktui.core.separate_servers import describe_separate_servers
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, Member, ordinal
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.record.lease import Sightings
-from zktui.maintenance.run.monitor import MemberMonitor
+from zktui.maintenance.run.monitor import MemberMonitor, create_monitor
 
 LOOKS, LOOK_AGAIN = 3, 0.5
 """How often an ensemble is asked before it counts as not whole, and the seconds between."""
@@ -71,14 +70,9 @@ class Snapshot(Struct, frozen=True):
         return bool(newest) and member.pod.revision != newest
 
 
-def create_monitor(ensemble: Ensemble, ports: Ports) -> MemberMonitor:
-    causes = CauseFinder(ports.logs, ports.objects, ports.cluster) if ports.logs is not None else None
-    return MemberMonitor(ports.cluster, ports.members, ports.clock, ensemble, causes)
-
-
 async def read(ensemble: Ensemble, ports: Ports) -> Snapshot:
     """Survey the ensemble once. Never raises."""
-    return await take_snapshot(create_monitor(ensemble, ports), ports.clock)
+    return await take_snapshot(create_monitor(ports, ensemble), ports.clock)
 
 
 async def take_snapshot(monitor: MemberMonitor, clock: Clock) -> Snapshot:
@@ -111,7 +105,7 @@ async def read_steady(ensemble: Ensemble, ports: Ports) -> Snapshot:
     reading = await read(ensemble, ports)
     for _ in range(LOOKS - 1):
         quorum = reading.quorum
-        if not reading.why and quorum.health is Health.QUORUM and quorum.serving == quorum.voters:
+        if not reading.why and quorum.is_fully_serving:
             break
         await ports.clock.sleep(LOOK_AGAIN)
         reading = await read(ensemble, ports)

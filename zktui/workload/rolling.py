@@ -18,7 +18,7 @@ from msgspec import Struct
 from zktui.core import shell
 from zktui.core.availability import awaited, not_yet_available
 from zktui.core.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
-from zktui.core.documents import Document, text
+from zktui.core.documents import Document, get_replicas, text
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Answer, Refused, Unanswered, Where, why_not
 from zktui.core.text import count, listed
@@ -30,18 +30,11 @@ from zktui.maintenance.model.refusals import CannotBegin, LeaseDenied, Unacknowl
 from zktui.maintenance.model.run import Gate, GateName, Options, PodStep, Standing
 from zktui.maintenance.record.holder import Holder
 from zktui.maintenance.record.lease import Work, new_number, signed
+from zktui.maintenance.run.monitor import create_monitor
 from zktui.workload.obstacles import NO_WAIVERS, Code, Waivers
-from zktui.workload.partition import (
-    carried_out,
-    holding,
-    merged,
-    original_partition,
-    partitioned,
-    released,
-    replicas_of,
-)
+from zktui.workload.partition import carried_out, holding, merged, original_partition, partitioned, released
 from zktui.workload.progress import Progress
-from zktui.workload.reading import Ports, Snapshot, create_monitor, take_snapshot
+from zktui.workload.reading import Ports, Snapshot, take_snapshot
 from zktui.workload.turns import (
     describe_order,
     find_member_to_repair,
@@ -152,7 +145,7 @@ class Rolling:
         self._chosen_dwell = dwell
         self._waivers = waivers
         self._rollback = rollback
-        self._monitor = create_monitor(ensemble, ports)
+        self._monitor = create_monitor(ports, ensemble)
         self._stopped = stopped
         self._lease = lease or hold_of(ports, ensemble, self._say)
         self._sure = False
@@ -233,7 +226,7 @@ class Rolling:
                 await self._patch(change)
         else:
             await self._patch(merged(change, holding(found.value)))
-            self._held = replicas_of(found.value)
+            self._held = get_replicas(found.value)
         reading = await self._until("the controller to see the change", _is_current)
         self._lowest = reading.statefulset.first_ordinal + (0 if by_hand else kept)
         if outdated := targets(reading, self._lowest):

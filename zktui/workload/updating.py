@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterator, Sequence
-from datetime import UTC, datetime
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core import shell
-from zktui.core.documents import Document, mapping, text
+from zktui.core.documents import Document, get_replicas, mapping, text
 from zktui.core.ports import Answer, Refused, Reply
+from zktui.core.text import format_rfc3339
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.model.run import Finding
 from zktui.workload.differences import differences
 from zktui.workload.obstacles import Code, Obstacle, unread
-from zktui.workload.partition import holding, is_held, partition_of, replicas_of
+from zktui.workload.partition import holding, is_held, partition_of
 from zktui.workload.reading import Snapshot
 from zktui.workload.resources import Wish, find_template_container, objection, patch
 from zktui.workload.revisions import Revision, chosen, is_rollback
@@ -100,7 +100,7 @@ def would(
     """
     match update.verb:
         case Verb.RESTART:
-            stamp = datetime.fromtimestamp(wall, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+            stamp = format_rfc3339(wall)
             template = {"metadata": {"annotations": {RESTARTED: stamp}}}
             steps = ("Each member is replaced by one of the same template, one after another.",)
             found = Review(ensemble, update, steps, {"spec": {"template": template}})
@@ -149,11 +149,11 @@ def _pause(update: Update, ensemble: Ensemble, document: Document) -> Review:
     nothing = ""
     if text(document, "spec", "updateStrategy", "type") == "OnDelete":
         nothing = "Under OnDelete no member is replaced automatically"
-    elif partition_of(document) >= replicas_of(document):
+    elif partition_of(document) >= get_replicas(document):
         nothing = f"It is held already, at partition {partition_of(document)}"
     against = (Obstacle(Code.NOTHING, nothing),) if nothing else ()
     steps = ("No member is replaced by an update until it is resumed.",)
-    return Review(ensemble, update, steps, holding(document), against, replicas=replicas_of(document))
+    return Review(ensemble, update, steps, holding(document), against, replicas=get_replicas(document))
 
 
 def _resources(update: Update, ensemble: Ensemble, document: Document) -> Review:

@@ -6,10 +6,10 @@ from collections.abc import Callable
 
 from zktui.core.documents import Document, objects, text
 from zktui.core.ports import Answer, Where
-from zktui.core.quorum import Health
 from zktui.core.text import count
 from zktui.core.zookeeper import Ensemble, Member
-from zktui.workload.reading import Ports, Snapshot, create_monitor, take_snapshot
+from zktui.maintenance.run.monitor import create_monitor
+from zktui.workload.reading import Ports, Snapshot, take_snapshot
 from zktui.workload.rolling import LOOK_EVERY, Told
 from zktui.workload.turns import quorum_words
 
@@ -19,7 +19,7 @@ PODS = Where("/api/v1", "pods")
 def is_whole(reading: Snapshot) -> bool:
     """Every pod that is wanted is Ready and serves, and every voter of the configuration is among them."""
     quorum = reading.quorum
-    counted = quorum.health is Health.QUORUM and quorum.serving == quorum.voters
+    counted = quorum.is_fully_serving
     return counted and len(reading.members) == reading.statefulset.replicas and all(map(reading.well, reading.members))
 
 
@@ -37,7 +37,7 @@ async def until_whole(
     end = ports.clock.now() + timeout
     seen: dict[str, str] = {}
     said = ""
-    monitor = create_monitor(ensemble, ports)
+    monitor = create_monitor(ports, ensemble)
     async with monitor.reporting_causes(lambda cause: tell(Told(ports.clock.wall(), cause))):
         while True:
             reading = await take_snapshot(monitor, ports.clock)

@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import cast
 
+from zktui.core.documents import child, mapping
 from zktui.core.text import count
 
 _NUMBERED = re.compile(r"((?<=[-_])-(?:\d{9}|[12]\d{9})|\d{10})$", re.ASCII)
@@ -49,7 +50,7 @@ def _fields(text: str) -> Fields:
         found: object = json.loads(text)
     except (ValueError, RecursionError):
         return {}
-    return cast("dict[str, object]", found) if isinstance(found, dict) else {}
+    return mapping(found)
 
 
 def _numbers(value: object) -> str:
@@ -110,8 +111,7 @@ def _shard(found: re.Match[str], fields: Fields, _: str) -> str:
 
 
 def _collection(found: re.Match[str], fields: Fields, _: str) -> str:
-    state = fields.get(found[1])
-    shards = cast("dict[str, object]", state).get("shards") if isinstance(state, dict) else None
+    shards = child(fields, found[1], "shards")
     many = f": {count(len(cast('dict[str, object]', shards)), 'shard')}" if isinstance(shards, dict) else ""
     return f"Solr collection {found[1]}{many}"
 

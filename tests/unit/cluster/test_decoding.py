@@ -8,9 +8,10 @@ import pytest
 
 from zktui.cluster import decoding, wire
 from zktui.cluster.quantities import millicores, whole
-from zktui.cluster.times import epoch, micro_time
+from zktui.cluster.times import micro_time
 from zktui.core.kube import AffinityTerm, AttachLimits, HostPort, Owner, Pod, SpreadConstraint, Taint
 from zktui.core.labels import Requirement, Selector
+from zktui.core.text import parse_timestamp
 
 T = TypeVar("T")
 EMPTY: dict[str, Any] = {}
@@ -56,10 +57,10 @@ def test_amounts(text: str, expected: int) -> None:
 
 
 def test_times() -> None:
-    assert epoch("2026-01-01T00:00:00Z") == 1767225600.0
-    assert epoch("2026-01-01T02:00:00.5+02:00") == 1767225600.5
-    assert epoch("2026-01-01T00:00:00.123456789Z") == 1767225600.123456
-    assert epoch(None) is epoch("") is epoch("yesterday") is None
+    assert parse_timestamp("2026-01-01T00:00:00Z") == 1767225600.0
+    assert parse_timestamp("2026-01-01T02:00:00.5+02:00") == 1767225600.5
+    assert parse_timestamp("2026-01-01T00:00:00.123456789Z") == 1767225600.123456
+    assert parse_timestamp(None) is parse_timestamp("") is parse_timestamp("yesterday") is None
     assert micro_time(1767225600.0) == "2026-01-01T00:00:00.000000Z"
 
 
@@ -112,7 +113,7 @@ def test_a_pod_that_fits_nowhere_says_why() -> None:
 def test_a_dying_pod_is_terminating_since_its_deletion_was_asked_for() -> None:
     meta = {"deletionTimestamp": "2026-01-01T00:00:30Z", "deletionGracePeriodSeconds": 30}
     found = pod(metadata=meta, status={"phase": "Failed", "containerStatuses": [ended(143, "Error")]})
-    assert found.deleting_since == epoch("2026-01-01T00:00:00Z")
+    assert found.deleting_since == parse_timestamp("2026-01-01T00:00:00Z")
     assert found.deletion_grace == 30
     assert (found.status, found.finished) == ("Terminating", False)
 
@@ -126,7 +127,7 @@ def test_identity_owner_conditions_and_counts() -> None:
         status={"conditions": [READY, target], "containerStatuses": statuses, "podIP": "10.0.0.1"},
     )
     assert found.owner == Owner("StatefulSet", "zk", "s")
-    assert (found.ready, found.ready_since) == (True, epoch("2026-01-01T00:00:00Z"))
+    assert (found.ready, found.ready_since) == (True, parse_timestamp("2026-01-01T00:00:00Z"))
     assert (found.containers_ready, found.restarts) == (1, 2)
     assert (found.mirror, found.disruption_target, found.ip) == (True, "EvictionByEvictionAPI", "10.0.0.1")
 
@@ -134,7 +135,7 @@ def test_identity_owner_conditions_and_counts() -> None:
 def test_when_each_running_container_was_started() -> None:
     started = {**running("zookeeper"), "state": {"running": {"startedAt": "2026-01-01T00:00:07Z"}}}
     found = pod(status={"phase": "Running", "containerStatuses": [running("untold"), started, ended(0)]})
-    assert found.started("zookeeper") == epoch("2026-01-01T00:00:07Z")
+    assert found.started("zookeeper") == parse_timestamp("2026-01-01T00:00:07Z")
     assert found.started("untold") is found.started("e") is found.started("nobody") is None
 
 

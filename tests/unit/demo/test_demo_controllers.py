@@ -12,13 +12,14 @@ import pytest
 from tests.deadline import DEADLINE
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.claims import ClaimController
-from zktui.demo.controllers.disruption import DisruptionController, scaled
+from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
 from zktui.demo.controllers.garbage import GarbageCollector
 from zktui.demo.controllers.nodes import NodeController, create_node
 from zktui.demo.node.network import Network, published_names
 from zktui.demo.objects.errors import forbidden
 from zktui.demo.objects.events import EventRecorder
+from zktui.demo.objects.quantities import resolve_percentage
 from zktui.demo.objects.reading import is_ready, meta
 from zktui.demo.objects.store import Store
 
@@ -177,7 +178,7 @@ def test_a_budget_whose_scale_is_unknown_allows_nothing_and_stays_behind(store: 
 
 @pytest.mark.parametrize(("value", "total", "expected"), [(2, 3, 2), ("50%", 3, 2), ("100%", 3, 3), ("1%", 3, 1)])
 def test_percentages_round_up(value: Any, total: int, expected: int):
-    assert scaled(value, total) == expected
+    assert resolve_percentage(value, total) == expected
 
 
 # -- endpoints ---------------------------------------------------------------------------------------------

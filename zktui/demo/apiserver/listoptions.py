@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from zktui.demo.apiserver.requests import RequestInfo
 from zktui.demo.objects import errors
+from zktui.demo.objects.errors import Cause, forbid_field
 
 KIND = "ListOptions.meta.k8s.io"
 EXACT, NOT_OLDER = "Exact", "NotOlderThan"
-Cause = tuple[str, str, str]
 
 
 def check_list(info: RequestInfo) -> None:
@@ -58,7 +58,7 @@ def _refuse(causes: list[Cause]) -> None:
 
 
 def _forbidden(words: str, field: str = "resourceVersionMatch") -> Cause:
-    return field, "FieldValueForbidden", f"Forbidden: {words}"
+    return forbid_field(field, words)
 
 
 def _unsupported(match: str, supported: str) -> Cause:

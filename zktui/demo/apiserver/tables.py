@@ -203,6 +203,11 @@ def _event_source(obj: Object) -> str:
     return ", ".join(filter(None, [source.get("component", ""), source.get("host", "")]))
 
 
+def _join_first_three(addresses: list[str]) -> str:
+    more = f" + {len(addresses) - 3} more..." if len(addresses) > 3 else ""
+    return ",".join(addresses[:3]) + more
+
+
 def _endpoints(obj: Object) -> str:
     found = [
         f"{address['ip']}:{port['port']}"
@@ -210,8 +215,7 @@ def _endpoints(obj: Object) -> str:
         for port in children(subset, "ports")
         for address in children(subset, "addresses")
     ]
-    more = f" + {len(found) - 3} more..." if len(found) > 3 else ""
-    return ",".join(found[:3]) + more or NONE
+    return _join_first_three(found) or NONE
 
 
 def _slice_ports(obj: Object) -> str:
@@ -220,8 +224,7 @@ def _slice_ports(obj: Object) -> str:
 
 def _slice_addresses(obj: Object) -> str:
     found = [address for entry in children(obj, "endpoints") for address in children(entry, "addresses")]
-    more = f" + {len(found) - 3} more..." if len(found) > 3 else ""
-    return ",".join(found[:3]) + more or UNSET
+    return _join_first_three(found) or UNSET
 
 
 def _controller(obj: Object) -> str:

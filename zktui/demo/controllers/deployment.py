@@ -14,6 +14,7 @@ from typing import Any, ClassVar, cast
 from zktui.demo.controllers.adoption import adopt_orphans
 from zktui.demo.controllers.base import Controller, owned_by
 from zktui.demo.objects.names import ALPHABET, now
+from zktui.demo.objects.quantities import resolve_percentage
 from zktui.demo.objects.reading import Object, child, condition, controller_of, meta, name_of, namespace_of
 
 DEPLOYMENTS, SETS = "deployments.apps", "replicasets.apps"
@@ -110,8 +111,10 @@ class DeploymentController(Controller):
         """New pods up to maxSurge beyond the replicas, old ones away as far as maxUnavailable lets them."""
         spec = child(deployment, "spec")
         replicas, rolling = int(spec["replicas"]), child(spec, "strategy", "rollingUpdate")
-        surge = share(rolling.get("maxSurge"), replicas, math.ceil)
-        unavailable = share(rolling.get("maxUnavailable"), replicas, math.floor) or (0 if surge else 1)
+        surge = resolve_percentage(rolling.get("maxSurge") or 0, replicas, math.ceil)
+        unavailable = resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor) or (
+            0 if surge else 1
+        )
         room = replicas + surge - sum(map(_wanted, self._sets(deployment)))
         if _wanted(new) > replicas:
             new = self._scale(deployment, new, replicas)
@@ -149,7 +152,7 @@ class DeploymentController(Controller):
         total, available = (sum(_count(one, key) for one in sets) for key in ("replicas", "availableReplicas"))
         replicas, updated = int(spec["replicas"]), sum(_count(one, "replicas") for one in new)
         rolling = child(spec, "strategy", "rollingUpdate")
-        least = replicas - share(rolling.get("maxUnavailable"), replicas, math.floor)
+        least = replicas - resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor)
         enough, done = available >= least, updated == replicas == total == available
         counts = {
             "observedGeneration": meta(deployment)["generation"],
@@ -180,13 +183,6 @@ class DeploymentController(Controller):
         ]
         status = {key: count for key, count in counts.items() if count}
         self.set_status(DEPLOYMENTS, deployment, {**status, "conditions": conditions})
-
-
-def share(value: Any, replicas: int, rounded: Any) -> int:
-    """A number, or a percentage of the replicas, ``rounded`` up or down."""
-    if isinstance(value, str) and value.endswith("%"):
-        return rounded(int(value[:-1]) * replicas / 100)
-    return int(value or 0)
 
 
 def _wanted(one: Object) -> int:

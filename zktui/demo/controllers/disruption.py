@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-import math
 from datetime import UTC, datetime, timedelta
-from typing import Any, ClassVar
+from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
 from zktui.demo.objects.names import now, parse_time
+from zktui.demo.objects.quantities import resolve_percentage
 from zktui.demo.objects.reading import (
     Object,
     child,
     condition,
     controller_of,
     is_ready,
+    is_terminating,
     labels_of,
     meta,
     name_of,
@@ -26,13 +27,6 @@ BUDGETS = "poddisruptionbudgets.policy"
 EXPIRY = timedelta(minutes=2)
 """How long an allowed eviction counts against the budget while its pod is not seen to go (DeletionTimeout)."""
 SCALED = ("statefulsets.apps", "replicasets.apps", "deployments.apps")
-
-
-def scaled(value: Any, total: int) -> int:
-    """A number, or a percentage of ``total`` rounded up, as Kubernetes rounds both fields of a budget."""
-    if isinstance(value, str) and value.endswith("%"):
-        return math.ceil(int(value[:-1]) * total / 100)
-    return int(value)
 
 
 class NoController(Exception):
@@ -65,7 +59,7 @@ class DisruptionController(Controller):
             self._fail(budget, str(why))
             return None
         held, again = self._disrupted(budget, pods)
-        healthy = sum(1 for pod in pods if is_ready(pod) and not _leaving(pod) and name_of(pod) not in held)
+        healthy = sum(1 for pod in pods if is_ready(pod) and not is_terminating(pod) and name_of(pod) not in held)
         allowed = max(healthy - desired, 0) if expected > 0 else 0
         generation = int(meta(budget).get("generation", 1))
         status: Object = {
@@ -98,10 +92,10 @@ class DisruptionController(Controller):
         least, most = spec.get("minAvailable"), spec.get("maxUnavailable")
         if most is not None:
             expected = self._scale(pods)
-            return expected, max(expected - scaled(most, expected), 0)
+            return expected, max(expected - resolve_percentage(most, expected), 0)
         if isinstance(least, str):
             expected = self._scale(pods)
-            return expected, scaled(least, expected)
+            return expected, resolve_percentage(least, expected)
         return len(pods), int(least or 0)
 
     def _scale(self, pods: list[Object]) -> int:
@@ -145,7 +139,7 @@ class DisruptionController(Controller):
         left: list[float] = []
         for name, stamp in child(budget, "status", "disruptedPods").items():
             pod = present.get(name)
-            if pod is None or _leaving(pod):
+            if pod is None or is_terminating(pod):
                 continue
             remaining = (parse_time(stamp) + EXPIRY - datetime.now(UTC)).total_seconds()
             if remaining > 0:
@@ -155,10 +149,6 @@ class DisruptionController(Controller):
                 words = "Pod was expected by PDB to be deleted but it wasn't"
                 self.events.record(pod, "Warning", "NotDeleted", words, component="controllermanager")
         return held, min(left, default=None)
-
-
-def _leaving(pod: Object) -> bool:
-    return bool(meta(pod).get("deletionTimestamp"))
 
 
 def _condition(budget: Object, reason: str, message: str, generation: int) -> Object:

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
 from typing import Any, ClassVar
 
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.nodes import LEASE_NAMESPACE, LEASES
-from zktui.demo.objects.names import now, parse_time
+from zktui.demo.objects.names import measure_age, now
 from zktui.demo.objects.reading import Object, child, children, condition, is_ready, meta, name_of, namespace_of
 from zktui.demo.objects.store import thaw
 
@@ -42,7 +41,7 @@ class LostNodeController(Controller):
         """Seconds since its kubelet renewed the Lease; None before there is one."""
         lease = self.store.find(LEASES, LEASE_NAMESPACE, name_of(node))
         renewed = child(lease or {}, "spec").get("renewTime")
-        return _age(renewed) if renewed else None
+        return measure_age(renewed) if renewed else None
 
     def _lose(self, node: Object) -> None:
         status = thaw(child(node, "status"))
@@ -121,8 +120,4 @@ def _left(pod: Object, taint: Object) -> float:
         if toleration.get("effect") in (None, "", "NoExecute") and (not key or (key == taint["key"] and same)):
             seconds = toleration.get("tolerationSeconds")
             spared = 1e9 if seconds is None else max(spared, float(seconds))
-    return spared - (_age(taint["timeAdded"]) if taint.get("timeAdded") else 0.0)
-
-
-def _age(stamp: str) -> float:
-    return (datetime.now(UTC) - parse_time(stamp)).total_seconds()
+    return spared - (measure_age(taint["timeAdded"]) if taint.get("timeAdded") else 0.0)

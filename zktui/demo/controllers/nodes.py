@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import platform
-from datetime import UTC, datetime
 from typing import Any, ClassVar
 
 from zktui.demo.controllers.base import Controller
@@ -11,7 +10,7 @@ from zktui.demo.node.kubelet import NODE_NUMBER
 from zktui.demo.node.network import ADDRESSED, Network
 from zktui.demo.node.sleeping import TAINT
 from zktui.demo.objects.events import EventRecorder
-from zktui.demo.objects.names import now, now_micro, parse_time
+from zktui.demo.objects.names import measure_age, now, now_micro
 from zktui.demo.objects.reading import Object, child, children, condition, meta, name_of
 from zktui.demo.objects.store import Store, thaw
 
@@ -132,4 +131,4 @@ class NodeController(Controller):
 
 
 def _older(stamp: str | None, seconds: float) -> bool:
-    return not stamp or (datetime.now(UTC) - parse_time(stamp)).total_seconds() >= seconds
+    return not stamp or measure_age(stamp) >= seconds

@@ -24,6 +24,7 @@ from zktui.demo.objects.reading import (
     condition,
     controller_of,
     is_ready,
+    is_terminating,
     labels_of,
     meta,
     name_of,
@@ -76,7 +77,7 @@ class _Sync:
         return max(0.0, float(self._spec.get("minReadySeconds") or 0) - passed)
 
     def _available(self, pod: Object) -> bool:
-        return is_ready(pod) and not _leaving(pod) and not self._unavailable_for(pod)
+        return is_ready(pod) and not is_terminating(pod) and not self._unavailable_for(pod)
 
     def _pods(self) -> dict[int, Object]:
         """The set's pods by ordinal, as they are now."""
@@ -99,7 +100,11 @@ class _Sync:
         pods, going_on = self._pods(), True
         for number in self._wanted():
             pod = pods.get(number)
-            if pod is not None and not _leaving(pod) and child(pod, "status").get("phase") in ("Failed", "Succeeded"):
+            if (
+                pod is not None
+                and not is_terminating(pod)
+                and child(pod, "status").get("phase") in ("Failed", "Succeeded")
+            ):
                 self._delete(pod)
                 pod = None
             if pod is None:
@@ -169,7 +174,7 @@ class _Sync:
         surplus = sorted((number for number in pods if number not in self._wanted()), reverse=True)
         for number in surplus:
             pod = pods[number]
-            if not _leaving(pod):
+            if not is_terminating(pod):
                 unready = [other for other in pods if other < number and not is_ready(pods[other])]
                 if self._ordered and unready and is_ready(pod):
                     return False
@@ -192,7 +197,7 @@ class _Sync:
         rolling = child(strategy, "rollingUpdate")
         pods = [pod for number, pod in sorted(self._pods().items(), reverse=True) if number in self._wanted()]
         lowest = self._start + int(rolling.get("partition") or 0)
-        old = [pod for pod in pods if self._is_old(pod) and not _leaving(pod)]
+        old = [pod for pod in pods if self._is_old(pod) and not is_terminating(pod)]
         targets = [pod for pod in old if ordinal(self._name, name_of(pod)) >= lowest]
         away = len(self._wanted()) - sum(1 for pod in pods if self._available(pod))
         left = _max_unavailable(rolling, len(self._wanted())) - away
@@ -222,7 +227,7 @@ class _Sync:
 
     def _write_status(self) -> None:
         pods = list(self._pods().values())
-        alive = [pod for pod in pods if not _leaving(pod)]
+        alive = [pod for pod in pods if not is_terminating(pod)]
         ready = sum(1 for pod in pods if is_ready(pod))
         updated = sum(1 for pod in alive if labels_of(pod).get(HASH_LABEL) == name_of(self._update))
         current = sum(1 for pod in alive if labels_of(pod).get(HASH_LABEL) == name_of(self._current))
@@ -253,7 +258,3 @@ def _max_unavailable(rolling: Object, replicas: int) -> int:
     if isinstance(value, str) and value.endswith("%"):
         value = replicas * int(value[:-1]) // 100
     return max(int(value), 1) if value is not None else 1
-
-
-def _leaving(pod: Object) -> bool:
-    return bool(meta(pod).get("deletionTimestamp"))

@@ -10,6 +10,9 @@ from typing import Any
 
 from zktui.demo.objects.reading import Object
 
+Cause = tuple[str, str, str]
+"""The field, reason and message of one validation failure."""
+
 
 class ApiError(Exception):
     """A request refused; becomes the HTTP reply ``code`` with :meth:`status` as its body.
@@ -123,7 +126,12 @@ def no_impersonation(user: str, other: str) -> ApiError:
     return forbidden("users", other, why)
 
 
-def invalid(kind: str, name: str, causes: list[tuple[str, str, str]]) -> ApiError:
+def forbid_field(field: str, message: str) -> Cause:
+    """Return the cause that rejects a field which must not be set or changed."""
+    return field, "FieldValueForbidden", f"Forbidden: {message}"
+
+
+def invalid(kind: str, name: str, causes: list[Cause]) -> ApiError:
     """422. ``kind`` is ``Kind.group``; each cause is (field path, reason such as FieldValueInvalid, words)."""
     words = [f"{field}: {text}" for field, _, text in causes]
     joined = words[0] if len(words) == 1 else "[" + ", ".join(words) + "]"

@@ -30,6 +30,11 @@ def parse_time(text: str) -> datetime:
     return datetime.fromisoformat(text)
 
 
+def measure_age(text: str) -> float:
+    """Return how many seconds ago the RFC 3339 time was."""
+    return (datetime.now(UTC) - parse_time(text)).total_seconds()
+
+
 def is_time(text: str) -> bool:
     """Is it one, with its zone?"""
     try:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import math
 import re
-from datetime import UTC, datetime
+from collections.abc import Callable
 from decimal import Decimal, InvalidOperation
 
-from zktui.demo.objects.names import parse_time
+from zktui.demo.objects.names import measure_age
 
 MINUTE, HOUR, DAY = 60, 3600, 86400
 YEAR = 365 * DAY
@@ -16,7 +17,7 @@ def age(text: str | None) -> str:
     """The age of something born at that time; ``<unknown>`` without a time."""
     if not text:
         return "<unknown>"
-    return human_duration((datetime.now(UTC) - parse_time(text)).total_seconds())
+    return human_duration(measure_age(text))
 
 
 def human_duration(seconds: float) -> str:
@@ -51,6 +52,13 @@ _DECIMAL = ("m", "", "k", "M", "G", "T", "P", "E")
 
 _AMOUNT = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)(m|[kMGTPE]|[KMGTPE]i|[eE][+-]?\d{1,3})?")
 _MOST = Decimal(2**63 - 1)
+
+
+def resolve_percentage(value: str | int, total: int, rounding: Callable[[float], int] = math.ceil) -> int:
+    """Return a count as it is, or a percentage of `total`. Kubernetes rounds both fields of a budget up."""
+    if isinstance(value, str) and value.endswith("%"):
+        return rounding(int(value[:-1]) * total / 100)
+    return int(value)
 
 
 def is_quantity(value: str | float) -> bool:

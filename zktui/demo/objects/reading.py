@@ -52,3 +52,8 @@ def is_ready(pod: Object) -> bool:
 def controller_of(obj: Object) -> Object | None:
     """The owner reference that is the object's controller."""
     return next((owner for owner in children(meta(obj), "ownerReferences") if owner.get("controller")), None)
+
+
+def is_terminating(obj: Object) -> bool:
+    """Return whether the object is being deleted."""
+    return bool(meta(obj).get("deletionTimestamp"))

@@ -6,12 +6,10 @@ import json
 import re
 
 from zktui.demo.objects import schema
-from zktui.demo.objects.errors import ApiError, bad_request, conflict, invalid
+from zktui.demo.objects.errors import ApiError, Cause, bad_request, conflict, forbid_field, invalid
 from zktui.demo.objects.reading import Object, child, children
 from zktui.demo.objects.resources import Resource
 from zktui.demo.objects.selectors import matches_selector
-
-Cause = tuple[str, str, str]
 
 _SUBDOMAIN = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
 _SUBDOMAIN_WORDS = (
@@ -62,10 +60,6 @@ def check_identity(info: Resource, metadata: Object, current: Object) -> None:
 
 def _required(field: str, words: str = "Required value") -> Cause:
     return field, "FieldValueRequired", words
-
-
-def _forbidden(field: str, words: str) -> Cause:
-    return field, "FieldValueForbidden", f"Forbidden: {words}"
 
 
 def _refuse(info: Resource, obj: Object, causes: list[Cause]) -> None:
@@ -185,7 +179,7 @@ def validate_update(info: Resource, obj: Object, old: Object) -> None:
             for field in fixed
         ]
     if info.key == "pods" and _fixed_pod_spec(spec) != _fixed_pod_spec({**before, **_bound(spec, before)}):
-        causes.append(_forbidden("spec", _POD_WORDS))
+        causes.append(forbid_field("spec", _POD_WORDS))
     if info.key == "poddisruptionbudgets.policy":
         causes += _budget_causes(spec)
     _refuse(info, obj, causes + _by_type(info, obj, causes))

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core.documents import get_string
 from zktui.core.kube import PodKey
-from zktui.maintenance.model.jsonvalues import text_of
 from zktui.maintenance.model.run import Event
 
 
@@ -27,9 +27,9 @@ def evicted_in(events: Sequence[Event]) -> dict[str, Earlier]:
     """By the UID with which it was evicted; what became of its successor is told with that."""
     found: dict[str, Earlier] = {}
     for event in events:
-        uid = text_of(event.data, "was") or event.uid
+        uid = get_string(event.data, "was") or event.uid
         if event.kind == "evict":
-            found.setdefault(uid, Earlier(PodKey(text_of(event.data, "namespace"), event.pod, uid), event.node))
+            found.setdefault(uid, Earlier(PodKey(get_string(event.data, "namespace"), event.pod, uid), event.node))
         elif uid not in found:
             continue
         elif event.kind == "reply" and event.data.get("outcome") == "granted":

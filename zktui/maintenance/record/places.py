@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from urllib.parse import urlsplit
 
+from zktui.core.documents import get_string
 from zktui.core.ports import Place
 from zktui.core.shell import Reach
-from zktui.maintenance.model.jsonvalues import text_of
 from zktui.maintenance.model.run import Event, JsonValue
 
 PLACE = "place"
@@ -37,7 +37,7 @@ def place_in(data: Mapping[str, JsonValue]) -> Place | None:
     if not isinstance(told, dict):
         return None
     context, server, namespace, kubeconfig = (
-        text_of(told, key) for key in ("context", "server", "namespace", "kubeconfig")
+        get_string(told, key) for key in ("context", "server", "namespace", "kubeconfig")
     )
     return Place(context, "", server, "", namespace, kubeconfig, demo=told.get("demo") is True)
 

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
-from zktui.core.text import format_age, printable
-from zktui.maintenance.model.jsonvalues import texts_of
+from zktui.core.documents import texts
+from zktui.core.text import clock, format_age, printable
 from zktui.maintenance.record.places import place_in, reach_of
-from zktui.maintenance.report.outline import Section, clock, outline
+from zktui.maintenance.report.outline import Section, outline
 from zktui.maintenance.report.summary import UNATTENDED, Report
 from zktui.maintenance.report.unwatched import elsewhere_words
 
@@ -28,7 +28,7 @@ def plain(text: str) -> str:
 
 
 def _head(report: Report) -> list[str]:
-    nodes = ", ".join(plain(node) for node in texts_of(report.plan, "nodes")) or "no node"
+    nodes = ", ".join(plain(node) for node in texts(report.plan, "nodes")) or "no node"
     took = format_age(report.ended - report.began)
     lines = [f"# Maintenance of {nodes}: {report.status}", ""]
     lines += [f"- run {plain(report.run_id) or 'without an id'}, by {plain(report.who) or 'an unknown user'}"]

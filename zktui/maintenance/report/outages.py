@@ -13,10 +13,10 @@ from itertools import groupby, pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core.documents import Document, get_float, get_items, get_string
 from zktui.core.quorum import Health
 from zktui.core.votes import majority
 from zktui.core.zookeeper import EVIDENCE_MAX_AGE
-from zktui.maintenance.model.jsonvalues import number_of, pair_of, text_of
 from zktui.maintenance.model.run import Event
 
 BELOW = "below majority"
@@ -130,21 +130,21 @@ def quorums_of(parts: Sequence[Sequence[Event]]) -> Iterator[QuorumSeen]:
 
 
 def _parse_state(event: Event, part: int) -> QuorumSeen | None:
-    reading = pair_of(event.data, "reading")
+    reading = _get_interval(event.data, "reading")
     if event.kind != "quorum" or reading is None:
         return None
-    serving, voters = int(number_of(event.data, "serving")), int(number_of(event.data, "voters"))
+    serving, voters = int(get_float(event.data, "serving")), int(get_float(event.data, "voters"))
     enough = event.data.get("enough")
     return QuorumSeen(
         event.wall,
-        text_of(event.data, "ensemble"),
-        text_of(event.data, "health"),
+        get_string(event.data, "ensemble"),
+        get_string(event.data, "health"),
         serving,
         voters,
-        text_of(event.data, "leader"),
-        int(number_of(event.data, "epoch")) if event.data.get("epoch") is not None else None,
+        get_string(event.data, "leader"),
+        int(get_float(event.data, "epoch")) if event.data.get("epoch") is not None else None,
         reading,
-        pair_of(event.data, "before"),
+        _get_interval(event.data, "before"),
         part,
         enough if isinstance(enough, bool) else serving >= majority(voters),
         event.data.get("late") is True,
@@ -163,7 +163,7 @@ def _find_last_poll(state: QuorumSeen, part: Sequence[Event]) -> float:
 
     Older journals record no polls, but a run renews its Lease only right after one.
     """
-    polls = [poll[0] for event in part if (poll := pair_of(event.data, "polled")) is not None]
+    polls = [poll[0] for event in part if (poll := _get_interval(event.data, "polled")) is not None]
     if polls:
         return max(polls)
     renewed = max((event.wall for event in part if event.kind == "renew"), default=state.wall)
@@ -279,3 +279,9 @@ def _least(stretch: Sequence[QuorumSeen], bad: Callable[[QuorumSeen], bool]) -> 
     """Return the seconds that consecutive bad polls cover."""
     runs = [list(run) for is_bad, run in groupby(stretch, bad) if is_bad]
     return sum(max(0.0, run[-1].last_poll - run[0].reading[1]) for run in runs)
+
+
+def _get_interval(data: Document, key: str) -> tuple[float, float] | None:
+    """Return the two numbers of the list under `key`, or None if it does not hold exactly two."""
+    numbers = [float(item) for item in get_items(data, key) if isinstance(item, int | float)]
+    return (numbers[0], numbers[1]) if len(numbers) == 2 else None

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import datetime
 
 from msgspec import Struct
 
+from zktui.core.documents import get_string, objects, texts
 from zktui.core.ports import ProbeSession
 from zktui.core.quorum import Health
-from zktui.core.text import count, format_age
-from zktui.maintenance.model.jsonvalues import objects_of, text_of, texts_of
+from zktui.core.text import clock, count, format_age
 from zktui.maintenance.record.planned import typed
 from zktui.maintenance.report.gaps import describe_longest_gap
 from zktui.maintenance.report.outages import (
@@ -132,15 +131,15 @@ def _stretch(stretch: Unwatched) -> str:
 
 def _plan(report: Report) -> Section:
     plan = report.plan
-    lines = [Line(reason) for reason in texts_of(plan, "reasons")]
-    if saves := text_of(plan, "saves"):
+    lines = [Line(reason) for reason in texts(plan, "reasons")]
+    if saves := get_string(plan, "saves"):
         lines.append(Line(saves))
     options = plan.get("options")
     if isinstance(options, Mapping) and options:
         lines.append(Line(f"options: {' '.join(typed(options))}"))
-    for finding in objects_of(plan, "findings"):
-        look = Look.WATCH if text_of(finding, "level") != "info" else Look.PLAIN
-        lines.append(Line(f"{text_of(finding, 'level')}: {text_of(finding, 'text')}", look=look))
+    for finding in objects(plan, "findings"):
+        look = Look.WATCH if get_string(finding, "level") != "info" else Look.PLAIN
+        lines.append(Line(f"{get_string(finding, 'level')}: {get_string(finding, 'text')}", look=look))
     return Section("Plan", lines=tuple(lines))
 
 
@@ -263,8 +262,3 @@ def _said(title: str, said: Iterable[Said]) -> Section:
 
 def _times(*walls: float | None) -> Sequence[Cell]:
     return [Cell(NONE, Look.ASIDE) if wall is None else Cell(clock(wall)) for wall in walls]
-
-
-def clock(wall: float) -> str:
-    """Local time of day."""
-    return datetime.fromtimestamp(wall).astimezone().strftime("%H:%M:%S")

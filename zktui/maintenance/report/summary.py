@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from zktui.core.documents import Document, get_float, get_string, objects, texts
 from zktui.core.ports import ProbeGap, ProbeSession, ProbeSummary
-from zktui.maintenance.model.jsonvalues import number_of, objects_of, text_of, texts_of
 from zktui.maintenance.model.run import Event, JsonValue, RunStatus
 from zktui.maintenance.report.outages import (
     Election,
@@ -161,8 +161,8 @@ def report(events: Sequence[Event], probe: ProbeSummary | None = None) -> Report
     status, message, cordoned = _end(events)
     felt = probe or _felt(proofs)
     return Report(
-        run_id=text_of(plan, "run"),
-        who=text_of(plan, "who"),
+        run_id=get_string(plan, "run"),
+        who=get_string(plan, "who"),
         status=status,
         message=message,
         began=events[0].wall,
@@ -171,9 +171,9 @@ def report(events: Sequence[Event], probe: ProbeSummary | None = None) -> Report
         elsewhere=elsewhere(parts),
         unwatched=tuple(unwatched_in(parts)),
         unprobed=tuple(unprobed_in(parts, running=probe is not None)) if felt is not None else (),
-        notes=tuple(dict.fromkeys(text_of(event.data, "note") for event in events if "note" in event.data)),
+        notes=tuple(dict.fromkeys(get_string(event.data, "note") for event in events if "note" in event.data)),
         plan=plan,
-        nodes=_nodes(events, texts_of(plan, "nodes")),
+        nodes=_nodes(events, texts(plan, "nodes")),
         moves=_moves(events, frozenset(member for each in plans for member in _members(each.data))),
         answers=tuple(_said(event) for event in events if event.kind == "reply"),
         words=tuple(_said(event) for event in events if event.kind in WORDS),
@@ -182,8 +182,8 @@ def report(events: Sequence[Event], probe: ProbeSummary | None = None) -> Report
         elections=tuple(elections_in(quorums)),
         outages=tuple(sorted(outages_in(quorums), key=lambda outage: outage.wall)),
         probe=felt,
-        readings=sum(int(number_of(data, "readings")) for data in proofs),
-        widest=max((number_of(data, "widest") for data in proofs), default=0.0),
+        readings=sum(int(get_float(data, "readings")) for data in proofs),
+        widest=max((get_float(data, "widest") for data in proofs), default=0.0),
         counted=len(proofs) >= len(parts),
         cordoned=cordoned,
     )
@@ -197,7 +197,7 @@ def _end(events: Sequence[Event]) -> tuple[str, str, tuple[str, ...]]:
     """How it ended, in a word and in a sentence, and what stays cordoned. Only the newest part can have ended it."""
     for event in reversed(events):
         if "cordoned" in event.data:
-            return _ENDS.get(event.kind, UNATTENDED), event.text, tuple(texts_of(event.data, "cordoned"))
+            return _ENDS.get(event.kind, UNATTENDED), event.text, texts(event.data, "cordoned")
         if event.kind in ("done", "failed"):
             return _ENDS[event.kind], event.text, _still_cordoned(events)
         if event.kind == "plan":
@@ -213,16 +213,16 @@ def _still_cordoned(events: Sequence[Event]) -> tuple[str, ...]:
     states = [state for event in events if isinstance(state := event.data.get("state"), dict)]
     if not states:
         return ()
-    names = [text_of(node, "node") for node in objects_of(states[-1], "nodes") if node.get("cordoned") is True]
-    doing = texts_of(states[-1], "doing")
+    names = [get_string(node, "node") for node in objects(states[-1], "nodes") if node.get("cordoned") is True]
+    doing = texts(states[-1], "doing")
     if len(doing) == 2 and doing[0] == "cordon":
         names.append(doing[1])
     return tuple(dict.fromkeys(names))
 
 
 def _members(plan: Mapping[str, JsonValue]) -> Iterator[str]:
-    for member in objects_of(plan, "members"):
-        yield f"{text_of(member, 'namespace')}/{text_of(member, 'pod')}"
+    for member in objects(plan, "members"):
+        yield f"{get_string(member, 'namespace')}/{get_string(member, 'pod')}"
 
 
 _STEPS = ("cordon", "drained", "hold", "uncordon", "verified")
@@ -234,7 +234,7 @@ def _nodes(events: Sequence[Event], planned: Sequence[str]) -> tuple[NodePart, .
         name = event.node
         if event.kind in ("cordon", "uncordon"):
             # Only where it was sent; and a cordon ahead is not of the node at work.
-            name = text_of(event.data, "node") if "unschedulable" in event.data else ""
+            name = get_string(event.data, "node") if "unschedulable" in event.data else ""
         if event.kind in _STEPS and name:
             at.setdefault(name, {})[event.kind] = event.wall
     return tuple(NodePart(name, *(found.get(step) for step in _STEPS)) for name, found in at.items())
@@ -244,11 +244,11 @@ def _moves(events: Sequence[Event], members: frozenset[str]) -> tuple[Move, ...]
     """In the order in which they were evicted; what became of a pod is told by its UID."""
     moves: dict[str, Move] = {}
     for event in events:
-        uid = text_of(event.data, "was") or event.uid
+        uid = get_string(event.data, "was") or event.uid
         move = moves.get(uid)
         if move is None:
             if event.kind == "evict":
-                namespace = text_of(event.data, "namespace")
+                namespace = get_string(event.data, "namespace")
                 member = f"{namespace}/{event.pod}" in members
                 moves[uid] = Move(namespace, event.pod, event.node, member, uid, event.wall)
         elif event.kind == "reply":
@@ -256,15 +256,15 @@ def _moves(events: Sequence[Event], members: frozenset[str]) -> tuple[Move, ...]
         elif event.kind == "gone":
             moves[uid] = replace(move, gone=event.wall)
         elif event.kind == "placed":
-            moves[uid] = replace(move, placed_on=text_of(event.data, "node"))
+            moves[uid] = replace(move, placed_on=get_string(event.data, "node"))
         elif event.kind == "rejoined":
             moves[uid] = replace(move, rejoined=event.wall)
     return tuple(moves.values())
 
 
 def _budget(event: Event) -> BudgetPoint:
-    figures = (int(number_of(event.data, key)) for key in ("allowed", "current", "desired", "expected"))
-    return BudgetPoint(event.wall, text_of(event.data, "budget"), *figures)
+    figures = (int(get_float(event.data, key)) for key in ("allowed", "current", "desired", "expected"))
+    return BudgetPoint(event.wall, get_string(event.data, "budget"), *figures)
 
 
 # --- what clients felt -----------------------------------------------------------------------------------------------
@@ -275,7 +275,7 @@ def _felt(proofs: Sequence[Mapping[str, JsonValue]]) -> ProbeSummary | None:
     found = [told for data in proofs if isinstance(told := data.get("probe"), dict)]
     if not found:
         return None
-    sessions = tuple(_session(each) for told in found for each in objects_of(told, "sessions"))
+    sessions = tuple(_session(each) for told in found for each in objects(told, "sessions"))
     by_member: dict[str, float] = {}
     for session in sessions:
         by_member[session.home] = max(session.longest_gap, by_member.get(session.home, 0.0))
@@ -285,25 +285,25 @@ def _felt(proofs: Sequence[Mapping[str, JsonValue]]) -> ProbeSummary | None:
         max(by_member.values(), default=0.0),
         by_member,
         sessions,
-        tuple(_gap(each) for told in found for each in objects_of(told, "gaps")),
+        tuple(_gap(each) for told in found for each in objects(told, "gaps")),
     )
 
 
-def _session(told: Mapping[str, JsonValue]) -> ProbeSession:
+def _session(told: Document) -> ProbeSession:
     return ProbeSession(
-        text_of(told, "namespace"),
-        text_of(told, "home"),
-        text_of(told, "through"),
-        int(number_of(told, "operations")),
-        int(number_of(told, "failures")),
-        number_of(told, "longest_gap"),
-        int(number_of(told, "expired")),
-        int(number_of(told, "writes")),
-        int(number_of(told, "lost_writes")),
-        text_of(told, "refused"),
+        get_string(told, "namespace"),
+        get_string(told, "home"),
+        get_string(told, "through"),
+        int(get_float(told, "operations")),
+        int(get_float(told, "failures")),
+        get_float(told, "longest_gap"),
+        int(get_float(told, "expired")),
+        int(get_float(told, "writes")),
+        int(get_float(told, "lost_writes")),
+        get_string(told, "refused"),
     )
 
 
-def _gap(told: Mapping[str, JsonValue]) -> ProbeGap:
-    words = (text_of(told, key) for key in ("session", "lost", "found", "why"))
-    return ProbeGap(number_of(told, "wall"), number_of(told, "seconds"), *words)
+def _gap(told: Document) -> ProbeGap:
+    words = (get_string(told, key) for key in ("session", "lost", "found", "why"))
+    return ProbeGap(get_float(told, "wall"), get_float(told, "seconds"), *words)

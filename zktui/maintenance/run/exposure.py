@@ -26,7 +26,7 @@ def watch_quorum(turn: Turn) -> None:
     quorums = [(ensemble, _quorum(turn, ensemble)) for ensemble in turn.state.ensembles]
     for ensemble, quorum in quorums:
         _tell(turn, ensemble, quorum)
-    exposed = any(_away(turn, ensemble) and not _whole(quorum) for ensemble, quorum in quorums)
+    exposed = any(_away(turn, ensemble) and not quorum.is_fully_serving for ensemble, quorum in quorums)
     since = turn.run.exposed_since if turn.run.exposed_since is not None else turn.now
     turn.set_run(spare=_spare([quorum for _, quorum in quorums]), exposed_since=since if exposed else None)
 
@@ -47,10 +47,6 @@ def _spare(quorums: list[Quorum]) -> int | None:
     if not quorums or any(quorum.health is Health.UNKNOWN for quorum in quorums):
         return None
     return min(quorum.margin for quorum in quorums)
-
-
-def _whole(quorum: Quorum) -> bool:
-    return quorum.health is Health.QUORUM and quorum.serving == quorum.voters
 
 
 def _away(turn: Turn, ensemble: Ensemble) -> bool:

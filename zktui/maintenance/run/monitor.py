@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
+from typing import Protocol
 
 from msgspec.structs import replace
 
 from zktui.core.absences import CauseFinder, CauseMonitor, find_absences
 from zktui.core.kube import Pod
-from zktui.core.ports import Clock, Cluster, Members
+from zktui.core.ports import Clock, Cluster, LogSource, Members, Objects
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts
 from zktui.maintenance.facts.scope import Scope
@@ -186,3 +187,24 @@ class MemberMonitor:
                 reported = names
                 on_wait(f"waiting for {'; '.join(awaited)}")
             await self._clock.sleep(GATE_INTERVAL)
+
+
+class MonitorPorts(Protocol):
+    """The ports that a monitor reads through. Those of rollouts and of drills both provide them."""
+
+    @property
+    def cluster(self) -> Cluster: ...
+    @property
+    def members(self) -> Members: ...
+    @property
+    def objects(self) -> Objects: ...
+    @property
+    def clock(self) -> Clock: ...
+    @property
+    def logs(self) -> LogSource | None: ...
+
+
+def create_monitor(ports: MonitorPorts, ensemble: Ensemble) -> MemberMonitor:
+    """Create a monitor that also looks up why a member is absent, provided that logs can be read."""
+    finder = CauseFinder(ports.logs, ports.objects, ports.cluster) if ports.logs is not None else None
+    return MemberMonitor(ports.cluster, ports.members, ports.clock, ensemble, finder)

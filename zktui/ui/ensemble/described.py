@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from datetime import datetime
 from typing import cast
 
 from zktui.core.documents import Document, child, flag, mapping, number, objects, text, texts
 from zktui.core.kube import Pod
-from zktui.core.text import count, format_age, listed
+from zktui.core.text import count, format_age, listed, parse_timestamp
 from zktui.maintenance.model.run import RUN_ANNOTATION
 from zktui.secrecy import HIDDEN, without_secrets
 from zktui.ui.kit.page import Row, row
@@ -94,7 +93,7 @@ def _hidden(value: object) -> object:
 
 
 def _pod(pod: Document, node: Document | None, owners: Sequence[str], now: float) -> Iterator[Row]:
-    status, leaving = text(pod, "status", "phase"), _wall(text(pod, "metadata", "deletionTimestamp"))
+    status, leaving = text(pod, "status", "phase"), parse_timestamp(text(pod, "metadata", "deletionTimestamp"))
     yield _heading("Pod")
     told = Piece(status or "unknown", Tone.PLAIN if status == "Running" else Tone.WAITING)
     yield _field("status", told, *([Piece("  terminating", Tone.WAITING)] if leaving is not None else []))
@@ -258,7 +257,7 @@ def _events(events: Sequence[Document], now: float) -> Iterator[Row]:
 
 
 def newest(events: Iterable[Document]) -> list[Document]:
-    return sorted(events, key=lambda one: _wall(_told_at(one)) or 0.0, reverse=True)
+    return sorted(events, key=lambda one: parse_timestamp(_told_at(one)) or 0.0, reverse=True)
 
 
 def _told_at(event: Document) -> str:
@@ -276,17 +275,10 @@ def _field(name: str, *body: Piece | str) -> Row:
     return row(Piece(f"  {name:<{_LABEL}} ", Tone.DIM), body)
 
 
-def _wall(written: str) -> float | None:
-    try:
-        return datetime.fromisoformat(written).timestamp()
-    except ValueError:
-        return None
-
-
 def _since(written: str, now: float) -> str:
-    at = _wall(written)
+    at = parse_timestamp(written)
     return "?" if at is None else format_age(now - at)
 
 
 def _ago(written: str, now: float) -> str:
-    return f"{_since(written, now)} ago" if _wall(written) is not None else "at an unknown time"
+    return f"{_since(written, now)} ago" if parse_timestamp(written) is not None else "at an unknown time"

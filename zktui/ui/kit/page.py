@@ -12,6 +12,7 @@ from textual.visual import Visual
 
 from zktui.ui.kit.lines import LineView
 from zktui.ui.kit.text import Piece, content
+from zktui.ui.kit.theme import Tone
 
 EMPTY = Content("")
 Text = str | Piece | Sequence[str | Piece]
@@ -31,6 +32,16 @@ class Row(Struct, frozen=True):
 def row(head: Text = "", body: Text = "", *, focus: bool = False) -> Row:
     """A row from text or pieces, made printable."""
     return Row(_content(head), _content(body), focus)
+
+
+def build_heading(title: str) -> Row:
+    """Build the heading of a section."""
+    return row([Piece(f" {title}", Tone.STRONG)])
+
+
+def build_indented_row(message: str, tone: Tone = Tone.PLAIN) -> Row:
+    """Build a row that is indented below a heading."""
+    return row("   ", [Piece(message, tone)])
 
 
 def _content(text: Text) -> Content:

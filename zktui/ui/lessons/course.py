@@ -48,7 +48,7 @@ class Lesson(NamedTuple):
 
 
 def whole(ensemble: EnsembleView) -> bool:
-    return ensemble.quorum.health is Health.QUORUM and ensemble.quorum.serving == ensemble.quorum.voters
+    return ensemble.quorum.is_fully_serving
 
 
 def _uids(ensemble: EnsembleView) -> set[str]:

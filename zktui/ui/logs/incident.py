@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from datetime import datetime
 from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.core.text import count
+from zktui.core.text import count, format_datetime
 from zktui.core.view import EnsembleView
 from zktui.incident.model import Happening
 from zktui.incident.reading import Sources, gather
@@ -87,7 +86,7 @@ class IncidentScreen(Fed, Screen[str | None]):
     async def _load(self) -> None:
         now = self._session.clock.wall()
         since = moment(self._since, now)
-        begun = f"{_dated(since)} {zone.label(since)}"
+        begun = f"{format_datetime(since)} {zone.label(since)}"
         self._list.titled("What happened ", Piece(f"since {begun}, reading …", Tone.WAITING))
         evidence = await gather(self._sources, self._view, since, now)
         self._told = {str(number): each for number, each in enumerate(evidence.told)}
@@ -145,11 +144,7 @@ class IncidentScreen(Fed, Screen[str | None]):
 
 
 def _row(uid: str, each: Happening) -> Row:
-    time = _dated(each.wall)
+    time = format_datetime(each.wall)
     tone = Tone.WAITING if each.grave else Tone.PLAIN
     often = cell(str(each.count) if each.count > 1 else "", Tone.DIM, each.count)
     return Row(uid, (cell(time, Tone.DIM, each.wall), cell(each.member or "–"), cell(each.text, tone), often))
-
-
-def _dated(wall: float) -> str:
-    return datetime.fromtimestamp(wall).astimezone().strftime("%Y-%m-%d %H:%M:%S")

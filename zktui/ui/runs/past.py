@@ -5,14 +5,14 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from zktui.core.text import homely
-from zktui.maintenance.model.jsonvalues import texts_of
+from zktui.core.documents import texts
+from zktui.core.text import clock, homely
 from zktui.maintenance.record.lease import signature
 from zktui.maintenance.record.places import place_in, reach_of
 from zktui.maintenance.report import outline as outlined
 from zktui.maintenance.report.gaps import list_open_gaps
 from zktui.maintenance.report.outages import BELOW, SHORT, UNKNOWN
-from zktui.maintenance.report.outline import Look, Section, clock, outline
+from zktui.maintenance.report.outline import Look, Section, outline
 from zktui.maintenance.report.runs import BROKEN, RUNNING, PastRun
 from zktui.maintenance.report.summary import UNATTENDED, Report
 from zktui.ui.kit import grid
@@ -48,7 +48,7 @@ def row_of(run: PastRun) -> grid.Row:
         (
             grid.cell(_date(told.began), rank=told.began),
             status,
-            grid.cell(", ".join(texts_of(told.plan, "nodes")) or "–"),
+            grid.cell(", ".join(texts(told.plan, "nodes")) or "–"),
             grid.cell(str(len(told.evicted)), rank=len(told.evicted)),
             grid.cell(format_duration(took), rank=took),
             _below(told),

@@ -11,7 +11,7 @@ from zktui.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, St
 from zktui.drills.undo import Undo
 from zktui.maintenance.model.refusals import CannotBegin
 from zktui.maintenance.model.run import Event, Gate, Standing
-from zktui.ui.kit.page import Row, row
+from zktui.ui.kit.page import Row, build_heading, build_indented_row, row
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
 from zktui.ui.works.works import Ending, Prepared, Tell, list_stop_codes
@@ -53,11 +53,13 @@ class ProcessWork(_Drill):
     async def prepare(self) -> Prepared:
         self._review = found = await self._drills.review_process(self._ensemble, self._member)
         role = "It leads: an election follows." if found.leads else "It does not lead."
-        rows = [_title("What would be done")]
+        rows = [build_heading("What would be done")]
         if found.process is not None:
-            rows.append(_line(f"Process {found.process.pid}, {found.process.program}, receives SIGTERM. {role}"))
-        rows.append(_line("Restart, election and return are followed to the end and timed."))
-        rows += [row(), _title("Gates"), *map(_gate, found.gates)]
+            rows.append(
+                build_indented_row(f"Process {found.process.pid}, {found.process.program}, receives SIGTERM. {role}")
+            )
+        rows.append(build_indented_row("Restart, election and return are followed to the end and timed."))
+        rows += [row(), build_heading("Gates"), *map(_gate, found.gates)]
         against = (*found.refusals, *(f"{gate.name.value}: {gate.evidence}" for gate in found.blocked))
         against += self._list_read_only_obstacles()
         return Prepared(
@@ -90,14 +92,16 @@ class StorageWork(_Drill):
             self._ensemble, orphan=self._orphan, accept_outage=outage
         )
         rows = [
-            _title("What would be done"),
-            _line("A manifest to restore it is saved to a file. Then the StatefulSet is deleted, created again, and"),
-            _line("the data written before is read through every member."),
+            build_heading("What would be done"),
+            build_indented_row(
+                "A manifest to restore it is saved to a file. Then the StatefulSet is deleted, created again, and"
+            ),
+            build_indented_row("the data written before is read through every member."),
         ]
         rows += [
-            _line("All members stop at once: clients have no ZooKeeper until they are back.", Tone.WAITING)
+            build_indented_row("All members stop at once: clients have no ZooKeeper until they are back.", Tone.WAITING)
         ] * outage
-        rows += [_line(remark) for remark in found.remarks]
+        rows += [build_indented_row(remark) for remark in found.remarks]
         against = (*found.refusals, *self._list_read_only_obstacles())
         return Prepared(
             tuple(rows), against, found.word, found.go and not self._drills.read_only, findings=found.findings
@@ -123,11 +127,13 @@ class FinishWork(_Drill):
     async def prepare(self) -> Prepared:
         which = self._which
         rows = [
-            _title("What would be done"),
-            _line(f"Where StatefulSet {which.namespace}/{which.name} is not there it is created again, as it was."),
-            _line(f"Then {which.path}, written before, is read through every member, and deleted."),
+            build_heading("What would be done"),
+            build_indented_row(
+                f"Where StatefulSet {which.namespace}/{which.name} is not there it is created again, as it was."
+            ),
+            build_indented_row(f"Then {which.path}, written before, is read through every member, and deleted."),
             row(),
-            _title("By hand"),
+            build_heading("By hand"),
             *(row([Piece("   $ ", Tone.DIM)], [Piece(line, Tone.DIM)]) for line in which.lines()),
         ]
         against = ("it is under way on this machine: wait for its end",) if which.under_way else ()
@@ -177,11 +183,3 @@ def _storage_ended(found: StorageOutcome) -> Ending:
 def _gate(gate: Gate) -> Row:
     mark, tone = MARKS[gate.standing]
     return row([Piece(f"   {mark} ", tone), Piece(f"{gate.name.value:<8}")], [Piece(gate.evidence)])
-
-
-def _title(words: str) -> Row:
-    return row([Piece(f" {words}", Tone.STRONG)])
-
-
-def _line(words: str, tone: Tone = Tone.PLAIN) -> Row:
-    return row("   ", [Piece(words, tone)])

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from zktui.core.ports import Answer, Reply, why_not
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.model.refusals import CannotBegin
-from zktui.ui.kit.page import Row, row
+from zktui.ui.kit.page import Row, build_heading, build_indented_row, row
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
 from zktui.ui.works.works import Ending, Prepared, Tell, list_stop_codes
@@ -72,9 +72,9 @@ class Rollout:
     async def prepare(self) -> Prepared:
         look = await self._workloads.look(self._ensemble)
         self._review = found = await self._workloads.review(self._ensemble, self._update, look=look)
-        would = [_line(line) for line in (*found.steps, found.order) if line]
+        would = [build_indented_row(line) for line in (*found.steps, found.order) if line]
         rows = [*_state(look.reading), BLANK, *_history(look.past, look.reading)]
-        rows += [BLANK, _title("What would be done"), *would] if would else []
+        rows += [BLANK, build_heading("What would be done"), *would] if would else []
         return Prepared(
             tuple(rows),
             tuple(o.text for o in found.obstacles),
@@ -116,7 +116,10 @@ def _state(reading: Snapshot) -> list[Row]:
     updated = sum(not reading.old(m) for m in reading.members)
     held = f", held below ordinal {sts.first_ordinal + sts.partition}" if sts.partition else ""
     head = f"{updated} of {sts.replicas} on {sts.update_revision}{held}; {sts.update_strategy}; {quorum_words(reading)}"
-    lines = [_title("Now"), _line(reading.why, Tone.BLOCKED) if reading.why else _line(head)]
+    lines = [
+        build_heading("Now"),
+        build_indented_row(reading.why, Tone.BLOCKED) if reading.why else build_indented_row(head),
+    ]
     for member in reading.members:
         tone = Tone.SAFE if reading.well(member) else Tone.WAITING
         name = Piece(f"   {member.pod.name}  ", Tone.STRONG)
@@ -127,20 +130,12 @@ def _state(reading: Snapshot) -> list[Row]:
 def _history(past: Reply[tuple[Revision, ...]], reading: Snapshot) -> list[Row]:
     """The newest first, with what each changed."""
     if not isinstance(past, Answer):
-        return [_title("History"), _line(f"the revisions: {why_not(past)}", Tone.WAITING)]
-    lines = [_title("History")]
+        return [build_heading("History"), build_indented_row(f"the revisions: {why_not(past)}", Tone.WAITING)]
+    lines = [build_heading("History")]
     for one in reversed(past.value):
         members = ", ".join(m.pod.name for m in reading.members if m.pod.revision == one.name)
         cause = f"  {one.cause}" if one.cause else ""
-        lines.append(_line(f"{one.number}  {one.name}  {one.created}  {members or 'no member'}{cause}"))
+        lines.append(build_indented_row(f"{one.number}  {one.name}  {one.created}  {members or 'no member'}{cause}"))
         changes: Iterable[str] = (line for difference in one.changes for line in difference.lines())
         lines += [row("      ", [Piece(line, Tone.DIM)]) for line in changes]
     return lines
-
-
-def _title(words: str) -> Row:
-    return row([Piece(f" {words}", Tone.STRONG)])
-
-
-def _line(words: str, tone: Tone = Tone.PLAIN) -> Row:
-    return row("   ", [Piece(words, tone)])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from typing import ClassVar
 
@@ -10,6 +9,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
+from zktui.core.text import clock
 from zktui.core.view import View
 from zktui.core.zookeeper import EnsembleKey
 from zktui.maintenance.model.lineage import word_of
@@ -203,10 +203,7 @@ def _before(prepared: Prepared) -> Sequence[Row]:
 
 
 def _told(doing: Doing) -> Sequence[Row]:
-    lines = [
-        row([Piece(f" {time.strftime('%H:%M:%S', time.localtime(wall))}  ", Tone.DIM)], text)
-        for wall, text in doing.lines
-    ]
+    lines = [row([Piece(f" {clock(wall)}  ", Tone.DIM)], text) for wall, text in doing.lines]
     if doing.ending is None:
         return [*lines, row(" ", [Piece("…", Tone.WAITING)])]
     mark, tone = ("✓", Tone.SAFE) if doing.ending.done else ("✗", Tone.BLOCKED)

@@ -7,7 +7,8 @@ import json
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import cast
+
+from zktui.core.documents import Document, parse_object, texts
 
 FILE = "bookmarks.json"
 WAY = 100
@@ -59,17 +60,15 @@ class Places:
     @property
     def _bookmarks(self) -> list[str]:
         if self._marks is None:
-            found = self._read().get(f"{self._cluster} {self._ensemble}")
-            kept = cast("list[object]", found) if isinstance(found, list) else []
-            self._marks = [one for one in kept if isinstance(one, str) and one.startswith("/")]
+            paths = texts(self._read(), f"{self._cluster} {self._ensemble}")
+            self._marks = [path for path in paths if path.startswith("/")]
         return self._marks
 
-    def _read(self) -> dict[str, object]:
+    def _read(self) -> Document:
         try:
-            found: object = json.loads(self._file.read_text("utf-8"))
+            return parse_object(self._file.read_text("utf-8"))
         except (OSError, ValueError):
             return {}
-        return cast("dict[str, object]", found) if isinstance(found, dict) else {}
 
     def _write(self, marks: dict[str, object]) -> None:
         """Whole or not at all: another zktui may read it at the same time."""
