@@ -54,7 +54,7 @@ async def test_the_panes_keys_work_after_tab_or_a_click_left_its_question(
         assert not isinstance(at.app.focused, Input)
         assert "refresh" in at.offered()
         await at.press(pilot, key)
-        await pilot.click(at.pane.data_view)
+        await pilot.click(at.data_view)
         await at.settle(pilot)
         assert "refresh" in at.offered()
         at.pane.focus()

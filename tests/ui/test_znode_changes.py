@@ -28,7 +28,7 @@ async def test_a_deleted_znode_stays_under_the_cursor_with_its_last_value(world:
         await at.settle(pilot)
         assert at.tree.cursor == "/a"
         assert at.rows()[1:] == ["    a  deleted", "    b  5 B"]
-        assert seen(at.pane.data_view)[0] == " mine"
+        assert seen(at.data_view)[0] == " mine"
         assert at.title("data") == "/a · deleted; its last value · text · v0 · 4 B"
         await at.press(pilot, "down", "r")
         assert at.rows()[1:] == ["    b  5 B"]
@@ -43,7 +43,7 @@ async def test_so_does_one_that_a_new_list_no_longer_has(world: World, session: 
         await at.press(pilot, "r")
         assert at.tree.cursor == "/b/c"
         assert at.rows()[1:] == ["    a  4 B", "    b  deleted", "      c  deleted", "    d"]
-        assert seen(at.pane.data_view)[0] == " deep"
+        assert seen(at.data_view)[0] == " deep"
 
 
 async def test_one_that_is_made_again_is_no_longer_called_deleted(world: World, session: Session) -> None:
@@ -108,14 +108,14 @@ async def test_while_nobody_answers_the_value_of_another_znode_does_not_stand_be
         await at.press(pilot, "down")
         world.trees.gate.clear()
         await pilot.press("down")
-        await until(lambda: at.pane.data_view.notice == "Reading…", "the word that it is being read")
+        await until(lambda: at.data_view.notice == "Reading…", "the word that it is being read")
         assert at.title("data") == "/b"
         world.poll(Mode.SILENT, Mode.SILENT, Mode.SILENT)
         at.show()
-        assert at.pane.data_view.notice.startswith("⚠ No member serves.")
+        assert at.data_view.notice.startswith("⚠ No member serves.")
         world.trees.gate.set()
         await at.settle(pilot)
-        assert seen(at.pane.data_view)[0] == " other"
+        assert seen(at.data_view)[0] == " other"
 
 
 async def test_the_chosen_znode_waits_for_no_other(world: World, session: Session) -> None:
@@ -151,7 +151,7 @@ async def test_children_of_an_unreadable_parent_can_be_gone_to(world: World, ses
         await type_in(pilot, "secret/open")
         await at.press(pilot, "enter")
         assert at.tree.cursor == "/secret/open"
-        assert seen(at.pane.data_view)[0] == " yes"
+        assert seen(at.data_view)[0] == " yes"
         assert at.rows()[1:4] == [
             "  ▾ secret (1)",
             "      open  3 B",
@@ -162,7 +162,7 @@ async def test_children_of_an_unreadable_parent_can_be_gone_to(world: World, ses
 async def test_it_is_not_said_that_a_znode_is_persistent_when_that_is_not_known(world: World, session: Session) -> None:
     async with desk(world, session, "/a=x") as (at, pilot):
         await at.press(pilot, "down", "s")
-        row = next(row for row in seen(at.pane.data_view) if "ephemeralOwner" in row)
+        row = next(row for row in seen(at.data_view) if "ephemeralOwner" in row)
         assert row.split(maxsplit=1)[1] == "0x0: persistent, container or TTL"
 
 
@@ -172,7 +172,7 @@ async def test_the_value_is_copied_exactly(world: World, session: Session) -> No
         world.trees.data |= {"/a": text.encode(), "/b": b"\xff\x00", "/c": b""}
         await at.press(pilot, "r", "down", "Y")
         assert at.app.copied == [text]
-        at.pane.data_view.focus()
+        at.data_view.focus()
         await at.press(pilot, "y")
         assert at.app.copied == [text, text]
         at.pane.focus()
@@ -183,7 +183,7 @@ async def test_the_value_is_copied_exactly(world: World, session: Session) -> No
 async def test_a_mouse_over_the_rows_and_ctrl_c_leave_the_clipboard_alone(world: World, session: Session) -> None:
     async with desk(world, session, "/a=x") as (at, pilot):
         await at.press(pilot, "down", "y")
-        for view in (at.pane.data_view, at.tree):
+        for view in (at.data_view, at.tree):
             await pilot.mouse_down(view, offset=(1, 0))
             await pilot.hover(view, offset=(8, 1))
             await pilot.mouse_up(view, offset=(8, 1))
@@ -194,11 +194,11 @@ async def test_a_mouse_over_the_rows_and_ctrl_c_leave_the_clipboard_alone(world:
 async def test_lines_and_znodes_that_changed_are_marked(world: World, session: Session) -> None:
     async with desk(world, session, "/a=one\ntwo", "/b=x") as (at, pilot):
         await at.press(pilot, "down")
-        assert not any(CHANGED in row for row in (*seen(at.tree), *seen(at.pane.data_view)))
+        assert not any(CHANGED in row for row in (*seen(at.tree), *seen(at.data_view)))
         world.trees.put("/a", b"one\n2\nthree")
         world.trees.put("/new")
         await at.press(pilot, "r")
-        assert [row[:1] for row in seen(at.pane.data_view)[:3]] == [" ", CHANGED, CHANGED]
+        assert [row[:1] for row in seen(at.data_view)[:3]] == [" ", CHANGED, CHANGED]
         assert [row[:1] for row in seen(at.tree)[1:4]] == [CHANGED, " ", CHANGED]
 
 
@@ -207,7 +207,7 @@ async def test_a_long_value_is_laid_out_beside_the_screen(world: World, session:
     async with desk(world, session) as (at, pilot):
         await at.press(pilot, "down")
         assert at.title("data").startswith("/long · json · v0")
-        assert len(at.pane.data_view.rows) == 9_000 * 4 + 2
+        assert len(at.data_view.rows) == 9_000 * 4 + 2
 
 
 async def test_a_value_is_saved_to_a_new_file_alone(world: World, session: Session, tmp_path: Path) -> None:
@@ -237,6 +237,6 @@ async def test_go_to_passes_a_parent_whose_stat_is_denied(world: World, session:
         await type_in(pilot, "secret/a/secret")
         await at.press(pilot, "enter")
         assert at.tree.cursor == "/secret/a/secret"
-        assert seen(at.pane.data_view)[0] == " yes"
+        assert seen(at.data_view)[0] == " yes"
         await at.press(pilot, "up", "up")
         assert "reports no changes to znodes that your login cannot read" in at.screen_text()

@@ -70,7 +70,7 @@ async def test_edit_shows_the_difference_and_undo_puts_it_back(
         await shows(at, "Wrote /app/one. U undoes it.")
         assert memory.nodes["/app/one"].data == b"redder", "without the end of line that editors add"
         assert given == ["red"]
-        await until(lambda: seen(at.pane.data_view)[0][1:] == "redder", "the new value")
+        await until(lambda: seen(at.data_view)[0][1:] == "redder", "the new value")
         await pilot.press("U")
         await shows(at, "Undo the last change?", "set /app/one")
         await pilot.press("y")
@@ -179,7 +179,7 @@ async def test_what_the_server_tells_is_shown_without_asking_again_and_again(
         assert not [path for path in asked if path.startswith("/app")]
         memory.by_another(Write("/app/one", b"green", 0))
         memory.tell(Happening.CHANGED, "/app/one")
-        await until(lambda: seen(at.pane.data_view)[0][1:] == "green", "the new value")
+        await until(lambda: seen(at.data_view)[0][1:] == "green", "the new value")
         memory.put("/app/three", b"")
         memory.tell(Happening.CREATED, "/app/three")
         await until(lambda: "      three" in at.rows(), "the new child")

@@ -51,34 +51,34 @@ async def test_data_is_shown_as_json_text_or_hex_and_v_chooses(world: World, ses
     async with desk(world, session, f"/a={body}") as (at, pilot):
         await at.press(pilot, "down")
         assert at.title("data") == "/a · json · v0 · 34 B"
-        assert seen(at.pane.data_view)[:4] == [" {", '   "host": "10.2.4.7",', '   "port": 9092', " }"]
+        assert seen(at.data_view)[:4] == [" {", '   "host": "10.2.4.7",', '   "port": 9092', " }"]
         await at.press(pilot, "v", "v")
         assert at.title("data") == "/a · text · v0 · 34 B"
-        assert seen(at.pane.data_view)[0] == f" {body}"
+        assert seen(at.data_view)[0] == f" {body}"
         await at.press(pilot, "v")
-        assert seen(at.pane.data_view)[0].startswith(" 000000  7b22686f")
+        assert seen(at.data_view)[0].startswith(" 000000  7b22686f")
 
 
 async def test_null_is_told_apart_from_empty(world: World, session: Session) -> None:
     world.trees.data |= {"/empty": b"", "/null": None}
     async with desk(world, session) as (at, pilot):
         await at.press(pilot, "down")
-        assert (at.title("data"), at.pane.data_view.notice) == ("/empty · v0 · 0 B", "No data: 0 bytes.")
+        assert (at.title("data"), at.data_view.notice) == ("/empty · v0 · 0 B", "No data: 0 bytes.")
         await at.press(pilot, "down")
-        assert (at.title("data"), at.pane.data_view.notice) == ("/null · v0 · null", "No data (null).")
+        assert (at.title("data"), at.data_view.notice) == ("/null · v0 · null", "No data (null).")
         await at.press(pilot, "s")
-        assert any(row.split() == ["dataLength", "0", "B,", "no", "data", "(null)"] for row in seen(at.pane.data_view))
+        assert any(row.split() == ["dataLength", "0", "B,", "no", "data", "(null)"] for row in seen(at.data_view))
 
 
 async def test_s_shows_the_stat_and_back(world: World, session: Session) -> None:
     async with desk(world, session, "/a=data") as (at, pilot):
         await at.press(pilot, "down", "s")
-        rows = seen(at.pane.data_view)
+        rows = seen(at.data_view)
         assert any(row.split() == ["dataLength", "4", "B"] for row in rows)
         assert any(row.split() == ["acl", "world:anyone:cdrwa"] for row in rows)
         assert at.title("data") == "/a · stat"
         await at.press(pilot, "s")
-        assert seen(at.pane.data_view)[0] == " data"
+        assert seen(at.data_view)[0] == " data"
 
 
 async def test_a_long_list_is_counted_and_only_listed_when_asked(
@@ -141,11 +141,11 @@ async def test_an_error_stands_in_the_tree_and_r_reads_again(world: World, sessi
         world.trees.errors["/brokers"] = TreeError("not permitted: /brokers")
         await at.press(pilot, "down", "right")
         assert at.rows()[2] == "    ⚠ not permitted: /brokers (r reads again)"
-        assert at.pane.data_view.notice == "⚠ not permitted: /brokers"
+        assert at.data_view.notice == "⚠ not permitted: /brokers"
         world.trees.errors.clear()
         await at.press(pilot, "r")
         assert at.rows()[2] == "    ▸ ids (2)"
-        assert at.pane.data_view.notice == "No data: 0 bytes."
+        assert at.data_view.notice == "No data: 0 bytes."
 
 
 async def test_what_changed_is_read_anew_and_the_cursor_stays_on_its_znode(world: World, session: Session) -> None:
@@ -157,7 +157,7 @@ async def test_what_changed_is_read_anew_and_the_cursor_stays_on_its_znode(world
         await at.press(pilot, "r")
         assert at.tree.cursor == "/c"
         assert at.rows() == ["▾ / (3)", "    a", "    b", "    c  5 B"]
-        assert seen(at.pane.data_view)[0][1:] == "newer"
+        assert seen(at.data_view)[0][1:] == "newer"
 
 
 async def test_children_that_came_show_up_by_themselves(world: World, session: Session) -> None:
@@ -182,7 +182,7 @@ async def test_data_that_changed_is_shown_by_itself(
         world.trees.put("/a", b"newer")
         at.pane.recheck()
         await at.settle(pilot)
-        assert seen(at.pane.data_view)[0][1:] == "newer"
+        assert seen(at.data_view)[0][1:] == "newer"
 
 
 async def test_the_footer_names_the_keys_that_work_here(world: World, session: Session) -> None:
@@ -217,14 +217,14 @@ async def test_a_session_is_opened_anew_when_its_pods_are_others(
         world.trees.errors["/a"] = TreeError("no member serves")
         await at.press(pilot, "r")
         assert opened[1:] == [{"uid-second", "uid-zk-1", "uid-zk-2"}]
-        assert at.pane.data_view.notice == "⚠ no member serves"
+        assert at.data_view.notice == "⚠ no member serves"
 
 
 async def test_nothing_is_read_until_a_member_serves(world: World, session: Session) -> None:
     world.poll(Mode.LOOKING, Mode.LOOKING, Mode.SILENT)
     async with desk(world, session, "/a") as (at, pilot):
         assert world.trees.listed == []
-        assert at.pane.data_view.notice == "Waiting for a member that serves."
+        assert at.data_view.notice == "Waiting for a member that serves."
         world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
         at.show()
         await at.settle(pilot)
@@ -240,7 +240,7 @@ async def test_names_and_data_from_outside_are_neither_markup_nor_escape_sequenc
         await at.press(pilot, "down", "v", "v")
         assert at.rows()[1].strip().startswith("[red]␛[31m\\u202eexe")
         assert "[red]␛[31m\\u202eexe" in at.title("tree")
-        assert seen(at.pane.data_view)[0] == " [bold]x[/] ␛]0;title␇"
+        assert seen(at.data_view)[0] == " [bold]x[/] ␛]0;title␇"
 
 
 async def test_y_copies_the_path(world: World, session: Session) -> None:
@@ -254,7 +254,7 @@ async def test_another_ensemble_begins_with_a_tree_of_its_own(world: World, sess
         await at.press(pilot, "down", "right")
         at.pane.show(None)
         await at.settle(pilot)
-        assert at.pane.data_view.notice == "There is no ensemble to browse."
+        assert at.data_view.notice == "There is no ensemble to browse."
         assert at.tree.cursor == "/"
         assert at.rows() == ["▾ /"]
         at.show()
@@ -288,9 +288,9 @@ async def test_a_hex_dump_takes_the_width_there_is(world: World, session: Sessio
     world.trees.put("/blob", bytes(range(32)))
     async with desk(world, session, size=(130, 20)) as (at, pilot):
         await at.press(pilot, "down")
-        assert len(at.pane.data_view.rows) == 2
+        assert len(at.data_view.rows) == 2
         await pilot.resize_terminal(80, 20)
-        await until(lambda: len(at.pane.data_view.rows) == 4, "a narrower dump")
+        await until(lambda: len(at.data_view.rows) == 4, "a narrower dump")
 
 
 async def test_looking_again_at_znodes_that_did_not_change_paints_nothing(

@@ -14,6 +14,7 @@ from tests.ui.fakes import World
 from tests.ui.streams import PaneApp, seen, title, until
 from zktui.session import Session
 from zktui.ui.kit.keybar import KeyBar
+from zktui.ui.znodes.dataview import DataView
 from zktui.ui.znodes.pane import ZnodePane
 from zktui.ui.znodes.tree import ZnodeTree
 
@@ -28,7 +29,11 @@ class Desk:
 
     @property
     def tree(self) -> ZnodeTree:
-        return self.pane.tree_view
+        return self.pane.query_one(ZnodeTree)
+
+    @property
+    def data_view(self) -> DataView:
+        return self.pane.query_one(DataView)
 
     def show(self) -> None:
         self.pane.show(self.world.store.view().ensembles[0])

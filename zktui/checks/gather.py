@@ -38,7 +38,6 @@ MAKERS = {
 REVISIONS = Where(APPS, "controllerrevisions")
 PODS = Where(CORE, "pods")
 SERVICES = Where(CORE, "services")
-CONFIGMAPS = Where(CORE, "configmaps")
 CLAIMS = Where(CORE, "persistentvolumeclaims")
 VOLUMES = Where(CORE, "persistentvolumes", namespaced=False)
 NODES = Where(CORE, "nodes", namespaced=False)
@@ -123,7 +122,6 @@ async def gather(ensemble: Ensemble, ports: Ports, *, writes: bool = False) -> I
         claims=found["claims"],
         volumes=found["volumes"],
         classes=found["classes"],
-        configmaps=found["configmaps"],
         revisions=_owned(found["revisions"], ensemble),
         budgets=found["budgets"],
         nodes=found["nodes"],
@@ -324,7 +322,6 @@ async def _objects(ensemble: Ensemble, objects: Objects) -> dict[str, Known[Docu
         "claims": many(CLAIMS),
         "volumes": many(VOLUMES, ""),
         "classes": many(CLASSES, ""),
-        "configmaps": many(CONFIGMAPS),
         "revisions": many(REVISIONS),
         "budgets": many(BUDGETS),
         "nodes": many(NODES, ""),

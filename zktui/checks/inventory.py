@@ -99,7 +99,6 @@ class Inventory(Struct, frozen=True):
     claims: Known[Documents] = Known()
     volumes: Known[Documents] = Known()
     classes: Known[Documents] = Known()
-    configmaps: Known[Documents] = Known()
     revisions: Known[Documents] = Known()
     """ControllerRevisions that the StatefulSet owns, oldest first."""
     budgets: Known[Documents] = Known()

@@ -53,7 +53,7 @@ class KubeCluster:
     """Fulfils `core.ports.Cluster`. One event loop at a time.
 
     A change is sent once, except that a cordon, uncordon or node annotation is resent after a 401. Cancelling the task
-    that awaits a change does not stop it: `unclaimed` returns its outcome.
+    that awaits a change does not stop it, and its outcome is discarded.
     """
 
     def __init__(
@@ -77,7 +77,6 @@ class KubeCluster:
         self._asking: tuple[float, asyncio.Future[Refused | Unanswered | None]] | None = None
         self._readers = Threads("zktui-read", READERS)
         self._changers = Threads("zktui-change", CHANGERS)
-        self._unclaimed: dict[asyncio.Future[Any], str] = {}
         self._discovered: dict[str, Mapping[str, wire.ApiResource]] = {}
 
     def share(self, resource: Resource[Any, Any], namespace: str, source: Source) -> Source:
@@ -196,13 +195,11 @@ class KubeCluster:
         if annotations:
             metadata["annotations"] = dict(annotations)
         body = {"metadata": metadata, "spec": {"unschedulable": True if unschedulable else None}}
-        return await self._patch_node(
-            node, body, f"cordon={unschedulable} of node {node.name}", retry_unauthorized=True
-        )
+        return await self._patch_node(node, body, retry_unauthorized=True)
 
     async def annotate_node(self, node: Node, annotations: Mapping[str, str | None]) -> Reply[Node]:
         body = {"metadata": {"uid": node.uid, "annotations": dict(annotations)}}
-        return await self._patch_node(node, body, f"annotations of node {node.name}", retry_unauthorized=True)
+        return await self._patch_node(node, body, retry_unauthorized=True)
 
     async def taint_node(
         self,
@@ -213,27 +210,25 @@ class KubeCluster:
         annotations: Mapping[str, str | None] | None = None,
     ) -> Reply[Node]:
         body = taint_patch(node, taint, present=present, annotations=annotations)
-        what = f"taint {taint.key}{'' if present else ' off'} node {node.name}"
-        return await self._patch_node(node, body, what, JSON_PATCH)
+        return await self._patch_node(node, body, JSON_PATCH)
 
     async def create_budget(self, budget: Budget) -> Reply[Budget]:
         path, decode = BUDGETS.path(budget.namespace), _decoder(wire.Budget, decoding.budget)
         body = decoding.budget_body(budget)
-        what = f"creation of budget {budget.namespace}/{budget.name}"
-        return await self._change(what, lambda: self._transport.change("POST", path, body, decode))
+        return await self._changers.run(lambda: self._transport.change("POST", path, body, decode))
 
     async def delete_claim(self, claim: Claim) -> Reply[bool]:
         path = CLAIMS.path(claim.namespace, claim.name)
-        return await self._delete(path, claim.uid, f"deletion of claim {claim.name}")
+        return await self._delete(path, claim.uid)
 
     async def delete_pod(self, pod: PodKey) -> Reply[bool]:
-        return await self._delete(PODS.path(pod.namespace, pod.name), pod.uid, f"deletion of pod {pod.name}")
+        return await self._delete(PODS.path(pod.namespace, pod.name), pod.uid)
 
-    async def _delete(self, path: str, uid: str, what: str) -> Reply[bool]:
+    async def _delete(self, path: str, uid: str) -> Reply[bool]:
         """The answer is the object as it is being deleted, or a Status: either way it was accepted."""
         body = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": uid}}
         decode = _decoder(wire.Object, lambda _: True)
-        return await self._change(f"{what} ({uid})", lambda: self._transport.change("DELETE", path, body, decode))
+        return await self._changers.run(lambda: self._transport.change("DELETE", path, body, decode))
 
     async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[Evicted]:
         options: dict[str, object] = {"preconditions": {"uid": pod.uid}}
@@ -247,8 +242,7 @@ class KubeCluster:
         }
         path = PODS.path(pod.namespace, pod.name) + "/eviction"
         decode = _decoder(wire.Status, lambda status: Evicted(status.message))
-        what = f"eviction of pod {pod.namespace}/{pod.name} ({pod.uid})"
-        return await self._change(what, lambda: self._transport.change("POST", path, body, decode))
+        return await self._changers.run(lambda: self._transport.change("POST", path, body, decode))
 
     async def lease(self, namespace: str, name: str) -> Reply[Lease]:
         return await self._one(LEASES, namespace, name)
@@ -256,14 +250,12 @@ class KubeCluster:
     async def create_lease(self, lease: Lease) -> Reply[Lease]:
         path, decode = LEASES.path(lease.namespace), _decoder(wire.Lease, decoding.lease)
         body = decoding.lease_body(lease)
-        what = f"creation of lease {lease.namespace}/{lease.name}"
-        return await self._change(what, lambda: self._transport.change("POST", path, body, decode))
+        return await self._changers.run(lambda: self._transport.change("POST", path, body, decode))
 
     async def update_lease(self, lease: Lease) -> Reply[Lease]:
         path, decode = LEASES.path(lease.namespace, lease.name), _decoder(wire.Lease, decoding.lease)
         body = decoding.lease_body(lease)
-        what = f"update of lease {lease.namespace}/{lease.name}"
-        return await self._change(what, lambda: self._transport.change("PUT", path, body, decode))
+        return await self._changers.run(lambda: self._transport.change("PUT", path, body, decode))
 
     async def allowed(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
         plural, _, group = resource.partition(".")
@@ -284,14 +276,6 @@ class KubeCluster:
         """The server's version, such as v1.37.2."""
         decode = _decoder(wire.Version, lambda version: version.git_version)
         return await self._read(lambda patience: self._transport.get("/version", decode, patience=patience))
-
-    async def unclaimed(self) -> tuple[tuple[str, Reply[object]], ...]:
-        """Changes whose awaiting task was cancelled, each with its outcome; waits for those still on their way.
-
-        Each is told once.
-        """
-        waiting, self._unclaimed = self._unclaimed, {}
-        return tuple([(what, await future) for future, what in waiting.items()])
 
     def close(self) -> None:
         self._kept.close()
@@ -315,11 +299,11 @@ class KubeCluster:
         return Answer(items, reply.at)
 
     async def _patch_node(
-        self, node: Node, body: object, what: str, kind: str = MERGE_PATCH, *, retry_unauthorized: bool = False
+        self, node: Node, body: object, kind: str = MERGE_PATCH, *, retry_unauthorized: bool = False
     ) -> Reply[Node]:
         path, decode = NODES.path(name=node.name), _decoder(wire.Node, decoding.node)
         send = partial(self._transport.change, "PATCH", path, body, decode, kind, retry_unauthorized=retry_unauthorized)
-        return self._noted(await self._change(what, send))
+        return self._noted(await self._changers.run(send))
 
     def _noted(self, reply: Reply[Node]) -> Reply[Node]:
         if isinstance(reply, Answer):
@@ -337,14 +321,6 @@ class KubeCluster:
             return Unanswered(f"no answer from {self._transport.access.server} within {READ_LIMIT:g} s", at)
         finally:
             patience.end()
-
-    async def _change(self, what: str, call: Callable[[], Reply[T]]) -> Reply[T]:
-        future = self._changers.submit(call)
-        try:
-            return await asyncio.shield(future)
-        except asyncio.CancelledError:
-            self._unclaimed[future] = what
-            raise
 
     def _owner_exists(self, namespace: str, kind: str, api_version: str, name: str, patience: Patience) -> Reply[bool]:
         root = path_of(*(["apis", *api_version.split("/")] if "/" in api_version else ["api", api_version]))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import enum
-from typing import Protocol
 
 from msgspec import Struct
 
@@ -25,11 +24,6 @@ class Kind(enum.StrEnum):
     VOLUMES = "persistentvolumes"
     MEMBERS = "members"
     CONFIG = "configuration"
-
-
-class Identified(Protocol):
-    @property
-    def uid(self) -> str: ...
 
 
 Fact = Node | Pod | StatefulSet | Budget | Claim | Volume

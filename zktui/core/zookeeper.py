@@ -65,13 +65,9 @@ class MemberDetail(Struct, frozen=True):
     """What `mntr` or the AdminServer adds when they are open. None means not told."""
 
     synced_followers: int | None = None
-    learners: int | None = None
-    pending_syncs: int | None = None
-    peer_state: str = ""
     watches: int | None = None
     ephemerals: int | None = None
     data_bytes: int | None = None
-    open_files: int | None = None
     min_session_timeout: int | None = None
     """Milliseconds."""
     quorum_size: int | None = None

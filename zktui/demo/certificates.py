@@ -115,10 +115,6 @@ class Certificate:
             context.load_cert_chain(path)
         return context
 
-    def client_context(self) -> ssl.SSLContext:
-        """A context that trusts this certificate and no other."""
-        return ssl.create_default_context(cadata=self.certificate)
-
 
 class Authority:
     """A certificate authority for mutual TLS. `certificate` is its own certificate, as PEM."""

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from zktui.core import ours
 from zktui.core.kube import PodKey
 from zktui.core.ports import Dialer
-from zktui.core.zookeeper import Stat
 from zktui.ensemble.limiter import make_lasting
 
 if TYPE_CHECKING:
@@ -66,29 +65,10 @@ class Pending(Protocol[T_co]):
 
 
 class RawStat(Protocol):
-    """kazoo's ZnodeStat (its `ephemeralOwner` is the session's id, 0 for none)."""
+    """The fields of kazoo's ZnodeStat that zktui reads."""
 
     czxid: int
-    mzxid: int
-    ctime: int
     mtime: int
-    version: int
-    cversion: int
-    aversion: int
-    ephemeralOwner: int  # noqa: N815 - kazoo's name
-    dataLength: int  # noqa: N815
-    numChildren: int  # noqa: N815
-    pzxid: int
-
-
-class RawId(Protocol):
-    scheme: str
-    id: str
-
-
-class RawAcl(Protocol):
-    perms: int
-    id: RawId
 
 
 class Client(Protocol):
@@ -110,10 +90,6 @@ class Client(Protocol):
 
     def get_async(self, path: str) -> Pending[tuple[bytes, RawStat]]: ...
     def exists_async(self, path: str) -> Pending[RawStat | None]: ...
-    def get_children_async(
-        self, path: str, watch: None = None, include_data: bool = False
-    ) -> Pending[tuple[list[str], RawStat]]: ...
-    def get_acls_async(self, path: str) -> Pending[tuple[list[RawAcl], RawStat]]: ...
     def sync_async(self, path: str) -> Pending[str]: ...
     def create_async(self, path: str, value: bytes, *, ephemeral: bool) -> Pending[str]: ...
     def set_async(self, path: str, value: bytes) -> Pending[RawStat]: ...
@@ -243,19 +219,3 @@ class Session:
             ending = self._ending
         if ending is not None and patience > 0:
             ending.join(patience)
-
-
-def stat_of(raw: RawStat) -> Stat:
-    return Stat(
-        raw.czxid,
-        raw.mzxid,
-        raw.ctime,
-        raw.mtime,
-        raw.version,
-        raw.cversion,
-        raw.aversion,
-        raw.ephemeralOwner,
-        raw.dataLength,
-        raw.numChildren,
-        raw.pzxid,
-    )

@@ -97,32 +97,19 @@ def parse_mntr(text: str) -> Monitor | None:
     if "zk_version" not in found:
         return None
     mode = next((m for m in _MODES if m == found.get("zk_server_state")), Mode.UNKNOWN)
-    learners = found.get("zk_learners", found.get("zk_followers"))  # named followers before ZooKeeper 3.6
     detail = MemberDetail(
         synced_followers=_whole(found.get("zk_synced_followers")),
-        learners=_whole(learners),
-        pending_syncs=_whole(found.get("zk_pending_syncs")),
-        peer_state=found.get("zk_peer_state", ""),
         watches=_whole(found.get("zk_watch_count")),
         ephemerals=_whole(found.get("zk_ephemerals_count")),
         data_bytes=_whole(found.get("zk_approximate_data_size")),
-        open_files=_whole(found.get("zk_open_file_descriptor_count")),
         quorum_size=_whole(found.get("zk_quorum_size")),
         znodes=_whole(found.get("zk_znode_count")),
     )
     return Monitor(mode, parse_version(found["zk_version"]), detail)
 
 
-_OF_ALL = (
-    "peer_state",
-    "znode_count",
-    "watch_count",
-    "ephemerals_count",
-    "approximate_data_size",
-    "open_file_descriptor_count",
-    "quorum_size",
-)
-_OF_LEADERS = ("synced_followers", "learners", "pending_syncs")
+_OF_ALL = ("znode_count", "watch_count", "ephemerals_count", "approximate_data_size", "quorum_size")
+_OF_LEADERS = ("synced_followers",)
 
 
 def told_all(text: str) -> bool:

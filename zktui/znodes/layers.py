@@ -30,7 +30,6 @@ _MARKS = (
     (b"Obj\x01", "avro"),
 )
 """What is named by how it begins, and shown as bytes."""
-_HBASE = re.compile(rb"\xff(.{4})", re.DOTALL)
 
 
 class Peeled(Struct, frozen=True):

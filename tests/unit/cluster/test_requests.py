@@ -11,7 +11,7 @@ from tests.unit.cluster.apiserver import ApiServer, always, cut, in_turn, node, 
 from tests.unit.cluster.conftest import SECURE
 from zktui.cluster.connect import Connection
 from zktui.cluster.taints import taint_patch
-from zktui.cluster.transport import Timeouts
+from zktui.cluster.transport import Timeouts, Transport
 from zktui.core.kube import Budget, Claim, Lease, Node, PodKey, Taint
 from zktui.core.labels import Selector
 from zktui.core.overrides import Override, Rule, Word
@@ -147,26 +147,32 @@ async def test_a_change_never_left_where_nobody_listens(server: ApiServer, open_
     assert "refuses connections" in reply.why
 
 
-async def test_cancelling_does_not_stop_a_change_and_its_outcome_is_kept(server: ApiServer, open_to: Open) -> None:
+async def test_cancelling_does_not_stop_a_change(
+    server: ApiServer, open_to: Open, monkeypatch: pytest.MonkeyPatch
+) -> None:
     arrived, go = asyncio.Event(), asyncio.Event()
     here = asyncio.get_running_loop()
+    replies = asyncio.Queue()
+    change = Transport.change
+
+    def record_change(*args, **kwargs):
+        reply = change(*args, **kwargs)
+        here.call_soon_threadsafe(replies.put_nowait, reply)
+        return reply
 
     async def handler(_: web.Request) -> web.StreamResponse:
         here.call_soon_threadsafe(arrived.set)
         await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(go.wait(), here))
         return web.json_response({"status": "Success"}, status=201)
 
+    monkeypatch.setattr(Transport, "change", record_change)
     server.on("POST", EVICTION, handler)
-    cluster = open_to().cluster
-    task = asyncio.create_task(cluster.evict(POD))
+    task = asyncio.create_task(open_to().cluster.evict(POD))
     await arrived.wait()
     task.cancel()
     assert isinstance((await asyncio.gather(task, return_exceptions=True))[0], asyncio.CancelledError)
     go.set()
-    ((what, reply),) = await cluster.unclaimed()
-    assert "zoo/zk-0" in what
-    assert isinstance(reply, Answer)
-    assert await cluster.unclaimed() == ()
+    assert isinstance(await asyncio.wait_for(replies.get(), DEADLINE), Answer)
 
 
 async def test_a_cordon_has_identity_and_version_as_preconditions(server: ApiServer, open_to: Open) -> None:

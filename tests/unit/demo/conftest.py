@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 from typing import Any
@@ -12,6 +13,7 @@ import aiohttp
 import pytest
 
 from zktui.demo.apiserver.server import ApiServer
+from zktui.demo.certificates import Certificate
 from zktui.demo.node.runtime import ExecProcess, LogOptions
 from zktui.demo.objects.errors import bad_request
 from zktui.demo.objects.store import Store
@@ -157,7 +159,7 @@ async def server(store: Store, runtime: FakeRuntime) -> AsyncIterator[ApiServer]
 @pytest.fixture
 async def http(server: ApiServer) -> AsyncIterator[aiohttp.ClientSession]:
     """A session with the server's token and trust, relative to its address."""
-    connector = aiohttp.TCPConnector(ssl=server.certificate.client_context())
+    connector = aiohttp.TCPConnector(ssl=create_client_context(server.certificate))
     headers = {"Authorization": f"Bearer {server.token}"}
     async with aiohttp.ClientSession(server.url, connector=connector, headers=headers) as session:
         yield session
@@ -179,3 +181,8 @@ def call(http: aiohttp.ClientSession) -> Callable[..., Awaitable[tuple[int, Obje
             return reply.status, await reply.json()
 
     return call
+
+
+def create_client_context(certificate: Certificate) -> ssl.SSLContext:
+    """Create a TLS context that trusts this certificate and no other."""
+    return ssl.create_default_context(cadata=certificate.certificate)

@@ -10,6 +10,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
+from tests.unit.demo.conftest import create_client_context
 from zktui.demo.apiserver.requests import RequestInfo
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.objects.errors import ApiError
@@ -39,7 +40,7 @@ def stateful_set(name: str = "zk") -> Object:
 
 @pytest.mark.parametrize("header", [{}, {"Authorization": "Basic eDp5"}])
 async def test_nobody_may_ask_only_what_is_public(server: ApiServer, header: dict[str, str]) -> None:
-    connector = aiohttp.TCPConnector(ssl=server.certificate.client_context())
+    connector = aiohttp.TCPConnector(ssl=create_client_context(server.certificate))
     async with (
         aiohttp.ClientSession(server.url, connector=connector, headers=header) as session,
         session.get(PODS) as reply,
@@ -52,7 +53,7 @@ async def test_nobody_may_ask_only_what_is_public(server: ApiServer, header: dic
 
 async def test_a_wrong_token(server: ApiServer) -> None:
     header = {"Authorization": "Bearer wrong"}
-    connector = aiohttp.TCPConnector(ssl=server.certificate.client_context())
+    connector = aiohttp.TCPConnector(ssl=create_client_context(server.certificate))
     async with (
         aiohttp.ClientSession(server.url, connector=connector, headers=header) as session,
         session.get(PODS) as reply,

@@ -7,6 +7,7 @@ import ssl
 
 import pytest
 
+from tests.unit.demo.conftest import create_client_context
 from zktui.demo.certificates import Authority, Certificate
 
 
@@ -31,7 +32,7 @@ async def handshake(server: Certificate, client: ssl.SSLContext, host: str) -> N
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
 async def test_a_strict_client_trusts_it(host: str) -> None:
     made = Certificate.self_signed("127.0.0.1")
-    context = made.client_context()
+    context = create_client_context(made)
     context.verify_flags |= ssl.VerifyFlags.VERIFY_X509_STRICT
     await handshake(made, context, host)
 
@@ -39,9 +40,9 @@ async def test_a_strict_client_trusts_it(host: str) -> None:
 async def test_another_name_or_another_certificate_is_refused() -> None:
     made, other = Certificate.self_signed("127.0.0.1"), Certificate.self_signed("127.0.0.1")
     with pytest.raises(ssl.SSLCertVerificationError, match="not valid for"):
-        await handshake(made, made.client_context(), "example.com")
+        await handshake(made, create_client_context(made), "example.com")
     with pytest.raises(ssl.SSLCertVerificationError):
-        await handshake(made, other.client_context(), "127.0.0.1")
+        await handshake(made, create_client_context(other), "127.0.0.1")
 
 
 async def test_clients_and_servers_of_one_authority_know_each_other() -> None:

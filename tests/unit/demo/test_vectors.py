@@ -13,6 +13,7 @@ import aiohttp
 import pytest
 
 from tests.deadline import DEADLINE
+from tests.unit.demo.conftest import create_client_context
 from tests.unit.demo.vector_differences import ALLOWED, left, used
 from tests.vectors import catalogue
 from tests.vectors.compare import differences
@@ -34,10 +35,10 @@ class EmbeddedServer:
 
     def __init__(self, api: ApiServer, store: Store) -> None:
         self._api, self._store = api, store
-        ssl = api.certificate.client_context
+        trust = create_client_context(api.certificate)
         token = {"Authorization": f"Bearer {api.token}"}
-        self.session = aiohttp.ClientSession(api.url, connector=aiohttp.TCPConnector(ssl=ssl()), headers=token)
-        self.nobody = aiohttp.ClientSession(api.url, connector=aiohttp.TCPConnector(ssl=ssl()))
+        self.session = aiohttp.ClientSession(api.url, connector=aiohttp.TCPConnector(ssl=trust), headers=token)
+        self.nobody = aiohttp.ClientSession(api.url, connector=aiohttp.TCPConnector(ssl=trust))
 
     async def close(self) -> None:
         await self.session.close()

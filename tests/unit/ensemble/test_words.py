@@ -91,13 +91,12 @@ def test_other_words_are_unknown_and_say_what_was_said(text: str, why: str) -> N
     assert (status.zxid, status.latency, status.connections) == (None, None, None)
 
 
-@pytest.mark.parametrize(("release", "learners"), [("3.4.14", 3), ("3.5.10", 3), ("3.6.4", 3), ("3.9.4", 3)])
-def test_mntr_of_each_releases_leader(release: str, learners: int) -> None:
+@pytest.mark.parametrize("release", ["3.4.14", "3.5.10", "3.6.4", "3.9.4"])
+def test_mntr_of_each_releases_leader(release: str) -> None:
     monitor = parse_mntr(reply(f"mntr-{release}-leader"))
     assert monitor is not None
     assert (monitor.mode, monitor.version) == (Mode.LEADER, release)
-    assert (monitor.detail.synced_followers, monitor.detail.learners, monitor.detail.pending_syncs) == (2, learners, 0)
-    assert monitor.detail.peer_state == ("leading - broadcast" if release in ("3.6.4", "3.9.4") else "")
+    assert monitor.detail.synced_followers == 2
     assert monitor.detail.data_bytes is not None
 
 
@@ -110,11 +109,9 @@ def test_mntr_with_floats_and_of_a_follower() -> None:
     follower = parse_mntr(reply("mntr-3.9.4-follower"))
     assert follower is not None
     assert follower.detail == MemberDetail(
-        peer_state="following - broadcast",
         watches=0,
         ephemerals=0,
         data_bytes=218,
-        open_files=41,
         quorum_size=3,
         znodes=5,
     )

@@ -25,7 +25,7 @@ from zktui.core.ports.znodes import (
 )
 from zktui.core.zookeeper import Stat
 from zktui.znodes.acls import OPEN
-from zktui.znodes.paths import join, name_of, parent_of, problem
+from zktui.znodes.paths import name_of, parent_of, problem
 
 SESSION = 0x1000_0000_0001
 READ = 1
@@ -218,7 +218,3 @@ class Memory:
         (self.below[path].add if there else self.below[path].remove)(name)
         node = self.nodes[path]
         node.stat = node.stat._replace(children=len(self.below[path]), cversion=node.stat.cversion + 1, pzxid=self.zxid)
-
-
-def children_of(memory: Memory, path: str) -> list[str]:
-    return sorted(join(path, name) for name in memory.below[path])

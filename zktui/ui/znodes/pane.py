@@ -21,7 +21,6 @@ from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece, middle, printable, width
 from zktui.ui.kit.theme import Tone
 from zktui.ui.znodes.browser import Browser
-from zktui.ui.znodes.dataview import DataView
 from zktui.ui.znodes.places import Places
 from zktui.ui.znodes.tree import ZnodeTree
 from zktui.ui.znodes.value import ValuePane
@@ -144,14 +143,6 @@ class ZnodePane(Fed, Horizontal):
 
     def on_resize(self) -> None:
         self._retitle()
-
-    @property
-    def tree_view(self) -> ZnodeTree:
-        return self._tree
-
-    @property
-    def data_view(self) -> DataView:
-        return self._value.data
 
     @property
     def value(self) -> tuple[str, bytes | None]:
