@@ -7,12 +7,13 @@ import json
 import os
 import subprocess
 import sys
+from operator import itemgetter
 from pathlib import Path
 
 import pytest
 
 from zktui.core.documents import as_json
-from zktui.headless.output import say_json, table
+from zktui.headless.output import TextColumn, say_json, table
 from zktui.signs import SCREEN, TEXT
 
 
@@ -41,7 +42,8 @@ def test_on_a_screen_every_sign_keeps_its_width(text: str) -> None:
 def test_columns_are_as_wide_as_what_is_written(monkeypatch: pytest.MonkeyPatch) -> None:
     out = io.TextIOWrapper(io.BytesIO(), encoding="ascii", errors=TEXT)
     monkeypatch.setattr(sys, "stdout", out)
-    shown = table(("A", "B"), [("✓", "x"), ("abc…", "y")]).encode("ascii", TEXT).decode()
+    columns = TextColumn("A", itemgetter(0)), TextColumn("B", itemgetter(1))
+    shown = table([("✓", "x"), ("abc…", "y")], *columns).encode("ascii", TEXT).decode()
     assert shown.splitlines() == ["A        B", "ok       x", "abc...   y"]
 
 

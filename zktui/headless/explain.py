@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zktui.core.text import count, printable
-from zktui.headless.output import table
+from zktui.headless.output import TextColumn, table
 from zktui.headless.plan import no_budget
 from zktui.maintenance.model.run import Gate, NodePlan, Plan, PlanAct, PlannedMember, PlanStep, PodVerdict, Standing
 
@@ -75,12 +75,15 @@ def _other(other: PodVerdict) -> str:
 
 
 def _steps(steps: tuple[PlanStep, ...], budgetless: str) -> str:
-    header = ("#", "NODE", "STEP", "POD", "BUDGET ALLOWS", "VOTERS THAT SERVE")
-    rows = [
-        (str(number), step.node, ACTS[step.act], step.pod, _allowed(step, budgetless), step.standing)
-        for number, step in enumerate(steps, 1)
-    ]
-    return table(header, rows, frozenset({0}))
+    return table(
+        range(len(steps)),
+        TextColumn("#", lambda index: str(index + 1), align_right=True),
+        TextColumn("NODE", lambda index: steps[index].node),
+        TextColumn("STEP", lambda index: ACTS[steps[index].act]),
+        TextColumn("POD", lambda index: steps[index].pod),
+        TextColumn("BUDGET ALLOWS", lambda index: _allowed(steps[index], budgetless)),
+        TextColumn("VOTERS THAT SERVE", lambda index: steps[index].standing),
+    )
 
 
 def _allowed(step: PlanStep, budgetless: str) -> str:

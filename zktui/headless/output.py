@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+from msgspec import Struct
 
 from zktui import streams
 from zktui.core.documents import as_json
@@ -13,16 +15,28 @@ if TYPE_CHECKING:
     from zktui.maintenance.model.run import JsonValue
 
 
-def table(header: Sequence[str], rows: Sequence[Sequence[str]], right: frozenset[int] = frozenset()) -> str:
-    """Columns as kubectl prints them: three spaces between, as wide as their widest cell. `right` are aligned right."""
-    cells = [[printable(cell) for cell in row] for row in (header, *rows)]
-    widths = [max(streams.width(row[column]) for row in cells) for column in range(len(header))]
+T = TypeVar("T")
+
+
+class TextColumn(Struct, Generic[T], frozen=True):
+    """A column of a printed table, with the function that formats its cell for one item."""
+
+    title: str
+    format_cell: Callable[[T], str]
+    align_right: bool = False
+
+
+def table(items: Iterable[T], *columns: TextColumn[T]) -> str:
+    """Format a row for each item as kubectl does: columns as wide as their widest cell, three spaces apart."""
+    rows = [[printable(column.title) for column in columns]]
+    rows += [[printable(column.format_cell(item)) for column in columns] for item in items]
+    widths = [max(map(streams.width, cells)) for cells in zip(*rows, strict=True)]
     lines: list[str] = []
-    for row in cells:
+    for row in rows:
         parts: list[str] = []
-        for column, cell in enumerate(row):
-            pad = " " * (widths[column] - streams.width(cell))
-            parts.append(pad + cell if column in right else cell + pad)
+        for column, width, cell in zip(columns, widths, row, strict=True):
+            pad = " " * (width - streams.width(cell))
+            parts.append(pad + cell if column.align_right else cell + pad)
         lines.append("   ".join(parts).rstrip())
     return "\n".join(lines)
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from zktui.core.kube import PodKey
 from zktui.core.text import count, printable
-from zktui.headless.output import table
+from zktui.headless.output import TextColumn, table
 from zktui.maintenance.model.run import (
     Finding,
     Gate,
@@ -77,9 +77,7 @@ def _node(number: int, node: NodePlan, budgetless: str, name: Callable[[PodKey],
     cordoned = "   cordoned by someone else: it stays so" if node.was_cordoned else ""
     lines = [f"{number}. {printable(node.name)}{cordoned}"]
     if node.members:
-        header = ("MEMBER", "ROLE", "BUDGET ALLOWS", "CLIENTS", "LANDS ON")
-        rows = [(name(member.pod), *_member(member, budgetless)) for member in node.members]
-        lines += ["   " + line for line in table(header, rows, frozenset({2, 3})).splitlines()]
+        lines += ["   " + line for line in _format_members(node.members, budgetless, name).splitlines()]
     else:
         none = "no member of the ensemble runs here"
         lines.append(f"   {none if node.pods_known else 'whether a member runs here is not known'}")
@@ -96,13 +94,25 @@ def _node(number: int, node: NodePlan, budgetless: str, name: Callable[[PodKey],
     return lines
 
 
-def _member(member: PlannedMember, budgetless: str) -> tuple[str, ...]:
-    landing = ", ".join(member.landing.nodes)
+def _format_members(members: Sequence[PlannedMember], budgetless: str, name: Callable[[PodKey], str]) -> str:
+    return table(
+        members,
+        TextColumn("MEMBER", lambda member: name(member.pod)),
+        TextColumn("ROLE", lambda member: member.mode.value),
+        TextColumn("BUDGET ALLOWS", lambda member: _format_count(member.allowed_before, budgetless), align_right=True),
+        TextColumn("CLIENTS", lambda member: _format_count(member.connections, "?"), align_right=True),
+        TextColumn("LANDS ON", _format_placement),
+    )
+
+
+def _format_count(number: int | None, missing: str) -> str:
+    return missing if number is None else str(number)
+
+
+def _format_placement(member: PlannedMember) -> str:
     if member.landing.waits:
-        landing = "nowhere: it waits for the uncordon" if member.landing.known else "not known"
-    allowed = budgetless if member.allowed_before is None else str(member.allowed_before)
-    clients = "?" if member.connections is None else str(member.connections)
-    return (member.mode.value, allowed, clients, landing)
+        return "nowhere: it waits for the uncordon" if member.landing.known else "not known"
+    return ", ".join(member.landing.nodes)
 
 
 def _finding(finding: Finding, indent: str, subject: str = "") -> str:

@@ -8,11 +8,11 @@ from typing import Literal
 from msgspec import Struct
 
 from zktui import streams
-from zktui.core.ports import Probe, ProbeGap, ProbeSummary
+from zktui.core.ports import Probe, ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.text import clock, count, format_age, printable
 from zktui.errors import EXIT_BLOCKED, EXIT_DONE, Blocked, UsageError, ZktuiError
 from zktui.headless.console import interrupts
-from zktui.headless.output import say, say_json, table
+from zktui.headless.output import TextColumn, say, say_json, table
 from zktui.headless.status import nothing_found, settle
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.gaps import list_open_gaps
@@ -166,15 +166,18 @@ def _conclude(felt: ProbeSummary, request: ProbeRequest) -> None:
         ]
         say_json({"kind": "result", **_figures(felt), "sessions": rows})
         return
-    header = ["SESSION", "THROUGH", "OPERATIONS", "FAILED", "LONGEST GAP", "EXPIRED"]
-    cells = [
-        [s.home, s.through or "none", str(s.operations), str(s.failures), f"{s.longest_gap:.1f} s", str(s.expired)]
-        for s in sessions
+    columns: list[TextColumn[ProbeSession]] = [
+        TextColumn("SESSION", lambda session: session.home),
+        TextColumn("THROUGH", lambda session: session.through or "none"),
+        TextColumn("OPERATIONS", lambda session: str(session.operations), align_right=True),
+        TextColumn("FAILED", lambda session: str(session.failures), align_right=True),
+        TextColumn("LONGEST GAP", lambda session: f"{session.longest_gap:.1f} s", align_right=True),
+        TextColumn("EXPIRED", lambda session: str(session.expired), align_right=True),
     ]
     if request.writes:
-        header += ["WRITES", "LOST"]
-        cells = [[*row, s.refused or str(s.writes), str(s.lost_writes)] for row, s in zip(cells, sessions, strict=True)]
+        columns.append(TextColumn("WRITES", lambda session: session.refused or str(session.writes)))
+        columns.append(TextColumn("LOST", lambda session: str(session.lost_writes)))
     for gap in list_open_gaps(felt):
         say(gap_line(gap))
     say("")
-    say(table(header, cells, right=frozenset({2, 3, 4, 5})))
+    say(table(sessions, *columns))

@@ -13,7 +13,7 @@ from zktui.core.text import count, printable
 from zktui.core.zookeeper import Ensemble
 from zktui.errors import EXIT_BLOCKED, EXIT_DONE, EXIT_FAILED, EXIT_INTERRUPTED, Blocked
 from zktui.headless.console import interrupts
-from zktui.headless.output import say, say_json, table, warn
+from zktui.headless.output import TextColumn, say, say_json, table, warn
 from zktui.headless.workload import (
     Changing,
     check_findings,
@@ -171,18 +171,18 @@ def history_text(revisions: Sequence[Revision], reading: Snapshot) -> str:
     """The revisions, newest last, with what changed from each to the next beneath it."""
     if not revisions:
         return "There is no revision."
-    head = ("REVISION", "NAME", "CREATED", "MEMBERS", "CHANGE-CAUSE")
-    rows = [
-        (
-            str(one.number),
-            one.name,
-            one.created,
-            ", ".join(m.pod.name for m in reading.members if m.pod.revision == one.name) or "-",
-            one.cause or "<none>",
-        )
-        for one in revisions
-    ]
-    first, *lines = table(head, rows, frozenset({0})).splitlines()
+
+    def list_members(revision: Revision) -> str:
+        return ", ".join(member.pod.name for member in reading.members if member.pod.revision == revision.name) or "-"
+
+    first, *lines = table(
+        revisions,
+        TextColumn("REVISION", lambda revision: str(revision.number), align_right=True),
+        TextColumn("NAME", lambda revision: revision.name),
+        TextColumn("CREATED", lambda revision: revision.created),
+        TextColumn("MEMBERS", list_members),
+        TextColumn("CHANGE-CAUSE", lambda revision: revision.cause or "<none>"),
+    ).splitlines()
     told = zip(lines, revisions, strict=True)
     return "\n".join([first, *(part for line, one in told for part in (line, *_indented(_changes(one))))])
 

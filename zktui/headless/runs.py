@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Literal
 
@@ -11,12 +11,13 @@ from msgspec import Struct
 from zktui.core.documents import texts
 from zktui.core.text import format_age, format_datetime, printable
 from zktui.errors import EXIT_DONE, EXIT_FAILED, UsageError
-from zktui.headless.output import say, say_json, table, warn
+from zktui.headless.output import TextColumn, say, say_json, table, warn
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.record.places import place_in
 from zktui.maintenance.report.as_json import to_document, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.runs import PastRun, find_runs, list_runs
+from zktui.maintenance.report.summary import Report
 
 Output = Literal["text", "json", "jsonl"]
 
@@ -51,29 +52,36 @@ def _list(found: Sequence[PastRun], folder: Path, output: Output) -> int:
     elif not found:
         say(f"No run has been made from here: {folder / 'runs'} has none.")
     else:
-        header = ("RUN", "BEGAN", "TOOK", "STATUS", "MOVED", "ELECTIONS", "CORDONED", "NODES", "CONTEXT")
-        say(table(header, [_cells(run) for run in found], right=frozenset({2, 4, 5})))
+        say(_format_runs(found))
     for run in found:
         if run.problem:
             warn(f"{printable(run.id)}: {printable(run.problem)}")
     return EXIT_DONE
 
 
-def _cells(run: PastRun) -> tuple[str, ...]:
-    told = run.report
-    if told is None:
-        return (run.id, "", "", run.status, "", "", "", "", "")
-    return (
-        run.id,
-        format_datetime(told.began),
-        format_age(told.ended - told.began),
-        run.status,
-        str(len(told.evicted)),
-        str(len(told.elections)),
-        ",".join(told.cordoned) or "none",
-        ",".join(texts(told.plan, "nodes")),
-        place.context if (place := place_in(told.plan)) is not None else "?",
+def _format_runs(past_runs: Sequence[PastRun]) -> str:
+    return table(
+        past_runs,
+        TextColumn("RUN", lambda run: run.id),
+        TextColumn("BEGAN", _require_report(lambda report: format_datetime(report.began))),
+        TextColumn("TOOK", _require_report(lambda report: format_age(report.ended - report.began)), align_right=True),
+        TextColumn("STATUS", lambda run: run.status),
+        TextColumn("MOVED", _require_report(lambda report: str(len(report.evicted))), align_right=True),
+        TextColumn("ELECTIONS", _require_report(lambda report: str(len(report.elections))), align_right=True),
+        TextColumn("CORDONED", _require_report(lambda report: ",".join(report.cordoned) or "none")),
+        TextColumn("NODES", _require_report(lambda report: ",".join(texts(report.plan, "nodes")))),
+        TextColumn("CONTEXT", _require_report(_format_context)),
     )
+
+
+def _require_report(format_cell: Callable[[Report], str]) -> Callable[[PastRun], str]:
+    """Wrap `format_cell` so that a run whose report cannot be read has an empty cell."""
+    return lambda run: "" if run.report is None else format_cell(run.report)
+
+
+def _format_context(report: Report) -> str:
+    place = place_in(report.plan)
+    return "?" if place is None else place.context
 
 
 def _row(run: PastRun) -> dict[str, JsonValue]:

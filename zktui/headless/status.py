@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -25,7 +25,7 @@ from zktui.errors import (
     ZktuiError,
 )
 from zktui.headless.causes import add_causes
-from zktui.headless.output import say, say_json, table, warn
+from zktui.headless.output import TextColumn, say, say_json, table, warn
 from zktui.maintenance.model.unread import never_listed
 from zktui.session import Session
 
@@ -315,14 +315,9 @@ def _text(view: View, session: Session) -> str:
 
 
 def _ensemble_text(view: EnsembleView, whole: View) -> str:
-    nodes = {node.name: node for node in whole.nodes}
     lines = [f"{printable(view.ensemble.namespace)}/{printable(view.ensemble.name)}   {_format_headline(view)}"]
-    header = ("MEMBER", "ROLE", "ID", "NODE", "READY", "ZXID", "LAG", "CONNS", "RST", "AGE")
-    rows = [_member_row(m, nodes, whole.wall) for m in view.members]
     pods, budgets = never_listed(whole, Kind.PODS), never_listed(whole, Kind.BUDGETS)
-    lines.append(
-        table(header, rows, frozenset({2, 6, 7, 8})) if pods is None else "? which members it has is not known"
-    )
+    lines.append(_format_members(view.members, whole) if pods is None else "? which members it has is not known")
     if refused := next((member.report.error for member in view.members if _refused(member)), ""):
         lines.append(f"? who serves is not known: {printable(refused)}")
     if warning := describe_separate_data(view.members):
@@ -380,20 +375,28 @@ def notes(members: Sequence[Member]) -> list[str]:
     ]
 
 
-def _member_row(member: Member, nodes: Mapping[str, Node], wall: float) -> tuple[str, ...]:
-    pod, report = member.pod, member.report
-    node = nodes.get(pod.node)
-    return (
-        pod.name,
-        report.mode.value,
-        _or_dash(member.myid),
-        (pod.node or "-") + (" (cordoned)" if node is not None and node.unschedulable else ""),
-        "yes" if pod.ready else pod.status,
-        _or_dash(report.zxid),
-        _or_dash(member.lag),
-        _or_dash(report.connections),
-        str(pod.restarts),
-        "-" if pod.created_at is None else format_age(wall - pod.created_at),
+def _format_members(members: Sequence[Member], view: View) -> str:
+    nodes = {node.name: node for node in view.nodes}
+
+    def format_node(member: Member) -> str:
+        node = nodes.get(member.pod.node)
+        return (member.pod.node or "-") + (" (cordoned)" if node is not None and node.unschedulable else "")
+
+    def format_pod_age(member: Member) -> str:
+        return "-" if member.pod.created_at is None else format_age(view.wall - member.pod.created_at)
+
+    return table(
+        members,
+        TextColumn("MEMBER", lambda member: member.pod.name),
+        TextColumn("ROLE", lambda member: member.report.mode.value),
+        TextColumn("ID", lambda member: _or_dash(member.myid), align_right=True),
+        TextColumn("NODE", format_node),
+        TextColumn("READY", lambda member: "yes" if member.pod.ready else member.pod.status),
+        TextColumn("ZXID", lambda member: _or_dash(member.report.zxid)),
+        TextColumn("LAG", lambda member: _or_dash(member.lag), align_right=True),
+        TextColumn("CONNS", lambda member: _or_dash(member.report.connections), align_right=True),
+        TextColumn("RST", lambda member: str(member.pod.restarts), align_right=True),
+        TextColumn("AGE", format_pod_age),
     )
 
 

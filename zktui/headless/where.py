@@ -9,7 +9,7 @@ from zktui.core import shell
 from zktui.core.kube import Node
 from zktui.core.text import format_age, format_datetime, printable
 from zktui.drills.undo import BY_HAND, Undo
-from zktui.headless.output import say, say_json, table
+from zktui.headless.output import TextColumn, say, say_json, table
 from zktui.headless.overview import Overview, overview
 from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, RunStatus, Unfinished
 from zktui.maintenance.model.unread import Unread
@@ -41,11 +41,23 @@ def text(found: Overview, wall: float) -> str:
     if found.unread:
         blocks.append(not_read(found.unread))
     if found.cordoned:
-        rows = [(node.name, _by(node, found)) for node in found.cordoned]
-        blocks.append(table(("CORDONED", "BY"), rows))
+        blocks.append(
+            table(
+                found.cordoned,
+                TextColumn("CORDONED", lambda node: node.name),
+                TextColumn("BY", lambda node: _by(node, found)),
+            )
+        )
     if found.out_of_service:
-        rows = [(each.node, each.by, "yes" if each.back else "no", each.by_hand) for each in found.out_of_service]
-        blocks.append(table(("OUT OF SERVICE", "BY", "READY AGAIN", "TO PUT IT BACK"), rows))
+        blocks.append(
+            table(
+                found.out_of_service,
+                TextColumn("OUT OF SERVICE", lambda outage: outage.node),
+                TextColumn("BY", lambda outage: outage.by),
+                TextColumn("READY AGAIN", lambda outage: "yes" if outage.back else "no"),
+                TextColumn("TO PUT IT BACK", lambda outage: outage.by_hand),
+            )
+        )
     return "\n\n".join(blocks)
 
 
@@ -122,8 +134,13 @@ def describe(run: Unfinished, wall: float) -> str:
     if run.message:
         lines.append(f"  it said: {printable(run.message)}")
     if run.nodes:
-        rows = [(n.name, n.step.value, "by this run" if n.name in run.cordoned else "") for n in run.nodes]
-        lines += ["", *(f"  {line}" for line in table(("NODE", "STEP", "CORDONED"), rows).splitlines())]
+        listing = table(
+            run.nodes,
+            TextColumn("NODE", lambda node: node.name),
+            TextColumn("STEP", lambda node: node.step.value),
+            TextColumn("CORDONED", lambda node: "by this run" if node.name in run.cordoned else ""),
+        )
+        lines += ["", *(f"  {line}" for line in listing.splitlines())]
     if run.away:
         lines += ["", f"  Not known to be back: {printable(', '.join(run.away))}"]
     lines += ["", *(f"  {line}" for line in what_to_do(run))]

@@ -8,7 +8,7 @@ from functools import partial
 from zktui.core.ports.znodes import Acl, Link
 from zktui.core.text import clock, count
 from zktui.errors import EXIT_DONE, Blocked, UsageError
-from zktui.headless.output import table, warn
+from zktui.headless.output import TextColumn, table, warn
 from zktui.headless.znode import Desk
 from zktui.headless.znode_edit import Confirmation, Document, Presentation, deletion_fields, outcome_document, run_edit
 from zktui.znodes.acls import format_acl
@@ -146,7 +146,13 @@ def list_changes(desk: Desk, backup_id: str = "") -> int:
             fields = {"id": backup.id, "ensemble": backup.place, "undone": backup.undone}
             desk.out.document({**fields, "change": backup.description})
     elif backups:
-        rows = [[backup.id, backup.place, "undone" * backup.undone, backup.description] for backup in backups]
-        for line in table(("ID", "ENSEMBLE", "", "CHANGE"), rows).split("\n"):
+        listing = table(
+            backups,
+            TextColumn("ID", lambda backup: backup.id),
+            TextColumn("ENSEMBLE", lambda backup: backup.place),
+            TextColumn("", lambda backup: "undone" * backup.undone),
+            TextColumn("CHANGE", lambda backup: backup.description),
+        )
+        for line in listing.split("\n"):
             desk.out.line(line)
     return EXIT_DONE

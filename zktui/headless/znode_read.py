@@ -17,7 +17,7 @@ from zktui.core.ports.znodes import Happening, Link, LinkLost, ZnodeError
 from zktui.core.text import clock, count, printable
 from zktui.core.zookeeper import Stat
 from zktui.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN
-from zktui.headless.output import table, warn
+from zktui.headless.output import TextColumn, table, warn
 from zktui.headless.znode import Desk
 from zktui.headless.znode_print import document, moment, stat_document
 from zktui.znodes.acls import format_entry
@@ -171,9 +171,16 @@ def du(desk: Desk, path: str, *, depth: int = 1, top: int = 20) -> int:
     seen = itertools.count()
     counted = (subtree for subtree, _ in zip(usages, seen, strict=False))
     whole, *heaviest = heapq.nsmallest(top + 1, counted, key=lambda u: (-u.size, -u.znodes, u.path))
-    rows = [[f"{u.size:,}", f"{u.znodes:,}", f"{u.ephemerals:,}", u.path] for u in (*heaviest, whole)]
+    rows = (*heaviest, whole)
+    listing = table(
+        rows,
+        TextColumn("BYTES", lambda subtree: f"{subtree.size:,}", align_right=True),
+        TextColumn("ZNODES", lambda subtree: f"{subtree.znodes:,}", align_right=True),
+        TextColumn("EPHEMERAL", lambda subtree: f"{subtree.ephemerals:,}", align_right=True),
+        TextColumn("PATH", lambda subtree: subtree.path),
+    )
     desk.quiet()
-    for line in table(("BYTES", "ZNODES", "EPHEMERAL", "PATH"), rows, right=frozenset({0, 1, 2})).split("\n"):
+    for line in listing.split("\n"):
         desk.out.line(line)
     if omitted := next(seen) - len(rows):
         warn(f"{count(omitted, 'smaller subtree')} left out; --top shows more.")

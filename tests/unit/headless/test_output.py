@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import argparse
+from operator import itemgetter
 
 import pytest
 
@@ -10,7 +11,7 @@ from zktui.core.kube import PodKey
 from zktui.core.text import count, format_age, printable
 from zktui.flags import as_kubectl, parser
 from zktui.headless.maintain import exit_code, go_or_no_go, line
-from zktui.headless.output import table
+from zktui.headless.output import TextColumn, table
 from zktui.headless.plan import document, text
 from zktui.maintenance.model.run import (
     Event,
@@ -107,12 +108,17 @@ def test_maintain_needs_nodes_in_one_way_or_another(capsys: pytest.CaptureFixtur
 
 
 def test_columns_are_as_wide_as_what_is_in_them() -> None:
-    shown = table(("NAME", "N"), [("zk-0", "1"), ("zookeeper-10", "200")], frozenset({1}))
+    shown = table(
+        [("zk-0", "1"), ("zookeeper-10", "200")],
+        TextColumn("NAME", itemgetter(0)),
+        TextColumn("N", itemgetter(1), align_right=True),
+    )
     assert shown == "NAME             N\nzk-0             1\nzookeeper-10   200"
 
 
 def test_wide_characters_take_two_columns() -> None:
-    assert table(("A", "B"), [("日本", "x"), ("abc", "y")]) == "A      B\n日本   x\nabc    y"
+    columns = TextColumn("A", itemgetter(0)), TextColumn("B", itemgetter(1))
+    assert table([("日本", "x"), ("abc", "y")], *columns) == "A      B\n日本   x\nabc    y"
 
 
 @pytest.mark.parametrize(
@@ -121,7 +127,7 @@ def test_wide_characters_take_two_columns() -> None:
 )
 def test_nothing_from_outside_is_obeyed(raw: str, shown: str) -> None:
     assert printable(raw) == shown
-    assert table(("A",), [(raw,)]).splitlines()[1] == shown
+    assert table([raw], TextColumn("A", str)).splitlines()[1] == shown
 
 
 @pytest.mark.parametrize(

@@ -82,7 +82,7 @@ class ChecksPane(Fed, Horizontal):
         self._found: dict[EnsembleKey, words.Findings] = {}
         self._now_looking: Running | None = None
         self._passed = True
-        self._grid = ChecksGrid(words.COLUMNS, empty="Everything that was checked passes: p shows it.")
+        self._grid = ChecksGrid(words.TABLE.columns, empty="Everything that was checked passes: p shows it.")
         self._page = Page()
         self._state = Lines(id="check-state")
         self._list = ListPane(self._grid, self._state)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -11,16 +12,30 @@ from zktui.core import shell
 from zktui.core.text import count, format_age
 from zktui.ui.kit import grid
 from zktui.ui.kit.columns import Column
-from zktui.ui.kit.grid import Cell, cell
+from zktui.ui.kit.grid import Cell, TableLayout, cell
 from zktui.ui.kit.page import Row, row
 from zktui.ui.kit.text import Piece, fit, printable, width
 from zktui.ui.kit.theme import Tone
 
-COLUMNS = (
-    Column("RESULT", 9),
-    Column("CHECK", 24, 64),
-    Column("AGE", 4, 6, "right"),
-    Column("CODE", 10, 30, priority=1),
+
+class _Entry(NamedTuple):
+    """One line of the table: a chapter's heading, a check or a skipped check."""
+
+    result: Piece
+    title: Cell
+    code: str
+    age: float | None = None
+
+
+def _build_age_cell(entry: _Entry) -> Cell:
+    return cell("") if entry.age is None else cell(format_age(entry.age), Tone.DIM, entry.age)
+
+
+TABLE = TableLayout[_Entry](
+    (Column("RESULT", 9), lambda entry: Cell((entry.result,))),
+    (Column("CHECK", 24, 64), lambda entry: entry.title),
+    (Column("AGE", 4, 6, "right"), _build_age_cell),
+    (Column("CODE", 10, 30, priority=1), lambda entry: cell(entry.code, Tone.DIM)),
 )
 SIGNS = {
     Result.PASS: ("✓", Tone.SAFE),
@@ -109,25 +124,24 @@ def list_rows(findings: Findings, now: float, *, passed: bool = True) -> list[gr
 
 
 def _heading(chapter: Chapter, looked: Looked | None, now: float) -> grid.Row:
-    name = cell(f"{int(chapter)} {chapter.title}", Tone.STRONG, float(chapter))
-    code = cell(_name(chapter), Tone.DIM)
     if looked is None:
-        return grid.Row(heading_uid(chapter), (cell("· not run", Tone.DIM), name, cell(""), code))
-    if looked.result is None:
-        words = "– skipped" if looked.skipped else "– none"
-        return grid.Row(heading_uid(chapter), (cell(words, Tone.DIM), name, cell(""), code))
-    age = cell(format_age(now - looked.at), Tone.DIM, now - looked.at)
-    return grid.Row(heading_uid(chapter), (Cell((sign(looked.result),)), name, age, code))
+        result, age = Piece("· not run", Tone.DIM), None
+    elif looked.result is None:
+        result, age = Piece("– skipped" if looked.skipped else "– none", Tone.DIM), None
+    else:
+        result, age = sign(looked.result), now - looked.at
+    title = cell(f"{int(chapter)} {chapter.title}", Tone.STRONG, float(chapter))
+    return TABLE.build_row(heading_uid(chapter), _Entry(result, title, _name(chapter), age))
 
 
 def _line(check: Check) -> grid.Row:
     title = Cell((Piece("  "), Piece(check.title)))
-    return grid.Row(check.code, (Cell((sign(check.result),)), title, cell(""), cell(check.code, Tone.DIM)))
+    return TABLE.build_row(check.code, _Entry(sign(check.result), title, check.code))
 
 
 def _skipped_line(item: Skipped) -> grid.Row:
     title = Cell((Piece("  "), Piece(item.title, Tone.DIM)))
-    return grid.Row(item.code, (cell(_left(item), Tone.DIM), title, cell(""), cell(item.code, Tone.DIM)))
+    return TABLE.build_row(item.code, _Entry(Piece(_left(item), Tone.DIM), title, item.code))
 
 
 def _left(item: Skipped) -> str:

@@ -15,34 +15,31 @@ from zktui.ui.ensemble.budget import lose_piece, unread
 from zktui.ui.ensemble.healths import rank
 from zktui.ui.kit.columns import Column
 from zktui.ui.kit.fed import Fed
-from zktui.ui.kit.grid import Cell, Grid, Row, cell
+from zktui.ui.kit.grid import Cell, Grid, TableLayout, cell
 from zktui.ui.kit.keybar import KeyBar
 from zktui.ui.kit.painting import Painter
 from zktui.ui.kit.pane import GridPane
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
 
-COLUMNS = (
-    Column("NAMESPACE", 9, 24),
-    Column("ENSEMBLE", 8, 30),
-    Column("MEMBERS", 7, align="right"),
-    Column("BUDGET", 8, 26, priority=1),
-    Column("QUORUM", 20, 44, priority=2),
+
+def _build_members_cell(ensemble: EnsembleView, _view: View) -> Cell:
+    return cell(str(len(ensemble.members)), rank=len(ensemble.members))
+
+
+def _build_budget_cell(ensemble: EnsembleView, view: View) -> Cell:
+    if ensemble.budgets:
+        return cell(", ".join(f"{budget.name} allows {budget.allowed}" for budget in ensemble.budgets))
+    return cell("? not known") if unread(view) else cell("⚠ none", Tone.BLOCKED)
+
+
+TABLE = TableLayout[EnsembleView, View](
+    (Column("NAMESPACE", 9, 24), lambda ensemble, _: cell(ensemble.ensemble.namespace)),
+    (Column("ENSEMBLE", 8, 30), lambda ensemble, _: cell(ensemble.ensemble.name, Tone.STRONG)),
+    (Column("MEMBERS", 7, align="right"), _build_members_cell),
+    (Column("BUDGET", 8, 26, priority=1), _build_budget_cell),
+    (Column("QUORUM", 20, 44, priority=2), lambda ensemble, _: Cell((lose_piece(ensemble.quorum),))),
 )
-
-
-def ensemble_row(ensemble: EnsembleView, view: View) -> Row:
-    budgets = ", ".join(f"{budget.name} allows {budget.allowed}" for budget in ensemble.budgets)
-    return Row(
-        ensemble.key.uid,
-        (
-            cell(ensemble.ensemble.namespace),
-            cell(ensemble.ensemble.name, Tone.STRONG),
-            cell(str(len(ensemble.members)), rank=len(ensemble.members)),
-            cell(budgets) if budgets else cell("? not known") if unread(view) else cell("⚠ none", Tone.BLOCKED),
-            Cell((lose_piece(ensemble.quorum),)),
-        ),
-    )
 
 
 def _first(view: View, current: EnsembleKey | None) -> EnsembleKey | None:
@@ -71,7 +68,7 @@ class EnsemblesScreen(Fed, ModalScreen[EnsembleKey | None]):
         self._painter = painter
         self._current = current
         self._keys: dict[str, EnsembleKey] = {}
-        self._grid = Grid(COLUMNS, empty="No ensemble is known.")
+        self._grid = Grid(TABLE.columns, empty="No ensemble is known.")
 
     def compose(self) -> ComposeResult:
         pane = GridPane(self._grid)
@@ -88,7 +85,7 @@ class EnsemblesScreen(Fed, ModalScreen[EnsembleKey | None]):
     def _paint(self, view: View) -> None:
         self._keys = {ensemble.key.uid: ensemble.key for ensemble in view.ensembles}
         worst_first = sorted(view.ensembles, key=lambda each: rank(each.quorum))
-        self._grid.set_rows([ensemble_row(ensemble, view) for ensemble in worst_first])
+        self._grid.set_rows([TABLE.build_row(ensemble.key.uid, ensemble, view) for ensemble in worst_first])
 
     def action_choose(self) -> None:
         self._grid.action_choose()

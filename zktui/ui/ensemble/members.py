@@ -13,25 +13,12 @@ from zktui.core.view import EnsembleView, SourceState, View
 from zktui.core.zookeeper import Member, MemberReport, Mode
 from zktui.ui.ensemble.budget import BudgetLines
 from zktui.ui.kit.columns import Column
-from zktui.ui.kit.grid import Cell, Grid, Row, cell
+from zktui.ui.kit.grid import Cell, Grid, TableLayout, cell
 from zktui.ui.kit.oneline import Line, Lines, Part
 from zktui.ui.kit.pane import GridPane
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
 
-COLUMNS = (
-    Column("MEMBER", 6, 24),
-    Column("ROLE", 10, 12),
-    Column("NODE", 6, 20),
-    Column("READY", 15, 22),
-    Column("ZXID", 10, 17, "right", priority=2),
-    Column("LAG", 3, 9, "right", priority=1),
-    Column("CONNS", 5, 7, "right", priority=3),
-    Column("LAT", 4, 7, "right", priority=4),
-    Column("RST", 3, 5, "right", priority=5),
-    Column("AGE", 4, 7, "right", priority=6),
-    Column("ID", 2, 4, "right", priority=7),
-)
 MARKS = {
     Mode.LEADER: ("★", Tone.LEADER),
     Mode.FOLLOWER: ("●", Tone.SAFE),
@@ -58,38 +45,19 @@ def stands(report: MemberReport, now: float) -> bool:
     return report.mode in (Mode.SILENT, Mode.UNKNOWN) or report.fresh(now)
 
 
-def member_row(member: Member, view: View) -> Row:
-    """One member as the table shows it, judged at the view's time."""
-    pod, report = member.pod, member.report
-    told = Tone.PLAIN if stands(report, view.at) else Tone.STALE
-    gone = is_stale(view, Kind.PODS)
-    seen = Tone.STALE if gone else Tone.PLAIN
-    lag = NOT_TOLD if member.lag is None or member.role is Mode.LEADER else str(member.lag)
-    latency = f"{report.latency[1]:.1f}" if report.latency else NOT_TOLD
-    age = view.wall - pod.created_at if pod.created_at is not None else None
-    return Row(
-        pod.uid,
-        (
-            cell(pod.name, Tone.STALE if gone or pod.terminating else Tone.STRONG),
-            Cell((role_piece(member, view.at),)),
-            cell(pod.node or NOT_TOLD, seen),
-            ready_cell(member, gone),
-            cell(str(report.zxid) if report.zxid is not None else NOT_TOLD, told, report.zxid),
-            cell(lag, Tone.WAITING if member.lag else told, member.lag),
-            cell(number(report.connections), told, report.connections),
-            cell(latency, told, report.latency[1] if report.latency else None),
-            cell(str(pod.restarts), Tone.WAITING if pod.restarts else Tone.DIM, pod.restarts),
-            # Ranked by what does not change by itself: a row that differs is painted again.
-            cell(format_age(age) if age is not None else NOT_TOLD, Tone.DIM, -(pod.created_at or 0)),
-            cell(number(member.myid), Tone.DIM, member.myid),
-        ),
-    )
+def _build_name_cell(member: Member, view: View) -> Cell:
+    outdated = is_stale(view, Kind.PODS) or member.pod.terminating
+    return cell(member.pod.name, Tone.STALE if outdated else Tone.STRONG)
 
 
-def ready_cell(member: Member, gone: bool) -> Cell:
+def _build_node_cell(member: Member, view: View) -> Cell:
+    return cell(member.pod.node or NOT_TOLD, Tone.STALE if is_stale(view, Kind.PODS) else Tone.PLAIN)
+
+
+def _build_ready_cell(member: Member, view: View) -> Cell:
     pod = member.pod
     total = max(1, len(pod.spec.containers))
-    tone = Tone.STALE if gone else Tone.PLAIN if pod.ready else Tone.WAITING
+    tone = Tone.STALE if is_stale(view, Kind.PODS) else Tone.PLAIN if pod.ready else Tone.WAITING
     pieces = [Piece(f"{pod.containers_ready}/{total}", tone)]
     if pod.status != "Running":
         pieces.append(Piece(f" {pod.status}", Tone.WAITING))
@@ -98,8 +66,55 @@ def ready_cell(member: Member, gone: bool) -> Cell:
     return Cell(tuple(pieces))
 
 
-def number(value: int | None) -> str:
-    return NOT_TOLD if value is None else str(value)
+def _build_zxid_cell(member: Member, view: View) -> Cell:
+    return _build_number_cell(member.report.zxid, _choose_report_tone(member, view))
+
+
+def _build_lag_cell(member: Member, view: View) -> Cell:
+    lag = NOT_TOLD if member.lag is None or member.role is Mode.LEADER else str(member.lag)
+    return cell(lag, Tone.WAITING if member.lag else _choose_report_tone(member, view), member.lag)
+
+
+def _build_connections_cell(member: Member, view: View) -> Cell:
+    return _build_number_cell(member.report.connections, _choose_report_tone(member, view))
+
+
+def _build_latency_cell(member: Member, view: View) -> Cell:
+    average = member.report.latency[1] if member.report.latency else None
+    return cell(NOT_TOLD if average is None else f"{average:.1f}", _choose_report_tone(member, view), average)
+
+
+def _build_restarts_cell(member: Member, _view: View) -> Cell:
+    return _build_number_cell(member.pod.restarts, Tone.WAITING if member.pod.restarts else Tone.DIM)
+
+
+def _build_age_cell(member: Member, view: View) -> Cell:
+    created_at = member.pod.created_at
+    # The rank is the creation time, which is constant: a row that differs is painted again.
+    return cell(NOT_TOLD if created_at is None else format_age(view.wall - created_at), Tone.DIM, -(created_at or 0))
+
+
+def _build_number_cell(value: int | None, tone: Tone) -> Cell:
+    return cell(NOT_TOLD if value is None else str(value), tone, value)
+
+
+def _choose_report_tone(member: Member, view: View) -> Tone:
+    return Tone.PLAIN if stands(member.report, view.at) else Tone.STALE
+
+
+TABLE = TableLayout[Member, View](
+    (Column("MEMBER", 6, 24), _build_name_cell),
+    (Column("ROLE", 10, 12), lambda member, view: Cell((role_piece(member, view.at),))),
+    (Column("NODE", 6, 20), _build_node_cell),
+    (Column("READY", 15, 22), _build_ready_cell),
+    (Column("ZXID", 10, 17, "right", priority=2), _build_zxid_cell),
+    (Column("LAG", 3, 9, "right", priority=1), _build_lag_cell),
+    (Column("CONNS", 5, 7, "right", priority=3), _build_connections_cell),
+    (Column("LAT", 4, 7, "right", priority=4), _build_latency_cell),
+    (Column("RST", 3, 5, "right", priority=5), _build_restarts_cell),
+    (Column("AGE", 4, 7, "right", priority=6), _build_age_cell),
+    (Column("ID", 2, 4, "right", priority=7), lambda member, _: _build_number_cell(member.myid, Tone.DIM)),
+)
 
 
 def is_stale(view: View, kind: Kind) -> bool:
@@ -156,15 +171,15 @@ class EnsemblePane(GridPane):
 
     def __init__(self, columns: Sequence[str] = ()) -> None:
         """`columns` by their titles, in the order wanted; a member's name and role always come first."""
-        titles = [column.title.lower() for column in COLUMNS]
+        titles = [column.title.lower() for column in TABLE.columns]
         wanted = dict.fromkeys(name.lower() for name in (*titles[:2], *(columns or titles)))
-        self._columns = [titles.index(name) for name in wanted if name in titles]
+        self._table = TABLE.select(wanted)
         self.warnings = [
             f"config.toml: there is no column {name!a} (known: {', '.join(titles)})"
             for name in wanted
             if name not in titles
         ]
-        super().__init__(Grid([COLUMNS[n] for n in self._columns], empty="No member's pod exists now."), id="ensemble")
+        super().__init__(Grid(self._table.columns, empty="No member's pod exists now."), id="ensemble")
         self._view: View | None = None
         self._ensemble: EnsembleView | None = None
         self._detail = Lines(id="detail")
@@ -181,8 +196,8 @@ class EnsemblePane(GridPane):
             self.grid.set_empty(f"Pods can't be listed: {view.sources[Kind.PODS].why}")
         else:
             self.grid.set_empty("No member's pod exists now.")
-        rows = [member_row(m, view) for m in ensemble.members] if ensemble else ()
-        self.grid.set_rows([Row(one.uid, tuple(one.cells[n] for n in self._columns)) for one in rows])
+        members = ensemble.members if ensemble else ()
+        self.grid.set_rows([self._table.build_row(member.pod.uid, member, view) for member in members])
         self._title()
         self._detail_shown()
         self._budgets.paint(view, ensemble, figures=figures)

@@ -11,33 +11,26 @@ from zktui.core.view import EnsembleView, View
 from zktui.core.zookeeper import Mode
 from zktui.ui.ensemble.members import NOT_TOLD, is_stale
 from zktui.ui.kit.columns import Column
-from zktui.ui.kit.grid import Cell, Grid, Row, cell
+from zktui.ui.kit.grid import Cell, Grid, Row, TableLayout, cell
 from zktui.ui.kit.pane import GridPane
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-
-COLUMNS = (
-    Column("NODE", 6, 24),
-    Column("MEMBERS", 7, 24),
-    Column("STATE", 17, 34),
-    Column("AGE", 4, 7, "right", priority=1),
-)
-
 
 Members = tuple[tuple[str, bool], ...]
 """Pod names of the members on one node, each with whether it leads."""
 
 
-def node_row(node: Node, members: Members, age: str, stale: bool) -> Row:
-    return Row(
-        node.uid,
-        (
-            cell(node.name, Tone.STALE if stale else Tone.STRONG),
-            members_cell(members),
-            Cell(state_pieces(node, stale)),
-            _age_cell(age, None if node.created_at is None else -node.created_at),
-        ),
-    )
+TABLE = TableLayout[Node, Members, str, bool](
+    (Column("NODE", 6, 24), lambda node, _members, _age, stale: cell(node.name, Tone.STALE if stale else Tone.STRONG)),
+    (Column("MEMBERS", 7, 24), lambda _node, members, _age, _stale: members_cell(members)),
+    (Column("STATE", 17, 34), lambda node, _members, _age, stale: Cell(state_pieces(node, stale))),
+    # AGE must stay last: when only the age has changed, the pane replaces the last cell of the cached row.
+    (Column("AGE", 4, 7, "right", priority=1), lambda node, _members, age, _stale: _age_cell(age, _rank_by_age(node))),
+)
+
+
+def _rank_by_age(node: Node) -> float | None:
+    return None if node.created_at is None else -node.created_at
 
 
 @lru_cache(maxsize=256)  # the nodes of a pool are of one age
@@ -89,7 +82,7 @@ class NodesPane(GridPane):
     """
 
     def __init__(self) -> None:
-        super().__init__(Grid(COLUMNS, empty="No node is known yet."), id="nodes")
+        super().__init__(Grid(TABLE.columns, empty="No node is known yet."), id="nodes")
         self._made: dict[str, tuple[Node, Members, str, bool, Row]] = {}
         """Each row with what it was made of: with thousands of nodes few change from one view to the next."""
 
@@ -109,7 +102,7 @@ class NodesPane(GridPane):
             of = (node, on.get(node.name, ()), age, stale)
             known = before.get(node.uid)
             if known is None or known[0] is not node or known[1] != of[1] or known[3] != stale:
-                known = (*of, node_row(*of))
+                known = (*of, TABLE.build_row(node.uid, *of))
             elif known[2] != age:
                 *same, older = known[4].cells
                 known = (*of, Row(node.uid, (*same, _age_cell(age, older.rank))))

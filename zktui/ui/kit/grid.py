@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import ClassVar
+from typing import ClassVar, Generic, TypeVarTuple
 
 from msgspec import Struct
 from rich.segment import Segment
@@ -19,6 +19,7 @@ from zktui.ui.kit.columns import Column, Placed, place
 from zktui.ui.kit.lines import LineView
 from zktui.ui.kit.text import Piece, Tone, fit, plain, printable, segments, width
 
+Inputs = TypeVarTuple("Inputs")
 SortKey = tuple[int, float, str]
 GUTTER = 2
 """Cells before the first column: the cursor's mark, or the tick of a marked row, and a blank."""
@@ -57,6 +58,22 @@ class Row(Struct, frozen=True):
         """Case-insensitive; every word of the needle is found in some cell."""
         hay = " ".join(c.text for c in self.cells).casefold()
         return all(word in hay for word in needle.casefold().split())
+
+
+class TableLayout(Generic[*Inputs]):
+    """The columns of a table, each paired with the function that builds its cell from a row's inputs."""
+
+    def __init__(self, *entries: tuple[Column, Callable[[*Inputs], Cell]]) -> None:
+        self._entries = entries
+        self.columns = tuple(column for column, _ in entries)
+
+    def select(self, titles: Iterable[str]) -> TableLayout[*Inputs]:
+        """Return a layout of the columns with these titles, in that order. Case and unknown titles are ignored."""
+        by_title = {entry[0].title.lower(): entry for entry in self._entries}
+        return TableLayout(*(by_title[title.lower()] for title in titles if title.lower() in by_title))
+
+    def build_row(self, uid: str, *inputs: *Inputs) -> Row:
+        return Row(uid, tuple([build_cell(*inputs) for _, build_cell in self._entries]))
 
 
 class Grid(LineView, inherit_bindings=False):

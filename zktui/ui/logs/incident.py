@@ -18,7 +18,7 @@ from zktui.session import Session
 from zktui.ui.kit import zone
 from zktui.ui.kit.columns import Column
 from zktui.ui.kit.fed import Fed
-from zktui.ui.kit.grid import Grid, Row, cell
+from zktui.ui.kit.grid import Cell, Grid, TableLayout, cell
 from zktui.ui.kit.keybar import KeyBar
 from zktui.ui.kit.page import Page, row
 from zktui.ui.kit.pane import GridPane, Pane
@@ -27,12 +27,6 @@ from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
 from zktui.ui.logs.painting import Stamps
 
-COLUMNS = (
-    Column("TIME", 19),
-    Column("MEMBER", 6, 24),
-    Column("WHAT", 20, 200),
-    Column("TIMES", 5, align="right", priority=1),
-)
 SINCE = "1h"
 
 
@@ -59,7 +53,7 @@ class IncidentScreen(Fed, Screen[str | None]):
         self._sources = Sources(session.logs, session.objects, session.settings.state, session.place.server)
         self._since = SINCE
         self._told: dict[str, Happening] = {}
-        self._grid = Grid(COLUMNS, empty="Reading …")
+        self._grid = Grid(TABLE.columns, empty="Reading …")
         self._page = Page()
         self._list = GridPane(self._grid, id="all")
         self._one = Pane(self._page, id="one")
@@ -91,7 +85,7 @@ class IncidentScreen(Fed, Screen[str | None]):
         evidence = await gather(self._sources, self._view, since, now)
         self._told = {str(number): each for number, each in enumerate(evidence.told)}
         self._grid.set_empty("Nothing is told of that time by logs, Events or maintenances.")
-        self._grid.set_rows([_row(uid, each) for uid, each in self._told.items()])
+        self._grid.set_rows([TABLE.build_row(uid, event) for uid, event in self._told.items()])
         missing = [Piece(f" · ⚠ not read: {'; '.join(evidence.missing)}", Tone.BLOCKED)] if evidence.missing else []
         words = f"since {begun}, {count(len(self._told), 'event')}"
         self._list.titled("What happened ", Piece(words, Tone.DIM), *missing)
@@ -143,8 +137,13 @@ class IncidentScreen(Fed, Screen[str | None]):
         self.dismiss(None)
 
 
-def _row(uid: str, each: Happening) -> Row:
-    time = format_datetime(each.wall)
-    tone = Tone.WAITING if each.grave else Tone.PLAIN
-    often = cell(str(each.count) if each.count > 1 else "", Tone.DIM, each.count)
-    return Row(uid, (cell(time, Tone.DIM, each.wall), cell(each.member or "–"), cell(each.text, tone), often))
+def _build_count_cell(event: Happening) -> Cell:
+    return cell(str(event.count) if event.count > 1 else "", Tone.DIM, event.count)
+
+
+TABLE = TableLayout[Happening](
+    (Column("TIME", 19), lambda event: cell(format_datetime(event.wall), Tone.DIM, event.wall)),
+    (Column("MEMBER", 6, 24), lambda event: cell(event.member or "–")),
+    (Column("WHAT", 20, 200), lambda event: cell(event.text, Tone.WAITING if event.grave else Tone.PLAIN)),
+    (Column("TIMES", 5, align="right", priority=1), _build_count_cell),
+)

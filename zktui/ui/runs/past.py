@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from zktui.core.documents import texts
 from zktui.core.text import clock, homely
@@ -16,6 +16,7 @@ from zktui.maintenance.report.outline import Look, Section, outline
 from zktui.maintenance.report.runs import BROKEN, RUNNING, PastRun
 from zktui.maintenance.report.summary import UNATTENDED, Report
 from zktui.ui.kit import grid
+from zktui.ui.kit.columns import Column
 from zktui.ui.kit.page import Row, row
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
@@ -37,25 +38,32 @@ SIGNS = {"done": "✓ ", "failed": "✖ ", BROKEN: "✖ ", RUNNING: "▸ "}
 
 def row_of(run: PastRun) -> grid.Row:
     """One line of the list."""
-    told = run.report
-    tone = STATUS_TONES.get(run.status, Tone.WAITING)
-    status = grid.cell(f"{SIGNS.get(run.status, '! ')}{run.status}", tone)
-    if told is None:
-        return grid.Row(run.id, (grid.cell(run.id), status, *(grid.cell("–", Tone.DIM) for _ in range(6))))
-    took = told.ended - told.began
-    return grid.Row(
-        run.id,
-        (
-            grid.cell(_date(told.began), rank=told.began),
-            status,
-            grid.cell(", ".join(texts(told.plan, "nodes")) or "–"),
-            grid.cell(str(len(told.evicted)), rank=len(told.evicted)),
-            grid.cell(format_duration(took), rank=took),
-            _below(told),
-            _format_gap(told),
-            grid.cell(signature(told.who).who or "–", Tone.DIM),
-        ),
-    )
+    return TABLE.build_row(run.id, run)
+
+
+def _build_begun_cell(run: PastRun) -> grid.Cell:
+    return grid.cell(run.id) if run.report is None else grid.cell(_date(run.report.began), rank=run.report.began)
+
+
+def _build_status_cell(run: PastRun) -> grid.Cell:
+    return grid.cell(f"{SIGNS.get(run.status, '! ')}{run.status}", STATUS_TONES.get(run.status, Tone.WAITING))
+
+
+def _build_nodes_cell(report: Report) -> grid.Cell:
+    return grid.cell(", ".join(texts(report.plan, "nodes")) or "–")
+
+
+def _build_moved_cell(report: Report) -> grid.Cell:
+    return grid.cell(str(len(report.evicted)), rank=len(report.evicted))
+
+
+def _build_duration_cell(report: Report) -> grid.Cell:
+    seconds = report.ended - report.began
+    return grid.cell(format_duration(seconds), rank=seconds)
+
+
+def _build_holder_cell(report: Report) -> grid.Cell:
+    return grid.cell(signature(report.who).who or "–", Tone.DIM)
 
 
 def _below(report: Report) -> grid.Cell:
@@ -76,6 +84,23 @@ def _format_gap(report: Report) -> grid.Cell:
     return grid.cell(
         format_duration(probe.longest_gap) + (", open" if list_open_gaps(probe) else ""), rank=probe.longest_gap
     )
+
+
+def _require_report(build_cell: Callable[[Report], grid.Cell]) -> Callable[[PastRun], grid.Cell]:
+    """Wrap `build_cell` so that a run whose report cannot be read shows a dash."""
+    return lambda run: grid.cell("–", Tone.DIM) if run.report is None else build_cell(run.report)
+
+
+TABLE = grid.TableLayout[PastRun](
+    (Column("BEGUN", 16), _build_begun_cell),
+    (Column("STATUS", 8, 12), _build_status_cell),
+    (Column("NODES", 8, 30), _require_report(_build_nodes_cell)),
+    (Column("MOVED", 5, align="right"), _require_report(_build_moved_cell)),
+    (Column("TOOK", 8, 13, align="right"), _require_report(_build_duration_cell)),
+    (Column("BELOW MAJORITY", 14, 16, priority=1), _require_report(_below)),
+    (Column("LONGEST GAP", 11, priority=2, align="right"), _require_report(_format_gap)),
+    (Column("BY", 8, 24, priority=3), _require_report(_build_holder_cell)),
+)
 
 
 def rows(run: PastRun) -> list[Row]:

@@ -15,7 +15,6 @@ from zktui.core.text import homely
 from zktui.maintenance.record.places import place_in
 from zktui.maintenance.report.runs import PastRun, list_runs
 from zktui.session import Session
-from zktui.ui.kit.columns import Column
 from zktui.ui.kit.fed import Fed
 from zktui.ui.kit.grid import Grid
 from zktui.ui.kit.keybar import KeyBar
@@ -23,18 +22,8 @@ from zktui.ui.kit.page import Page
 from zktui.ui.kit.pane import GridPane, Pane
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.runs.past import STATUS_TONES, row_of, rows
+from zktui.ui.runs.past import STATUS_TONES, TABLE, row_of, rows
 
-COLUMNS = (
-    Column("BEGUN", 16),
-    Column("STATUS", 8, 12),
-    Column("NODES", 8, 30),
-    Column("MOVED", 5, align="right"),
-    Column("TOOK", 8, 13, align="right"),
-    Column("BELOW MAJORITY", 14, 16, priority=1),
-    Column("LONGEST GAP", 11, priority=2, align="right"),
-    Column("BY", 8, 24, priority=3),
-)
 List = Callable[[Path], tuple[PastRun, ...]]
 
 
@@ -69,7 +58,7 @@ class RunsScreen(Fed, Screen[PastRun | None]):
         self._place = homely(self._folder / "runs")
         self._read = read
         self._found: dict[str, PastRun] = {}
-        self._grid = RunGrid(COLUMNS, empty="Reading …")
+        self._grid = RunGrid(TABLE.columns, empty="Reading …")
         self._page = Page()
         self._list = GridPane(self._grid, id="all")
         self._one = Pane(self._page, id="one")

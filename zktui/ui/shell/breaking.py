@@ -12,18 +12,21 @@ from zktui.core.ports import Breakage, Breaker
 from zktui.errors import ZktuiError
 from zktui.ui.kit.columns import Column
 from zktui.ui.kit.contained import Contained
-from zktui.ui.kit.grid import Grid, Row, cell
+from zktui.ui.kit.grid import Grid, Row, TableLayout, cell
 from zktui.ui.kit.keybar import KeyBar
 from zktui.ui.kit.pane import GridPane
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
 
-COLUMNS = (Column("WHAT", 13), Column("OF", 8, 24), Column("THAT IS TO SAY", 20, 80, priority=1))
+TABLE = TableLayout[Breakage](
+    (Column("WHAT", 13), lambda choice: cell(choice.name, Tone.STRONG)),
+    (Column("OF", 8, 24), lambda choice: cell(choice.target)),
+    (Column("THAT IS TO SAY", 20, 80, priority=1), lambda choice: cell(choice.words)),
+)
 
 
 def row_of(choice: Breakage) -> Row:
-    uid = f"{choice.name}={choice.target}"
-    return Row(uid, (cell(choice.name, Tone.STRONG), cell(choice.target), cell(choice.words)))
+    return TABLE.build_row(f"{choice.name}={choice.target}", choice)
 
 
 class BreakScreen(Contained, ModalScreen[None]):
@@ -44,7 +47,7 @@ class BreakScreen(Contained, ModalScreen[None]):
         super().__init__()
         self._breaker = breaker
         self._choices: dict[str, Breakage] = {}
-        self._grid = Grid(COLUMNS, empty="Asking the rehearsal cluster …")
+        self._grid = Grid(TABLE.columns, empty="Asking the rehearsal cluster …")
         self._pane = GridPane(self._grid)
 
     def compose(self) -> ComposeResult:

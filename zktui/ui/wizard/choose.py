@@ -21,7 +21,7 @@ from zktui.maintenance.run.engine import Engine
 from zktui.session import Session
 from zktui.ui.kit import grid
 from zktui.ui.kit.columns import Column
-from zktui.ui.kit.grid import Cell, Grid
+from zktui.ui.kit.grid import Cell, Grid, TableLayout
 from zktui.ui.kit.page import Page, Row, row
 from zktui.ui.kit.painting import EVERY
 from zktui.ui.kit.prompt import Prompt
@@ -33,13 +33,6 @@ from zktui.ui.wizard.frame import WizardScreen
 from zktui.ui.wizard.review import ReviewScreen, Wanted
 from zktui.ui.wizard.running import RunScreen
 
-COLUMNS = (
-    Column("NODE", 10, 40),
-    Column("STATUS", 8, 20),
-    Column("SCHEDULING", 10, 24, priority=1),
-    Column("MEMBERS", 20, 60),
-    Column("NOTES", 5, 40, priority=2),
-)
 EMPTY = "No node is known yet. If this stays, look at the banner of the main screen: nodes may not be readable for you."
 
 
@@ -99,7 +92,7 @@ class ChooseScreen(WizardScreen[None]):
 
     def compose_body(self) -> ComposeResult:
         with Horizontal(id="body"):
-            nodes = NodeGrid(COLUMNS, empty=EMPTY, marking=True, id="nodes")
+            nodes = NodeGrid(TABLE.columns, empty=EMPTY, marking=True, id="nodes")
             nodes.border_title = "Nodes"
             yield nodes
             told = Page(id="told")
@@ -128,7 +121,7 @@ class ChooseScreen(WizardScreen[None]):
 
     def _paint(self) -> None:
         view = self.session.store.refreshed()
-        self.query_one(Grid).set_rows([_row(node, view, self._key) for node in view.nodes])
+        self.query_one(Grid).set_rows([TABLE.build_row(node.uid, node, view, self._key) for node in view.nodes])
         self._tell(view)
         self.painted = view.revision
 
@@ -256,19 +249,6 @@ class ChooseScreen(WizardScreen[None]):
             self.become(RunScreen(self.session, outcome))
 
 
-def _row(node: Node, view: View, mine: EnsembleKey | None) -> grid.Row:
-    return grid.Row(
-        node.uid,
-        (
-            grid.cell(node.name, Tone.STRONG),
-            _status(node),
-            grid.cell("cordoned", Tone.WAITING) if node.unschedulable else grid.cell("open", Tone.DIM),
-            Cell(tuple(_members(node, view, mine))),
-            grid.cell(", ".join(node.pressures), Tone.WAITING),
-        ),
-    )
-
-
 def _status(node: Node) -> Cell:
     if node.ready:
         return grid.cell("Ready", Tone.SAFE)
@@ -332,3 +312,16 @@ def _told(chosen: Sequence[Node], view: View, mine: EnsembleKey | None, taking: 
     if here is not None:
         lines += [row(), row(" ", [Piece(f"{here.ensemble.name} {here.quorum.phrase()}.", Tone.DIM)])]
     return lines
+
+
+def _build_scheduling_cell(node: Node) -> Cell:
+    return grid.cell("cordoned", Tone.WAITING) if node.unschedulable else grid.cell("open", Tone.DIM)
+
+
+TABLE = TableLayout[Node, View, EnsembleKey | None](
+    (Column("NODE", 10, 40), lambda node, _, __: grid.cell(node.name, Tone.STRONG)),
+    (Column("STATUS", 8, 20), lambda node, _, __: _status(node)),
+    (Column("SCHEDULING", 10, 24, priority=1), lambda node, _, __: _build_scheduling_cell(node)),
+    (Column("MEMBERS", 20, 60), lambda node, view, selected: Cell(tuple(_members(node, view, selected)))),
+    (Column("NOTES", 5, 40, priority=2), lambda node, _, __: grid.cell(", ".join(node.pressures), Tone.WAITING)),
+)

@@ -18,13 +18,12 @@ from zktui.maintenance.model.selectors import parse_selector
 from zktui.ui.kit import grid
 from zktui.ui.kit.columns import Column
 from zktui.ui.kit.contained import Contained
-from zktui.ui.kit.grid import Grid
+from zktui.ui.kit.grid import Cell, Grid, TableLayout
 from zktui.ui.kit.prompt import Prompt
 from zktui.ui.kit.text import Piece, content
 from zktui.ui.kit.theme import Tone
 from zktui.ui.kit.words import format_duration
 
-COLUMNS = (Column("OPTION", 28), Column("VALUE", 16, 44))
 MOST_DIGITS = 6
 
 
@@ -214,7 +213,7 @@ class OptionsScreen(Contained, ModalScreen[Options | None]):
     def compose(self) -> ComposeResult:
         with Vertical() as box:
             box.border_title = "Options"
-            yield OptionGrid(COLUMNS, id="options")
+            yield OptionGrid(TABLE.columns, id="options")
             yield Static(id="why")
             yield self._prompt
             keys = (("space", "change"), ("0-9", "type seconds"), ("enter", "review with these"), ("esc", "back"))
@@ -226,7 +225,7 @@ class OptionsScreen(Contained, ModalScreen[Options | None]):
         self.query_one(Grid).focus()
 
     def _paint(self) -> None:
-        self.query_one(Grid).set_rows([_row(choice, self.options) for choice in CHOICES])
+        self.query_one(Grid).set_rows([TABLE.build_row(choice.name, choice, self.options) for choice in CHOICES])
         self.query_one("#why", Static).update(content(self._choice.why))
 
     def on_grid_moved(self) -> None:
@@ -299,8 +298,14 @@ class OptionsScreen(Contained, ModalScreen[Options | None]):
         self.dismiss(self.options)
 
 
-def _row(choice: Choice, options: Options) -> grid.Row:
+def _build_value_cell(choice: Choice, options: Options) -> Cell:
     value = choice.value(options)
     changed = value != choice.value(Options())
     tone = (Tone.WAITING if choice.danger else Tone.SAFE) if changed else Tone.PLAIN
-    return grid.Row(choice.name, (grid.cell(choice.name), grid.cell(value, tone)))
+    return grid.cell(value, tone)
+
+
+TABLE = TableLayout[Choice, Options](
+    (Column("OPTION", 28), lambda choice, _: grid.cell(choice.name)),
+    (Column("VALUE", 16, 44), _build_value_cell),
+)

@@ -20,7 +20,7 @@ from zktui.session import Session
 from zktui.ui.kit import grid
 from zktui.ui.kit.columns import Column
 from zktui.ui.kit.confirm import Confirm
-from zktui.ui.kit.grid import Grid
+from zktui.ui.kit.grid import Cell, Grid, TableLayout
 from zktui.ui.kit.page import Page, Row, row
 from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece
@@ -33,14 +33,6 @@ from zktui.ui.wizard.standing import Answer, Light
 
 LOOK = 2.0
 """Seconds between two looks at the leases: one has expired once it was seen unchanged for its whole duration."""
-COLUMNS = (
-    Column("BEGUN", 8, 16),
-    Column("WHOSE", 8, 32),
-    Column("STATE", 8, 16),
-    Column("CORDONED", 8, 30),
-    Column("NAMESPACE", 9, 20, priority=1),
-    Column("RUN", 10, 24, priority=2),
-)
 BLANK = row()
 
 
@@ -68,7 +60,7 @@ class UnfinishedScreen(WizardScreen[None]):
     def compose_body(self) -> ComposeResult:
         with Vertical(id="body"):
             yield Band()
-            runs = Grid(COLUMNS, empty="Every run is over, and nothing is left cordoned.", id="all")
+            runs = Grid(TABLE.columns, empty="Every run is over, and nothing is left cordoned.", id="all")
             runs.border_title = "Unfinished"
             yield runs
             page = Page(id="one")
@@ -100,7 +92,7 @@ class UnfinishedScreen(WizardScreen[None]):
 
     def _paint(self) -> None:
         now = self.session.clock.wall()
-        self.query_one("#all", Grid).set_rows([_row(one, now) for one in self.found])
+        self.query_one("#all", Grid).set_rows([TABLE.build_row(_uid(run), run, now) for run in self.found])
         self.query_one("#all").display = len(self.found) > 1
         number = len(self.found)
         unread = "" if number else "; ".join(map(str, self.session.desk.unread))
@@ -182,18 +174,18 @@ def _whose(one: Unfinished) -> str:
     return signature(one.holder).who or ("none; started on this machine" if one.here else "none")
 
 
-def _row(one: Unfinished, now: float) -> grid.Row:
-    return grid.Row(
-        _uid(one),
-        (
-            grid.cell(_when(one.started, now)),
-            grid.cell(_whose(one), Tone.STRONG),
-            grid.cell(one.status.value, Tone.BLOCKED if one.status is RunStatus.FAILED else Tone.WAITING),
-            grid.cell(listed(one.cordoned), Tone.WAITING),
-            grid.cell(one.namespace),
-            grid.cell(one.run_id, Tone.DIM),
-        ),
-    )
+def _build_state_cell(run: Unfinished, _now: float) -> Cell:
+    return grid.cell(run.status.value, Tone.BLOCKED if run.status is RunStatus.FAILED else Tone.WAITING)
+
+
+TABLE = TableLayout[Unfinished, float](
+    (Column("BEGUN", 8, 16), lambda run, now: grid.cell(_when(run.started, now))),
+    (Column("WHOSE", 8, 32), lambda run, _: grid.cell(_whose(run), Tone.STRONG)),
+    (Column("STATE", 8, 16), _build_state_cell),
+    (Column("CORDONED", 8, 30), lambda run, _: grid.cell(listed(run.cordoned), Tone.WAITING)),
+    (Column("NAMESPACE", 9, 20, priority=1), lambda run, _: grid.cell(run.namespace)),
+    (Column("RUN", 10, 24, priority=2), lambda run, _: grid.cell(run.run_id, Tone.DIM)),
+)
 
 
 def _when(wall: float, now: float) -> str:

@@ -15,7 +15,7 @@ from zktui.core.ports.znodes import Link
 from zktui.core.text import count
 from zktui.ui.kit.columns import Column
 from zktui.ui.kit.contained import Contained
-from zktui.ui.kit.grid import Grid, Row, cell
+from zktui.ui.kit.grid import Cell, Grid, TableLayout, cell
 from zktui.ui.kit.keybar import KeyBar
 from zktui.ui.kit.page import Page, row
 from zktui.ui.kit.pane import GridPane, Pane
@@ -36,7 +36,6 @@ from zktui.znodes.paths import moved
 from zktui.znodes.records import Record, export
 from zktui.znodes.text import size
 
-COLUMNS = (Column("ZNODE", 24, 100), Column("DIFFERENCE", 10, 30), Column("APPLYING IT", 11, 30))
 SHOWN = 20_000
 """Bytes of each value whose difference is shown."""
 CREATES, OVERWRITES, DELETES = "creates", "overwrites", "deletes"
@@ -111,7 +110,7 @@ class ComparisonScreen(Contained, Screen[list[Difference] | None]):
         self._found, self._other = found, other.removeprefix("file:")
         self._known = {each.path: each for each in found.differences}
         self._obstacles = find_obstacles(found)
-        self._grid = Grid(COLUMNS, empty="Both are the same.", marking=not read_only)
+        self._grid = Grid(TABLE.columns, empty="Both are the same.", marking=not read_only)
         self._page = Page()
 
     def compose(self) -> ComposeResult:
@@ -124,15 +123,13 @@ class ComparisonScreen(Contained, Screen[list[Difference] | None]):
         yield from (above, below, KeyBar())
 
     def on_mount(self) -> None:
-        self._grid.set_rows([self._row(each) for each in self._found.differences])
+        self._grid.set_rows(
+            [
+                TABLE.build_row(difference.path, difference, self._found.top, self._obstacles.get(difference.path))
+                for difference in self._found.differences
+            ]
+        )
         self._grid.focus()
-
-    def _row(self, each: Difference) -> Row:
-        effect, why = _effect(each), self._obstacles.get(each.path)
-        what = {CREATES: "only there", DELETES: "only here"}.get(effect, f"conflict: {', '.join(each.what)}")
-        tone = {CREATES: Tone.SAFE, OVERWRITES: Tone.WAITING, DELETES: Tone.BLOCKED}[effect]
-        does = cell(f"left out: {why}", Tone.DIM) if why else cell(effect, tone)
-        return Row(each.path, (cell(moved(each.path, self._found.top)), cell(what), does))
 
     def on_grid_moved(self, event: Grid.Moved) -> None:
         each = self._known.get(event.uid)
@@ -178,3 +175,22 @@ def _file(name: str) -> Path:
         return Path(name).expanduser()
     except RuntimeError:
         raise ChangeRefused(f"{name}: there is no such home directory.") from None
+
+
+def _build_difference_cell(difference: Difference) -> Cell:
+    one_sided = {CREATES: "only there", DELETES: "only here"}
+    return cell(one_sided.get(_effect(difference), f"conflict: {', '.join(difference.what)}"))
+
+
+def _build_effect_cell(difference: Difference, obstacle: str | None) -> Cell:
+    if obstacle:
+        return cell(f"left out: {obstacle}", Tone.DIM)
+    effect = _effect(difference)
+    return cell(effect, {CREATES: Tone.SAFE, OVERWRITES: Tone.WAITING, DELETES: Tone.BLOCKED}[effect])
+
+
+TABLE = TableLayout[Difference, str, str | None](
+    (Column("ZNODE", 24, 100), lambda difference, root, _: cell(moved(difference.path, root))),
+    (Column("DIFFERENCE", 10, 30), lambda difference, _, __: _build_difference_cell(difference)),
+    (Column("APPLYING IT", 11, 30), lambda difference, _, obstacle: _build_effect_cell(difference, obstacle)),
+)

@@ -18,7 +18,7 @@ from zktui.core.text import count
 from zktui.core.threads import Threads
 from zktui.ui.kit.columns import Column
 from zktui.ui.kit.fed import Fed
-from zktui.ui.kit.grid import Grid, Row, cell
+from zktui.ui.kit.grid import Cell, Grid, Row, TableLayout, cell
 from zktui.ui.kit.keybar import KeyBar
 from zktui.ui.kit.pane import GridPane
 from zktui.ui.kit.text import Piece
@@ -27,7 +27,7 @@ from zktui.znodes.aside import stream
 from zktui.znodes.branches import name_of
 from zktui.znodes.fetch import ZnodeState
 from zktui.znodes.pace import Pace, Stopped
-from zktui.znodes.search import usage
+from zktui.znodes.search import Usage, usage
 from zktui.znodes.text import size
 from zktui.znodes.walk import walk
 
@@ -41,12 +41,32 @@ TELL = 0.25
 Rows = Callable[[Iterable[ZnodeState]], Iterator[Row]]
 
 
-HITS = (Column("ZNODE", 30, 120), Column("WHERE", 20, 90), Column("SIZE", 8, 12, align="right", priority=1))
-USAGES = (
-    Column("ZNODE", 30, 120),
-    Column("SIZE", 9, 12, align="right"),
-    Column("ZNODES", 7, 12, align="right"),
-    Column("EPHEMERAL", 9, 12, align="right", priority=1),
+def _build_subtree_cell(subtree: Usage, root: str) -> Cell:
+    denied = f", {subtree.denied} not readable" if subtree.denied else ""
+    return cell(f"{subtree.path}{denied}", Tone.STRONG if subtree.path == root else Tone.PLAIN)
+
+
+def _build_count_cell(number: int, tone: Tone = Tone.PLAIN) -> Cell:
+    return cell(f"{number:,}", tone, number)
+
+
+def _build_size_cell(byte_count: int, tone: Tone = Tone.PLAIN) -> Cell:
+    return cell(size(byte_count), tone, byte_count)
+
+
+HITS = TableLayout[ZnodeState, Cell](
+    (Column("ZNODE", 30, 120), lambda znode, _: cell(znode.path)),
+    (Column("WHERE", 20, 90), lambda _, match: match),
+    (Column("SIZE", 8, 12, "right", priority=1), lambda znode, _: _build_size_cell(znode.stat.data_length, Tone.DIM)),
+)
+USAGES = TableLayout[Usage, str](
+    (Column("ZNODE", 30, 120), _build_subtree_cell),
+    (Column("SIZE", 9, 12, "right"), lambda subtree, _: _build_size_cell(subtree.size)),
+    (Column("ZNODES", 7, 12, "right"), lambda subtree, _: _build_count_cell(subtree.znodes)),
+    (
+        Column("EPHEMERAL", 9, 12, "right", priority=1),
+        lambda subtree, _: _build_count_cell(subtree.ephemerals, Tone.DIM),
+    ),
 )
 
 
@@ -63,8 +83,7 @@ def hits(text: str) -> Rows:
             if named or at >= 0:
                 near = data[max(0, at - AROUND) : at + len(needle) + AROUND].decode("utf-8", "replace")
                 where = cell(f"…{near}…") if at >= 0 else cell("its name", Tone.DIM)
-                weight = cell(size(one.stat.data_length), Tone.DIM, one.stat.data_length)
-                yield Row(one.path, (cell(one.path), where, weight))
+                yield HITS.build_row(one.path, one, where)
 
     return found
 
@@ -73,15 +92,8 @@ def weights(top: str) -> Rows:
     """What each child of `top` comes to, with all that is below it; the last row is `top` itself."""
 
     def found(walked: Iterable[ZnodeState]) -> Iterator[Row]:
-        for one in usage(walked, top):
-            unseen = f", {one.denied} not readable" if one.denied else ""
-            cells = (
-                cell(f"{one.path}{unseen}", Tone.STRONG if one.path == top else Tone.PLAIN),
-                cell(size(one.size), rank=one.size),
-                cell(f"{one.znodes:,}", rank=one.znodes),
-                cell(f"{one.ephemerals:,}", Tone.DIM, one.ephemerals),
-            )
-            yield Row(one.path, cells)
+        for subtree in usage(walked, top):
+            yield USAGES.build_row(subtree.path, subtree, top)
 
     return found
 
@@ -116,7 +128,7 @@ class WalkScreen(Fed, Screen[str]):
         yield KeyBar()
 
     def on_mount(self) -> None:
-        if self._grid.columns == USAGES:
+        if self._grid.columns == USAGES.columns:
             self._grid.sort(1, reverse=True)
         self._grid.focus()
         self.until_removed(self._pace.stop.set)
@@ -158,7 +170,7 @@ class WalkScreen(Fed, Screen[str]):
         return link
 
     def _begin(self, link: Link) -> Iterator[Row]:
-        return self._make(walk(link, self._top, self._pace, values=self._grid.columns == HITS))
+        return self._make(walk(link, self._top, self._pace, values=self._grid.columns == HITS.columns))
 
     def _tell(self) -> None:
         took = max(0.1, time.monotonic() - self._begun)

@@ -80,7 +80,7 @@ class Tools:
             case "copy" | "move":
                 ask(f"{name} to", "/path/of/the/new/znode", path, copy)
             case "weigh":
-                run(partial(self._walk, view, path, "Sizes", USAGES, weights(path)))
+                run(partial(self._walk, view, path, "Sizes", USAGES.columns, weights(path)))
             case "connect":
                 run(partial(self._connect, view, path))
             case "create":
@@ -124,7 +124,7 @@ class Tools:
                 return
 
     async def _find(self, view: EnsembleView, path: str, text: str) -> str:
-        return await self._walk(view, path, f"“{text}”", HITS, hits(text))
+        return await self._walk(view, path, f"“{text}”", HITS.columns, hits(text))
 
     async def _walk(self, view: EnsembleView, path: str, what: str, columns: Sequence[Column], rows: Rows) -> str:
         through = self._router.opener(view.ensemble, preferred(view))
