@@ -1,20 +1,25 @@
-"""A fault of zktui's own: one line on the terminal that says what and where the rest is, never a traceback there."""
+"""A fault of zktui's own: one line on the terminal that says what and where the rest is, never a traceback there.
+
+What a bug report needs to know of this installation. It names no cluster, user or machine.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import os
+import platform
 import sys
 import threading
 import traceback
 from collections.abc import Callable, Hashable, Mapping
 from datetime import UTC, datetime
+from importlib import metadata
 from pathlib import Path
 from typing import Any
 
 from zktui import __version__, streams
-from zktui.core.tasks import CONTAINED
 from zktui.core.text import printable
+from zktui.core.threads import CONTAINED
 from zktui.secrecy import without_secrets
 
 MOST = 200
@@ -92,7 +97,7 @@ class Faults:
 
         What ended a thread is taken too: Python would print it over the screen.
 
-        `then` is called after each, but for those that were contained (`core.tasks.contained`). What asyncio says of
+        `then` is called after each, but for those that were contained (`core.threads.contained`). What asyncio says of
         its transports is left to asyncio: a peer that went away is no fault.
         """
 
@@ -111,3 +116,24 @@ class Faults:
 
         asyncio.get_running_loop().set_exception_handler(said)
         threading.excepthook = died
+
+
+LIBRARIES = ("textual", "rich", "kubernetes", "kazoo", "urllib3", "msgspec")
+
+
+def versions() -> str:
+    terminal = [f"{name}={os.environ[name]!a}" for name in ("TERM", "COLORTERM", "NO_COLOR") if name in os.environ]
+    terminal += [words for name, words in (("TMUX", "in tmux"), ("SSH_TTY", "over ssh")) if name in os.environ]
+    return (
+        f"zktui {__version__}\n"
+        f"Python {platform.python_version()} on {platform.system()} {platform.release()}, {platform.machine()}\n"
+        f"{', '.join(map(_library, LIBRARIES))}\n"
+        f"terminal: {', '.join([*terminal, sys.stdout.encoding])}\n"
+    )
+
+
+def _library(name: str) -> str:
+    try:
+        return f"{name} {metadata.version(name)}"
+    except metadata.PackageNotFoundError:
+        return f"no {name}"

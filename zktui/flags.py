@@ -25,7 +25,7 @@ class _Version(argparse.Action):
 
     def __call__(self, parser: argparse.ArgumentParser, *_: object, **__: object) -> None:
         if sys.stdout.isatty():
-            from zktui.about import versions  # noqa: PLC0415  # no other command pays for it
+            from zktui.faults import versions  # noqa: PLC0415  # no other command pays for it
 
             streams.put(versions())
         else:

@@ -21,8 +21,8 @@ from zktui.core.clock import SystemClock
 from zktui.core.deltas import Kind, Lost
 from zktui.core.ports import Breaker, Clock, Place, Source
 from zktui.core.store import Store
-from zktui.core.tasks import begin, cancel_leftover_tasks, contained
 from zktui.core.text import printable
+from zktui.core.threads import begin, cancel_leftover_tasks, contained
 from zktui.errors import EXIT_FAILED, EXIT_INTERRUPTED, UsageError, ZktuiError
 from zktui.faults import Faults
 from zktui.secrecy import without_secrets

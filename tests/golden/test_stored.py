@@ -28,8 +28,8 @@ from zktui.maintenance.record.annotations import on_cordon, on_uncordon, run_of
 from zktui.maintenance.record.journal import read, to_json
 from zktui.maintenance.record.lease import Work, work_of
 from zktui.maintenance.record.lease_record import _options, from_record
-from zktui.maintenance.record.places import place_in
-from zktui.maintenance.record.places import to_json as encode_place
+from zktui.maintenance.record.planned import place_in
+from zktui.maintenance.record.planned import to_json as encode_place
 from zktui.ui.lessons.panel import LessonPanel
 from zktui.ui.shell.looks import first_theme
 from zktui.ui.znodes.places import Places

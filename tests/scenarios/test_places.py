@@ -142,7 +142,7 @@ def test_ctrl_c_at_any_moment_is_one_line(stage: Stage, command: str) -> None:
             assert process.stderr is not None
             # Ours has begun once its first modules are there.
             said = ""
-            while "zktui.signs" not in said:
+            while "zktui.streams" not in said:
                 said = process.stderr.readline()
             time.sleep(moment * 0.06)
             process.send_signal(signal.SIGINT)

@@ -35,7 +35,7 @@ from zktui.ui.kit.contained import Contained, FaultNote
 from zktui.ui.kit.grid import Grid
 from zktui.ui.logs.pane import LogPane
 from zktui.ui.logs.view import LogView
-from zktui.ui.runs.screen import RunsScreen
+from zktui.ui.runs.past import RunsScreen
 from zktui.ui.wizard import choose, running, unfinished
 from zktui.ui.wizard.choose import ChooseScreen
 from zktui.ui.wizard.running import RunScreen

@@ -13,7 +13,7 @@ from textual.pilot import Pilot
 from tests.ui import wizard_states as states
 from tests.ui.fakes import World
 from zktui import wiring
-from zktui.core.tasks import begin
+from zktui.core.threads import begin
 from zktui.headless import maintain
 from zktui.maintenance.run.engine import Engine
 from zktui.session import Session

@@ -10,7 +10,7 @@ from tests.ui.test_wizard import opened
 from zktui.core.zookeeper import Mode
 from zktui.settings import Config, Looks
 from zktui.ui.app import ZktuiApp
-from zktui.ui.ensemble.trends import Sample, peaks, sparkline
+from zktui.ui.ensemble.history import Sample, peaks, sparkline
 from zktui.ui.kit import grid, zone
 from zktui.ui.kit.columns import Column
 

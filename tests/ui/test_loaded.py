@@ -19,7 +19,7 @@ from zktui.ui.app import ZktuiApp
 LATER = (
     *("kubernetes", "kazoo", "aiohttp", "yaml", "zktui.drills", "zktui.workload", "zktui.demo", "zktui.headless"),
     *("zktui.checks.inventory", "zktui.checks.inspector", "zktui.maintenance.desk", "zktui.maintenance.run.engine"),
-    *("zktui.maintenance.planning.planner", "zktui.ui.wizard", "zktui.ui.works.screen", "zktui.ui.runs.screen"),
+    *("zktui.maintenance.planning.planner", "zktui.ui.wizard", "zktui.ui.works.screen", "zktui.ui.runs.past"),
     *("cryptography", "jsonpatch"),
 )
 

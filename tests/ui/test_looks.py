@@ -13,7 +13,7 @@ from zktui.config import read_config
 from zktui.settings import Care, Looks
 from zktui.ui.app import ZktuiApp
 from zktui.ui.kit.confirm import Confirm
-from zktui.ui.kit.contrast import ratio
+from zktui.ui.kit.theme import ratio
 
 WIDE = (120, 36)
 

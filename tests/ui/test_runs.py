@@ -26,7 +26,7 @@ from zktui.ui.kit.grid import Grid
 from zktui.ui.kit.page import Page, Row
 from zktui.ui.logs.view import LogView
 from zktui.ui.runs import past as pastrun
-from zktui.ui.runs.screen import RunsScreen
+from zktui.ui.runs.past import RunsScreen
 from zktui.ui.shell.main import MainScreen
 
 

@@ -20,7 +20,7 @@ from zktui.ui.ensemble.banner import Banner
 from zktui.ui.ensemble.ensembles import EnsemblesScreen
 from zktui.ui.ensemble.healths import Healths
 from zktui.ui.ensemble.trouble import PATIENCE, SERVER, Helpers, Trouble, worst
-from zktui.ui.kit.onsets import Onsets
+from zktui.ui.kit.missing import Onsets
 
 F, L, SILENT = Mode.FOLLOWER, Mode.LEADER, Mode.SILENT
 LONG = 5.0

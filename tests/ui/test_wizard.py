@@ -51,10 +51,10 @@ from zktui.ui.shell.leave import LeaveScreen
 from zktui.ui.shell.main import MainScreen
 from zktui.ui.shell.small import TooSmallScreen
 from zktui.ui.wizard import open_wizard
+from zktui.ui.wizard.asking import NoteScreen
 from zktui.ui.wizard.band import Band
 from zktui.ui.wizard.choose import ChooseScreen
 from zktui.ui.wizard.logs import LogsScreen
-from zktui.ui.wizard.note import NoteScreen
 from zktui.ui.wizard.options import OptionsScreen
 from zktui.ui.wizard.review import ReviewScreen
 from zktui.ui.wizard.running import RunScreen

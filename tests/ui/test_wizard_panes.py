@@ -34,7 +34,9 @@ from zktui.maintenance.model.run import (
 from zktui.ui.kit.page import Row
 from zktui.ui.kit.text import Piece, plain
 from zktui.ui.kit.words import bar, format_duration, table
-from zktui.ui.wizard import band, chart, figures, gates, journal, options, plan, shape, standing, steps, summary
+from zktui.ui.wizard import band, gates, journal, options, plan, shape, standing, steps, summary
+from zktui.ui.wizard import band as figures
+from zktui.ui.wizard import shape as chart
 from zktui.ui.wizard.standing import Light
 
 HEALTHY = Quorum(Health.QUORUM, 3, 3, "zk-1", 12)

@@ -17,7 +17,7 @@ from zktui.core.zookeeper import Mode
 from zktui.session import Session
 from zktui.ui.kit.prompt import Field
 from zktui.ui.znodes import browser as browsing
-from zktui.ui.znodes.dataview import CHANGED
+from zktui.ui.znodes.value import CHANGED
 
 
 async def test_a_deleted_znode_stays_under_the_cursor_with_its_last_value(world: World, session: Session) -> None:

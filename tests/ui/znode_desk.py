@@ -14,9 +14,9 @@ from tests.ui.fakes import World
 from tests.ui.streams import PaneApp, seen, title, until
 from zktui.session import Session
 from zktui.ui.kit.keybar import KeyBar
-from zktui.ui.znodes.dataview import DataView
 from zktui.ui.znodes.pane import ZnodePane
 from zktui.ui.znodes.tree import ZnodeTree
+from zktui.ui.znodes.value import DataView
 
 
 class Desk:

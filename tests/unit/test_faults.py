@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from zktui.core.tasks import begin, contained
+from zktui.core.threads import begin, contained
 from zktui.faults import Faults
 from zktui.secrecy import HIDDEN, remember, without_secrets
 

@@ -11,7 +11,7 @@ from tests.ui.fakes import FakeClock, node
 from zktui import wiring
 from zktui.core.deltas import Batch, Kind, Reset
 from zktui.core.store import Store
-from zktui.core.tasks import CONTAINED
+from zktui.core.threads import CONTAINED
 from zktui.core.view import SourceState
 
 

@@ -14,7 +14,7 @@ import pytest
 
 from zktui.core.documents import as_json
 from zktui.headless.output import TextColumn, say_json, table
-from zktui.signs import SCREEN, TEXT
+from zktui.streams import SCREEN, TEXT
 
 
 @pytest.mark.parametrize(

@@ -14,8 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from zktui.checks.absent import is_own_name, pod_of
 from zktui.checks.inventory import Inventory, find_server_container
 from zktui.checks.model import Chapter, Check, Evidence, Result
-from zktui.checks.owners import mending, patches
-from zktui.checks.patching import patch
+from zktui.checks.owners import mending, patch, patches
 from zktui.checks.ways import (
     addresses,
     canonical,

@@ -13,8 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from msgspec.structs import replace
 
 from zktui.checks.inventory import Inventory, Known
-from zktui.checks.log4j2 import is_log4j2, log4j2
-from zktui.checks.logsetup import Setup, bounds, filled, rank, short
+from zktui.checks.log4j2 import Setup, bounds, filled, is_log4j2, log4j2, rank, short
 from zktui.checks.model import Chapter, Check, Evidence, Result
 from zktui.checks.whom import server_in
 from zktui.core.kube import Pod

@@ -1,22 +1,37 @@
 """Who makes the members' pods, and so where a setting of theirs is changed: each StatefulSet, each Deployment, or the
 resource of an operator, which would undo a patch of what it makes.
+
+The kubectl lines by which a fault of an object is repaired.
 """
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from zktui.checks.inventory import Inventory
 from zktui.checks.model import Check, Result
-from zktui.checks.patching import patch_template
+from zktui.core import shell
 from zktui.core.documents import Document, flag, objects, text
 from zktui.core.kube import Pod
 from zktui.core.labels import Labels, Requirement, Selector
 from zktui.core.makers import BARE
 from zktui.core.text import listed
 from zktui.core.zookeeper import Ensemble
+
+
+def patch(namespace: str, kind: str, name: str, change: Document) -> str:
+    """The line that patches this object with this change."""
+    return shell.kubectl("patch", kind, name, "-p", json.dumps(change, separators=(",", ":")), namespace=namespace)
+
+
+def patch_template(crew: Ensemble, spec: Document) -> str:
+    """The line that gives the crew's pods this specification: it replaces them."""
+    kind, _, name = crew.owners[0].partition("/")
+    return patch(crew.namespace, kind, name, {"spec": {"template": {"spec": spec}}})
+
 
 PATCHED = ("StatefulSet", "Deployment", "ReplicaSet", "DaemonSet")
 """Kinds whose template kubectl patches. A Rollout is a custom resource: its lists would be replaced as a whole."""

@@ -15,8 +15,7 @@ from zktui.checks.discovery import hiding, publish
 from zktui.checks.exits import exit_of
 from zktui.checks.inventory import Inventory, Known, find_server_container
 from zktui.checks.model import Chapter, Check, Evidence, Result
-from zktui.checks.owners import crews_of, mending, operated, patched, patches, pods_of
-from zktui.checks.patching import patch_template
+from zktui.checks.owners import crews_of, mending, operated, patch_template, patched, patches, pods_of
 from zktui.checks.probes import SERVING, Asks, Probe, probe_of, script_of, takes_serving
 from zktui.checks.ways import services_of
 from zktui.core import shell

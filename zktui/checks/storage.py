@@ -12,8 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from zktui.checks.configuration import settings_in
 from zktui.checks.inventory import Inventory, Known
 from zktui.checks.model import Chapter, Check, Evidence, Result
-from zktui.checks.owners import crews_of, mending, operated, patched
-from zktui.checks.patching import patch
+from zktui.checks.owners import crews_of, mending, operated, patch, patched
 from zktui.core.documents import Document, objects, text, texts
 from zktui.core.kube import HOSTNAME_TOPOLOGY, Pod
 from zktui.core.storage import Storage, VolumeKind, find_claim, find_storage

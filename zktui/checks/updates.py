@@ -10,8 +10,7 @@ from collections.abc import Iterator
 
 from zktui.checks.inventory import Inventory
 from zktui.checks.model import Chapter, Check, Evidence, Result
-from zktui.checks.owners import crews_of, mending, operated, owners_of, patched, pods_of
-from zktui.checks.patching import patch
+from zktui.checks.owners import crews_of, mending, operated, owners_of, patch, patched, pods_of
 from zktui.core import shell
 from zktui.core.documents import Document, flag, number, text
 from zktui.core.kube import Pod

@@ -5,10 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from zktui.cluster import wire
-from zktui.cluster.podspecs import container, node_terms, pod_spec, selector
-from zktui.cluster.podstatus import condition, reason_and_message
-from zktui.cluster.quantities import millicores, whole
-from zktui.cluster.times import micro_time
+from zktui.cluster.podspecs import condition, container, node_terms, pod_spec, reason_and_message, selector
+from zktui.cluster.quantities import micro_time, millicores, whole
 from zktui.core.kube import (
     MIRROR_ANNOTATION,
     AttachLimits,

@@ -14,7 +14,7 @@ from typing import NamedTuple, cast
 from zktui.core.deltas import Batch, Delta, Fact, Lost, Remove, Reset, Upsert
 from zktui.core.kube import Node, Pod
 from zktui.core.ports import Clock, Source
-from zktui.core.tasks import begin
+from zktui.core.threads import begin
 
 IDLE = 60.0
 """Seconds after which a list that nobody asks for is not watched any more."""

@@ -24,8 +24,8 @@ from zktui.cluster.transport import Query, Stream, StreamBroken, Transport
 from zktui.core.kube import PodKey
 from zktui.core.logring import LogCursor, LogLine
 from zktui.core.ports import LogBatch, Past, Refused, Unanswered
-from zktui.core.tasks import contained
 from zktui.core.text import parse_timestamp
+from zktui.core.threads import contained
 
 READ_SIZE = 262_144
 BATCHES = 8

@@ -29,7 +29,7 @@ from zktui.cluster.upgrades import Upgrades, Way
 from zktui.cluster.websocket import BrokenFrame
 from zktui.core.kube import PodKey
 from zktui.core.ports import DialError
-from zktui.core.ports.ways import WayLost
+from zktui.core.ports.servers import WayLost
 
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer, WriteableBuffer
@@ -59,7 +59,7 @@ class _Fate:
 
 
 class ForwardedSocket(socket.socket):
-    """The caller's end; fulfils `core.ports.ways.Confirming`.
+    """The caller's end; fulfils `core.ports.servers.Confirming`.
 
     Where the port could not be reached at all, `recv` raises DialError, not an end of file: WayLost where the
     connection broke before the pod's side had said anything. So does `sendall`, in place of a broken pipe.
@@ -134,7 +134,7 @@ class PortForward:
         return caller
 
     def held(self, pod: PodKey, port: int) -> int:
-        """As `core.ports.ways.Holding`."""
+        """As `core.ports.servers.Holding`."""
         with self._lock:
             while self._ended and time.monotonic() - self._ended[0][0] > HEARD:
                 _, key = self._ended.popleft()

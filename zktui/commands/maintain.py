@@ -85,8 +85,8 @@ def run(given: argparse.Namespace, settings: Settings) -> int:
 
 
 def request_of(given: argparse.Namespace) -> Request:
+    from zktui.core.labels import parse_selector
     from zktui.headless.maintain import Request
-    from zktui.maintenance.model.selectors import parse_selector
 
     if not (given.nodes or given.selector or given.ensemble_nodes):
         raise UsageError("No node was named.", "Name nodes, or give --selector or --ensemble-nodes.")

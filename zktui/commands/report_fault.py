@@ -25,7 +25,7 @@ def add_flags(target: Parser) -> None:
 
 
 def run(given: argparse.Namespace, settings: Settings) -> int:
-    from zktui.about import versions
+    from zktui.faults import versions
 
     files = sorted(settings.state.glob("fault-*.txt"))[-given.last :]
     streams.put(versions() + ("" if files else "\nNo fault is on record.\n"))

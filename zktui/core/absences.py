@@ -19,8 +19,8 @@ from zktui.core.documents import Document, find_timestamp, text
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Clock, Cluster, LogSource, Objects, Refused, Where
 from zktui.core.quorum import without_pod
-from zktui.core.tasks import contained
 from zktui.core.text import printable
+from zktui.core.threads import contained
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, Member, Mode
 
 TIMEOUT = 5.0

@@ -1,9 +1,13 @@
-"""The real clock."""
+"""The real clock.
+
+Time.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import time
+from typing import Protocol
 
 
 class SystemClock:
@@ -24,3 +28,11 @@ class SystemClock:
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(max(0.0, seconds))
+
+
+class Clock(Protocol):
+    """Time. `now` is monotonic seconds for ages and deadlines, `wall` seconds since the epoch for people."""
+
+    def now(self) -> float: ...
+    def wall(self) -> float: ...
+    async def sleep(self, seconds: float) -> None: ...

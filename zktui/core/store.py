@@ -16,6 +16,7 @@ from typing import cast
 from msgspec.structs import replace
 
 from zktui.core.afar import judge_afar
+from zktui.core.crews import Roll
 from zktui.core.deltas import Alive, Batch, Configured, Delta, Fact, Kind, Lost, Polled, Remove, Reset, Upsert
 from zktui.core.discovery import discover
 from zktui.core.joining import Crew, Joined
@@ -23,7 +24,6 @@ from zktui.core.kube import Budget, Claim, Node, Pod, StatefulSet, Volume
 from zktui.core.makers import is_statefulset
 from zktui.core.ports import Clock
 from zktui.core.quorum import judge, members_of
-from zktui.core.roll import Roll
 from zktui.core.view import EnsembleView, Freshness, SourceState, View, covering
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, MemberReport
 

@@ -14,7 +14,7 @@ from zktui.core.discovery import recognise
 from zktui.core.documents import Document, get_replicas, text
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Place, Refused, Reply, why_not
-from zktui.core.tasks import await_despite_cancellation
+from zktui.core.threads import await_despite_cancellation
 from zktui.core.zookeeper import Ensemble
 from zktui.drills import undo as written
 from zktui.drills.model import DrillPorts, StorageOutcome, StorageReview, Tell

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 from zktui.core.kube import PodKey
 from zktui.core.ports import Clock, Dialer, DialError
-from zktui.core.ports.ways import Holding
+from zktui.core.ports.servers import Holding
 from zktui.ensemble.limiter import ConnectionLimiter
 from zktui.ensemble.slots import Purpose, Slot
 

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from zktui.core.kube import PodKey
 from zktui.core.ports import Dialer, DialError
-from zktui.core.ports.ways import Confirming, WayLost
+from zktui.core.ports.servers import Confirming, WayLost
 from zktui.ensemble.words import format_excerpt
 
 MAX_REPLY = 4 * 1024 * 1024

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from typing import Any, Self, cast
 
-from zktui.core.ports.ways import Confirming, WayLost
+from zktui.core.ports.servers import Confirming, WayLost
 from zktui.ensemble.asking import is_reset
 from zktui.ensemble.slots import MemberSlots, Slot
 

@@ -16,8 +16,7 @@ from msgspec.structs import replace
 
 from zktui.core.kube import Container, Pod
 from zktui.core.ports import Clock
-from zktui.core.tasks import begin
-from zktui.core.threads import Threads
+from zktui.core.threads import Threads, begin
 from zktui.core.zookeeper import Ensemble, MemberReport
 from zktui.ensemble import adminserver
 from zktui.ensemble.approach import Approach, Approaches

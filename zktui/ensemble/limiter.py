@@ -11,7 +11,7 @@ from typing import cast
 
 from zktui.core.kube import PodKey
 from zktui.core.ports import Dialer, Executed, Executor, Reply, Unanswered
-from zktui.core.ports.ways import Holding
+from zktui.core.ports.servers import Holding
 from zktui.ensemble.approach import Approach
 from zktui.ensemble.counted import LINGER_CUT, CountedSocket, count_socket
 from zktui.ensemble.slots import MemberSlots, NoSlot, Purpose, Slot
@@ -74,7 +74,7 @@ class ConnectionLimiter:
         return cast("socket.socket", counted)
 
     def held(self, pod: PodKey, port: int) -> int:
-        """Implement `core.ports.ways.Holding`."""
+        """Implement `core.ports.servers.Holding`."""
         return self._dialer.held(pod, port) if isinstance(self._dialer, Holding) else 0
 
     def _get_record(self, pod: PodKey) -> _Record:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from zktui.core.kube import PodKey
 from zktui.core.ports import Clock, DialError
-from zktui.core.ports.ways import WayLost
+from zktui.core.ports.servers import WayLost
 from zktui.core.zookeeper import EVIDENCE_MAX_AGE, MemberReport, Mode
 from zktui.ensemble import adminserver, secured
 from zktui.ensemble.ahead import Ahead

@@ -16,9 +16,8 @@ from dataclasses import dataclass, field
 
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Clock, Dialer, ProbeGap, ProbeSession, ProbeSummary
-from zktui.core.tasks import contained
 from zktui.core.text import listed
-from zktui.core.threads import aside
+from zktui.core.threads import aside, contained
 from zktui.core.zookeeper import Ensemble, EnsembleKey
 from zktui.ensemble.ahead import Ahead
 from zktui.ensemble.limit_lookup import LimitLookup

@@ -14,8 +14,7 @@ from typing import Any, TypeVar
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Answer, Clock, Dialer, Refused, Reply, Unanswered
 from zktui.core.rounds import Found, Read, Round, Trouble, Write
-from zktui.core.tasks import await_despite_cancellation
-from zktui.core.threads import Threads
+from zktui.core.threads import Threads, await_despite_cancellation
 from zktui.core.zookeeper import Ensemble, Zxid
 from zktui.ensemble.limit_lookup import LimitLookup
 from zktui.ensemble.session import SESSION_TIMEOUT, Refusal, Session, SessionLost

@@ -19,8 +19,7 @@ from msgspec.structs import replace
 from zktui.core.documents import parse_object
 from zktui.core.kube import PodKey
 from zktui.core.ports import Clock, Dialer
-from zktui.core.tasks import begin
-from zktui.core.threads import Threads
+from zktui.core.threads import Threads, begin
 from zktui.core.zookeeper import MemberReport, Mode
 from zktui.ensemble.approach import Approach
 

@@ -7,7 +7,7 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 
 from zktui.core.kube import Pod
-from zktui.core.tasks import begin
+from zktui.core.threads import begin
 from zktui.core.timing import UNTOLD, Timing, declared, slowest
 from zktui.core.zookeeper import Ensemble, EnsembleConfig
 

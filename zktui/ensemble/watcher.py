@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from zktui.core.deltas import Batch, Configured, Delta, Kind, Lost, Polled
 from zktui.core.kube import Pod
 from zktui.core.ports import Answer, Clock, Refused, Reply, Unanswered
-from zktui.core.tasks import contained
+from zktui.core.threads import contained
 from zktui.core.zookeeper import (
     EVIDENCE_MAX_AGE,
     Ensemble,

@@ -13,23 +13,21 @@ from zktui import streams
 from zktui.core.kube import Pod
 from zktui.core.logring import LogCursor, LogLine
 from zktui.core.ports import Past
-from zktui.core.tasks import contained
 from zktui.core.text import listed, printable
+from zktui.core.threads import contained
 from zktui.core.view import EnsembleView
 from zktui.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, UsageError, ZktuiError
 from zktui.headless.choosing import chosen
 from zktui.headless.console import interrupts
 from zktui.headless.loglines import Printer, as_documents, as_text, coloured
 from zktui.headless.output import say, warn
-from zktui.logs.choice import Choice
 from zktui.logs.events import Level
 from zktui.logs.feed import LogFeed, has_log
 from zktui.logs.history import History
 from zktui.logs.moments import moment, stamp
 from zktui.logs.order import sort_key
 from zktui.logs.patterns import Needle
-from zktui.logs.polls import is_poll
-from zktui.logs.sifting import Sifter
+from zktui.logs.sifting import Choice, Sifter, is_poll
 from zktui.session import Session
 
 STEP = 0.5

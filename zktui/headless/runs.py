@@ -13,7 +13,7 @@ from zktui.core.text import format_age, format_datetime, printable
 from zktui.errors import EXIT_DONE, EXIT_FAILED, UsageError
 from zktui.headless.output import TextColumn, say, say_json, table, warn
 from zktui.maintenance.model.run import JsonValue
-from zktui.maintenance.record.places import place_in
+from zktui.maintenance.record.planned import place_in
 from zktui.maintenance.report.as_json import to_document, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.runs import PastRun, find_runs, list_runs

@@ -14,14 +14,14 @@ from zktui.core.logring import LogLine
 from zktui.core.ports import Answer, LogSource, Objects, Past, Refused
 from zktui.core.view import EnsembleView
 from zktui.incident.fromevents import EVENTS, HOME, from_events
-from zktui.incident.fromlogs import LogReader
 from zktui.incident.model import Happening
+from zktui.incident.signs import LogReader
 from zktui.incident.timeline import from_run, timeline
 from zktui.logs.feed import has_log
 from zktui.logs.history import History
 from zktui.logs.moments import stamp
 from zktui.logs.order import sort_key
-from zktui.maintenance.record.places import place_in
+from zktui.maintenance.record.planned import place_in
 from zktui.maintenance.report.runs import list_runs
 from zktui.maintenance.report.steps import steps_in
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from zktui.core.kube import Pod
 from zktui.core.logring import LogCursor, LogLine
 from zktui.core.ports import Clock, LogSource
-from zktui.core.tasks import begin
+from zktui.core.threads import begin
 from zktui.core.zookeeper import Ensemble
 from zktui.logs.moments import stamp
 from zktui.logs.order import Order, sort_key

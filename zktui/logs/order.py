@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.logring import LogLine
-from zktui.logs.events import begins
-from zktui.logs.grouping import LONGEST, YEAR, all_headed
+from zktui.logs.events import LONGEST, YEAR, all_headed, begins
 
 
 def sort_key(stamp: str) -> str:

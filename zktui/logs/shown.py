@@ -9,9 +9,8 @@ from typing import NamedTuple
 
 from zktui.core.fifo import Numbers, small_numbers
 from zktui.core.logring import LogLine, LogRing
-from zktui.logs.choice import Choice
-from zktui.logs.grouping import Grouper, all_headed
-from zktui.logs.polls import is_poll
+from zktui.logs.events import Grouper, all_headed
+from zktui.logs.sifting import Choice, is_poll
 
 
 class Moved(NamedTuple):

@@ -42,9 +42,8 @@ from zktui.maintenance.resume.takeup import TakeUp, may_be_taken
 from zktui.maintenance.resume.unfinished import Found, Lookout, describe, matters
 from zktui.maintenance.run.acting import act
 from zktui.maintenance.run.byhand import set_cordon
-from zktui.maintenance.run.engine import Engine
+from zktui.maintenance.run.engine import Engine, Watched
 from zktui.maintenance.run.machine import begin
-from zktui.maintenance.run.wakeup import Watched
 
 
 class Desk:

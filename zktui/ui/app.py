@@ -26,7 +26,6 @@ from zktui.settings import Settings
 from zktui.ui.ensemble.alarm import Alarm
 from zktui.ui.kit import zone
 from zktui.ui.kit.contained import Contained
-from zktui.ui.kit.contrast import readable
 from zktui.ui.kit.keybar import Key, keys_of
 from zktui.ui.kit.keyboard import Keyboard
 from zktui.ui.kit.page import row
@@ -34,7 +33,7 @@ from zktui.ui.kit.painting import Painter
 from zktui.ui.kit.terminal import Terminal
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.textual_internals import clear_styles_cache
-from zktui.ui.kit.theme import SIXTEEN, THEMES, Tone
+from zktui.ui.kit.theme import SIXTEEN, THEMES, Tone, readable
 from zktui.ui.shell.leave import LeaveScreen, Leaving
 from zktui.ui.shell.looks import first_theme, remember_theme
 from zktui.ui.shell.main import MainScreen

@@ -8,7 +8,7 @@ from typing import TypeVar
 
 from zktui.core.kube import Pod
 from zktui.core.ports import Tree, TreeError, Trees, Znode
-from zktui.core.tasks import begin
+from zktui.core.threads import begin
 from zktui.core.view import EnsembleView
 from zktui.core.zookeeper import Children, Mode
 

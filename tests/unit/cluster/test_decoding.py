@@ -7,8 +7,7 @@ import msgspec
 import pytest
 
 from zktui.cluster import decoding, wire
-from zktui.cluster.quantities import millicores, whole
-from zktui.cluster.times import micro_time
+from zktui.cluster.quantities import micro_time, millicores, whole
 from zktui.core.kube import AffinityTerm, AttachLimits, HostPort, Owner, Pod, SpreadConstraint, Taint
 from zktui.core.labels import Requirement, Selector
 from zktui.core.text import parse_timestamp

@@ -18,7 +18,7 @@ from zktui.cluster.connect import Connection
 from zktui.cluster.websocket import BINARY, BrokenFrame, FrameReader
 from zktui.core.kube import PodKey
 from zktui.core.ports import DialError
-from zktui.core.ports.ways import Confirming, Holding, WayLost
+from zktui.core.ports.servers import Confirming, Holding, WayLost
 
 Open = Callable[..., Connection]
 KEY = PodKey("zoo", "zk-0", "uid-0")

@@ -18,8 +18,8 @@ from tests.unit.cluster.apiserver import ApiServer, Handler, by_query, in_turn
 from tests.unit.cluster.conftest import QUICK
 from tests.vectors import catalogue
 from zktui.cluster.connect import Connection
-from zktui.cluster.events import Events
 from zktui.cluster.resources import BUDGETS, CLAIMS, LEASES, NODES, PODS, STATEFULSETS, Resource
+from zktui.cluster.watching import Events
 from zktui.core.deltas import Alive, Batch, Delta, Kind, Lost, Remove, Reset, Upsert
 from zktui.core.kube import Lease, Node, PodKey
 from zktui.core.ports import Answer, Cause, DialError, Evicted, Refused, Reply

@@ -26,9 +26,9 @@ from tests.unit.cluster.apiserver import (
 )
 from tests.unit.cluster.conftest import QUICK
 from zktui.cluster.connect import Connection
-from zktui.cluster.events import Events
 from zktui.cluster.heartbeat import Beat
 from zktui.cluster.transport import Timeouts
+from zktui.cluster.watching import Events
 from zktui.core.deltas import Alive, Batch, Delta, Kind, Lost, Remove, Reset, Upsert
 
 Open = Callable[..., Connection]

@@ -9,14 +9,13 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.facts import report, statefulset
-from zktui.core.crews import crews_in
+from zktui.core.crews import Roll, crews_in
 from zktui.core.discovery import discover
 from zktui.core.joining import Crew, Joined, join
 from zktui.core.kube import Container, Owner, Pod, PodSpec
 from zktui.core.labels import NO_LABELS, Labels
 from zktui.core.overrides import Override, Word
 from zktui.core.quorum import Health, judge, may_go, members_of
-from zktui.core.roll import Roll
 from zktui.core.zookeeper import EnsembleConfig, Mode, Server, ServerRole
 
 SPEC = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9"),))

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from zktui.core.ports import DialError
-from zktui.core.ports.ways import WayLost
+from zktui.core.ports.servers import WayLost
 from zktui.ensemble.asking import Ended, NoAnswer, exchange
 
 SRVR = b"Mode: follower\nNode count: 5\n"

@@ -12,7 +12,7 @@ import pytest
 
 from tests.unit.ensemble.servers import LoopbackDialer, RealClock, Scripted, make_pod
 from zktui.core.kube import PodKey
-from zktui.core.ports.ways import WayLost
+from zktui.core.ports.servers import WayLost
 from zktui.core.zookeeper import EVIDENCE_MAX_AGE, Mode
 from zktui.ensemble import looking
 from zktui.ensemble.ahead import Ahead

@@ -16,7 +16,7 @@ from tests.unit.ensemble.test_polling import recorded
 from zktui.core.kube import Pod, PodKey
 from zktui.core.ports import Answer, Executed, Reply, Unanswered
 from zktui.core.processes import Process, processes_in
-from zktui.core.tasks import cancel_leftover_tasks
+from zktui.core.threads import cancel_leftover_tasks
 from zktui.core.zookeeper import Ensemble, EnsembleConfig, Mode
 from zktui.ensemble.approach import Approach
 from zktui.ensemble.inside import Inside

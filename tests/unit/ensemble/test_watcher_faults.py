@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.ensemble.test_watcher import watching
 from zktui.core.deltas import Configured, Polled
-from zktui.core.tasks import CONTAINED
+from zktui.core.threads import CONTAINED
 from zktui.core.zookeeper import Mode
 
 WHY = "zktui failed to read it (LookupError)"

@@ -13,7 +13,7 @@ import pytest
 from tests.deadline import DEADLINE
 from zktui.cli import main
 from zktui.commands import status
-from zktui.core.tasks import begin
+from zktui.core.threads import begin
 from zktui.faults import Faults, tell
 
 

@@ -14,7 +14,7 @@ from zktui.core.deltas import Configured, Polled
 from zktui.core.zookeeper import MemberReport, Mode
 from zktui.headless.status import TLS_ATTEMPTS, status
 from zktui.ui.ensemble.trouble import Helpers, worst
-from zktui.ui.kit.onsets import Onsets
+from zktui.ui.kit.missing import Onsets
 
 Capture = pytest.CaptureFixture[str]
 

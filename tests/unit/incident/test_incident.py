@@ -8,9 +8,8 @@ import pytest
 
 from zktui.core.logring import LogLine
 from zktui.incident.fromevents import from_events
-from zktui.incident.fromlogs import LogReader
 from zktui.incident.model import EVIDENCE, Happening
-from zktui.incident.signs import SIGNS
+from zktui.incident.signs import SIGNS, LogReader
 from zktui.incident.timeline import timeline
 from zktui.logs.moments import stamp
 

@@ -6,9 +6,9 @@ import pytest
 
 from zktui.core.logring import LogLine, LogRing
 from zktui.logs import shown
-from zktui.logs.choice import Choice
 from zktui.logs.order import Order
 from zktui.logs.patterns import Needle
+from zktui.logs.sifting import Choice
 
 HEAD = "2026-01-01 00:00:00,000 - INFO  [main] - "
 TEXTS = [f"{HEAD}plain", f"{HEAD}needle", f"{HEAD}Processing ruok command from /a"] * 4 + ["\tat needle", "bare"]

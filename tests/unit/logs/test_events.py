@@ -7,7 +7,7 @@ import pytest
 
 from zktui.core import ours
 from zktui.logs.events import Event, Level, begins, gravity, read
-from zktui.logs.polls import is_poll
+from zktui.logs.sifting import is_poll
 
 
 @pytest.mark.parametrize(

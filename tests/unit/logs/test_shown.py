@@ -5,11 +5,10 @@ import random
 import pytest
 
 from zktui.core.logring import LogLine
-from zktui.logs.choice import Choice
-from zktui.logs.events import Level
-from zktui.logs.grouping import LONGEST, Grouper
+from zktui.logs.events import LONGEST, Grouper, Level
 from zktui.logs.patterns import Needle
 from zktui.logs.shown import Shown
+from zktui.logs.sifting import Choice
 
 HEAD = "2026-09-21 14:00:00,123 [myid:1] - {} [main:Main@1] - {}"
 TRACE = (

@@ -6,10 +6,9 @@ import pytest
 
 from tests.unit.logs.test_shown import TRACE, event, line
 from zktui.core.logring import LogLine
-from zktui.logs.choice import Choice
 from zktui.logs.events import Level
 from zktui.logs.patterns import Needle
-from zktui.logs.sifting import Sifter
+from zktui.logs.sifting import Choice, Sifter
 
 
 def told(given: list[LogLine | None]) -> list[str]:

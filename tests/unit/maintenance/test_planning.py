@@ -340,7 +340,7 @@ def test_a_daemonsets_pod_stays_only_while_its_daemonset_exists(
 
 
 def test_a_pod_selector_is_understood_as_kubectl_does() -> None:
-    from zktui.maintenance.model.selectors import parse_selector
+    from zktui.core.labels import parse_selector
 
     found = parse_selector("a=b,c!=d,e in (f,g),h notin (i),j,!k/l,m>3,n < 4")
     assert found.requirements == (

@@ -15,7 +15,7 @@ from zktui.core.ports import Place, Refused, Reply
 from zktui.core.shell import Reach, lead_to
 from zktui.maintenance.model.run import Event
 from zktui.maintenance.record.journal import FileJournal, journals, path_for, read
-from zktui.maintenance.record.places import place_of, to_json
+from zktui.maintenance.record.planned import place_of, to_json
 from zktui.maintenance.report.summary import report
 from zktui.maintenance.resume.remembered import remembered
 from zktui.maintenance.resume.unfinished import Lookout, Sight

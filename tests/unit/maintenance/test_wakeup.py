@@ -15,8 +15,7 @@ from zktui.core.view import View
 from zktui.core.zookeeper import EnsembleKey
 from zktui.maintenance.model.run import Command, CommandKind, Hold, HoldKind, NodeStep, Options, RunStatus
 from zktui.maintenance.record.effects import Survey
-from zktui.maintenance.run.engine import Engine
-from zktui.maintenance.run.wakeup import Watched, listen
+from zktui.maintenance.run.engine import Engine, Watched, listen
 
 HELD = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.ASK))
 

@@ -12,9 +12,8 @@ from tests.unit.znodes.memory import Memory
 from zktui.core.ports.znodes import Acl, Mode, ZnodeError
 from zktui.core.threads import Threads
 from zktui.errors import UsageError
-from zktui.znodes.aside import stream
 from zktui.znodes.kinds import Kind
-from zktui.znodes.pace import Pace, Stopped
+from zktui.znodes.pace import Pace, Stopped, stream
 from zktui.znodes.paths import inside, moved, problem, steps, under
 from zktui.znodes.search import SearchPattern, Wanted, find, grep, usage
 from zktui.znodes.walk import walk

@@ -4,8 +4,8 @@ A request's outcome is a value, never an exception: `Answer`, `Refused` (the ser
 knows). A change whose outcome is `Unanswered` is never sent again without reading first.
 """
 
+from zktui.core.clock import Clock
 from zktui.core.ports.breaker import Breakage, Breaker
-from zktui.core.ports.clock import Clock
 from zktui.core.ports.cluster import Cluster, Evicted, Place
 from zktui.core.ports.objects import Announcer, Executed, Executor, Notice, Objects, Where
 from zktui.core.ports.probe import Probe, ProbeGap, ProbeSession, ProbeSummary

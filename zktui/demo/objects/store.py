@@ -5,6 +5,8 @@ the stored object itself, and nobody changes it; ``copy.deepcopy`` it (:func:`th
 to :meth:`Store.update`, or use :meth:`Store.update_status` / :meth:`Store.change`. Everything is synchronous
 and belongs to one event loop. Each change gets the next resource version; versions are consecutive integers,
 so that the history can be looked into by position.
+
+What becomes of objects whose owner is deleted: cut loose (Orphan) or deleted before it (Foreground).
 """
 
 from __future__ import annotations
@@ -12,9 +14,9 @@ from __future__ import annotations
 import copy
 import uuid
 from collections.abc import AsyncGenerator, Callable, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from zktui.demo.objects import dependents, errors, selectors
+from zktui.demo.objects import errors, selectors
 from zktui.demo.objects.defaults import apply_defaults
 from zktui.demo.objects.deletion import check_preconditions, grace_of, mark_deleted, wrong_uid
 from zktui.demo.objects.fieldmanager import Manager, apply, same, taken_over, track
@@ -22,7 +24,7 @@ from zktui.demo.objects.history import SIZE, Change, ChangeCallback, History
 from zktui.demo.objects.names import now, random_suffix
 from zktui.demo.objects.patches import apply_patch
 from zktui.demo.objects.pod_security import check_pod_security
-from zktui.demo.objects.reading import Object, children, labels_of, meta, namespace_of
+from zktui.demo.objects.reading import Object, children, labels_of, meta, name_of, namespace_of
 from zktui.demo.objects.resources import BY_KEY, Resource
 from zktui.demo.objects.validation import check_identity, check_shape, validate_create, validate_update
 
@@ -356,13 +358,13 @@ class Store:
         current = self.get(resource, ns, name)
         check_preconditions(info, current, preconditions or {})
         if propagation == "Orphan" and not dry_run:
-            dependents.orphan(self, current)
+            orphan(self, current)
         fresh = thaw(current)
         metadata = meta(fresh)
-        if propagation == "Foreground" and not dry_run and dependents.delete(self, current):
+        if propagation == "Foreground" and not dry_run and delete(self, current):
             finalizers = metadata.setdefault("finalizers", [])
-            if dependents.FINALIZER not in finalizers:
-                finalizers.append(dependents.FINALIZER)
+            if FINALIZER not in finalizers:
+                finalizers.append(FINALIZER)
         grace = grace_of(info, current, grace_seconds)
         held = bool(metadata.get("finalizers") or _holds_content(info, fresh))
         if grace == 0 and not held:
@@ -397,5 +399,51 @@ class Store:
         version = str(self.history.next_version())
         gone = {**last, "metadata": {**metadata, "resourceVersion": version}}
         self.history.record("DELETED", info.key, gone, previous)
-        dependents.finish(self, children(metadata, "ownerReferences"))
+        finish(self, children(metadata, "ownerReferences"))
         return gone
+
+
+if TYPE_CHECKING:
+    pass
+
+FINALIZER = "foregroundDeletion"
+
+
+def of(store: Store, uid: str) -> list[tuple[str, Object]]:
+    """(resource, object) of everything that names ``uid`` among its owners."""
+    return [
+        (resource, obj)
+        for resource, obj in store.everything()
+        if any(owner.get("uid") == uid for owner in children(meta(obj), "ownerReferences"))
+    ]
+
+
+def orphan(store: Store, owner: Object) -> None:
+    """Take the owner out of their references."""
+    uid = meta(owner)["uid"]
+    for resource, obj in of(store, uid):
+        kept = [entry for entry in meta(obj)["ownerReferences"] if entry.get("uid") != uid]
+        store.change(
+            resource, namespace_of(obj), name_of(obj), lambda fresh, kept=kept: meta(fresh).update(ownerReferences=kept)
+        )
+
+
+def delete(store: Store, owner: Object) -> bool:
+    """Delete them; is there one that takes time to go?"""
+    uid = meta(owner)["uid"]
+    for resource, obj in of(store, uid):
+        store.delete(resource, namespace_of(obj), name_of(obj))
+    return bool(of(store, uid))
+
+
+def finish(store: Store, owners: list[Object]) -> None:
+    """Of these owners (references) those go that waited in foreground deletion for their last dependent."""
+    for reference in owners:
+        for resource, obj in store.everything():
+            waits = meta(obj)["uid"] == reference["uid"] and FINALIZER in children(meta(obj), "finalizers")
+            if waits and not of(store, meta(obj)["uid"]):
+                store.change(resource, namespace_of(obj), name_of(obj), _release)
+
+
+def _release(owner: Object) -> None:
+    meta(owner)["finalizers"].remove(FINALIZER)

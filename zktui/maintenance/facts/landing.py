@@ -12,8 +12,7 @@ from collections.abc import Iterable, Iterator
 from zktui.core.kube import Node, Pod
 from zktui.maintenance.facts.company import Company, company_of
 from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.nodefit import selected, state, stored, taints
-from zktui.maintenance.facts.room import attachable, no_room
+from zktui.maintenance.facts.nodefit import attachable, no_room, selected, state, stored, taints
 from zktui.maintenance.facts.terrain import Terrain, terrain_of
 from zktui.maintenance.model.run import Landing
 

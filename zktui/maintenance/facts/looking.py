@@ -18,7 +18,7 @@ from zktui.core.ports import Cluster
 from zktui.maintenance.facts.company import wanted_lists
 from zktui.maintenance.facts.fresh import Ask, Facts, Pods, Reading, reading_of
 from zktui.maintenance.facts.landing import candidates, landing
-from zktui.maintenance.facts.room import attachable
+from zktui.maintenance.facts.nodefit import attachable
 from zktui.maintenance.facts.terrain import terrain_of
 
 AT_ONCE = 24

@@ -12,14 +12,13 @@ from msgspec.structs import replace
 
 from zktui.core.disruption import Allowance, budgets_of, judge_eviction
 from zktui.core.kube import Pod
-from zktui.core.labels import Selector
+from zktui.core.labels import Selector, parse_selector
 from zktui.core.overrides import SILENT
 from zktui.core.zookeeper import Ensemble
 from zktui.maintenance.facts.fresh import Facts, OwnerKey
 from zktui.maintenance.model.grace import with_its_grace
 from zktui.maintenance.model.lineage import code_of, looks_like_a_server
 from zktui.maintenance.model.run import Finding, Level, Needs, Options, PodVerdict, Verdict
-from zktui.maintenance.model.selectors import parse_selector
 
 _DAEMONSET_GROUP = "apps/v1"
 _FINISHED = ("Succeeded", "Failed")

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 
 from zktui.core import shell
 from zktui.core.kube import Pod
+from zktui.core.labels import parse_selector
 from zktui.core.ports import Answer, Clock, Cluster, Members, why_not
 from zktui.core.store import natural
 from zktui.core.zookeeper import Ensemble
@@ -16,7 +17,6 @@ from zktui.maintenance.facts.scope import Scope
 from zktui.maintenance.facts.survey import pods_of, survey
 from zktui.maintenance.facts.terrain import terrain_of
 from zktui.maintenance.model.refusals import NoNodes
-from zktui.maintenance.model.selectors import parse_selector
 
 
 async def choose_nodes(

@@ -21,7 +21,7 @@ from zktui.core import shell
 from zktui.core.documents import as_json
 from zktui.core.ports import Place
 from zktui.maintenance.model.run import Event, JsonValue
-from zktui.maintenance.record import places
+from zktui.maintenance.record import planned
 
 MAKE_ROOM = "zktui changes nothing without it: make room there, or set XDG_STATE_HOME to a folder that can be written."
 
@@ -95,7 +95,7 @@ class FileJournal(MemoryJournal):
         if self._broken:
             raise JournalError(self._broken)
         if self._place is not None and not self._events:
-            event = replace(event, data={**event.data, places.PLACE: places.to_json(self._place)})
+            event = replace(event, data={**event.data, planned.PLACE: planned.to_json(self._place)})
         numbered = _numbered(event, len(self._events) + 1)
         line = as_json(to_json(numbered)).encode() + b"\n"
         try:

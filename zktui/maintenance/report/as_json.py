@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from zktui.core.documents import as_json
 from zktui.core.ports import ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.run import JsonValue
-from zktui.maintenance.record.places import place_in
+from zktui.maintenance.record.planned import place_in
 from zktui.maintenance.report.outages import BELOW, LEADERLESS, UNKNOWN, Election, Outage, QuorumSeen
 from zktui.maintenance.report.summary import BudgetPoint, Move, NodePart, Report, Said
 from zktui.maintenance.report.unwatched import Unwatched, seconds_of

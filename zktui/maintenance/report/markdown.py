@@ -8,7 +8,7 @@ from datetime import datetime
 
 from zktui.core.documents import texts
 from zktui.core.text import clock, format_age, printable
-from zktui.maintenance.record.places import place_in, reach_of
+from zktui.maintenance.record.planned import place_in, reach_of
 from zktui.maintenance.report.outline import Section, outline
 from zktui.maintenance.report.summary import UNATTENDED, Report
 from zktui.maintenance.report.unwatched import elsewhere_words

@@ -18,7 +18,7 @@ from zktui.core.shell import Reach
 from zktui.maintenance.model.run import Event, JsonValue, NodeRun, RunStatus
 from zktui.maintenance.record.journal import from_json, is_written, journals, part_of
 from zktui.maintenance.record.lease_record import Record, RecordError, from_record
-from zktui.maintenance.record.places import PLACE, place_of, reach_of
+from zktui.maintenance.record.planned import PLACE, place_of, reach_of
 from zktui.maintenance.resume.resuming import is_ours
 
 OVER = ".over"

@@ -44,7 +44,7 @@ from zktui.maintenance.record.journal import (
 )
 from zktui.maintenance.record.lease import signature
 from zktui.maintenance.record.lease_record import NewerRecord, Record, RecordError, from_record
-from zktui.maintenance.record.places import same_context
+from zktui.maintenance.record.planned import same_context
 from zktui.maintenance.resume.remembered import Remembered, forget, remembered
 from zktui.maintenance.resume.resuming import is_ours, members_away, names_left, next_step
 from zktui.maintenance.run.claim import LEASE_SECONDS

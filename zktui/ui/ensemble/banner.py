@@ -14,9 +14,8 @@ from zktui.ui.ensemble.budget import allows_piece, lose_piece, unread
 from zktui.ui.ensemble.healths import Healths, figures, mark
 from zktui.ui.ensemble.trouble import Helpers, Trouble, label, worst
 from zktui.ui.kit import zone
-from zktui.ui.kit.missing import Help
+from zktui.ui.kit.missing import Help, Onsets
 from zktui.ui.kit.oneline import GAP, Line, Lines, Part
-from zktui.ui.kit.onsets import Onsets
 from zktui.ui.kit.text import Piece, printable
 from zktui.ui.kit.theme import Tone
 

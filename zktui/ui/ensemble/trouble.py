@@ -14,8 +14,7 @@ from zktui.core.view import EnsembleView, SourceState, View
 from zktui.core.zookeeper import Mode
 from zktui.maintenance.model.run import Run
 from zktui.ui.ensemble.alarm import taken_by
-from zktui.ui.kit.missing import Help, Missing, missing, told
-from zktui.ui.kit.onsets import COUNTS, SEPARATE_DATA, Onsets
+from zktui.ui.kit.missing import COUNTS, SEPARATE_DATA, Help, Missing, Onsets, missing, told
 
 PATIENCE = 3.0
 """Seconds for which something must last that is not grave: a single lost answer moves no line."""

@@ -16,7 +16,7 @@ from textual.message import Message
 from textual.strip import Strip
 
 from zktui.ui.kit.columns import Column, Placed, place
-from zktui.ui.kit.lines import LineView
+from zktui.ui.kit.longlines import LineView
 from zktui.ui.kit.text import Piece, Tone, fit, plain, printable, segments, width
 
 Inputs = TypeVarTuple("Inputs")

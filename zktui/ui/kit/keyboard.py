@@ -8,7 +8,7 @@ from textual import events
 from textual.binding import Binding
 from textual.widgets import Input
 
-from zktui.ui.kit.lines import LineView
+from zktui.ui.kit.longlines import LineView
 from zktui.ui.kit.textual_internals import HookedApp, type_into
 
 

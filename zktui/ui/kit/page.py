@@ -10,7 +10,7 @@ from textual.geometry import Size
 from textual.strip import Strip
 from textual.visual import Visual
 
-from zktui.ui.kit.lines import LineView
+from zktui.ui.kit.longlines import LineView
 from zktui.ui.kit.text import Piece, content
 from zktui.ui.kit.theme import Tone
 

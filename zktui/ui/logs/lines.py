@@ -13,12 +13,12 @@ from textual.message import Message
 from textual.style import Style
 
 from zktui.core.logring import LogLine, LogRing
-from zktui.core.tasks import begin
-from zktui.logs.choice import Choice
+from zktui.core.threads import begin
 from zktui.logs.order import sort_key
 from zktui.logs.past import with_late
 from zktui.logs.patterns import Needle
 from zktui.logs.shown import Moved, Shown
+from zktui.logs.sifting import Choice
 from zktui.ui.kit.fed import Fed
 from zktui.ui.kit.longlines import LongLines
 from zktui.ui.kit.text import printable, width

@@ -13,11 +13,11 @@ from textual.binding import Binding, BindingType
 from textual.strip import Strip
 
 from zktui.core.logring import LogLine
-from zktui.core.tasks import begin
-from zktui.logs.choice import Choice
+from zktui.core.threads import begin
 from zktui.logs.patterns import Needle
 from zktui.logs.search import Search
 from zktui.logs.shown import Shown
+from zktui.logs.sifting import Choice
 from zktui.ui.kit.theme import Tone
 from zktui.ui.logs.lines import LogLines
 from zktui.ui.logs.painting import Look

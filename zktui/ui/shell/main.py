@@ -23,16 +23,16 @@ from zktui.maintenance.model.run import Unfinished
 from zktui.session import Session
 from zktui.ui.checks.pane import ChecksPane
 from zktui.ui.ensemble.banner import Banner
+from zktui.ui.ensemble.history import Trends
 from zktui.ui.ensemble.members import EnsemblePane
 from zktui.ui.ensemble.nodes import NodesPane
 from zktui.ui.ensemble.situation import Situation, situation
-from zktui.ui.ensemble.trends import Trends
 from zktui.ui.ensemble.trouble import Helpers, old_logs, old_znodes, silences
 from zktui.ui.kit import zone
 from zktui.ui.kit.fed import Fed
 from zktui.ui.kit.grid import Grid
 from zktui.ui.kit.keybar import KeyBar
-from zktui.ui.kit.onsets import Onsets
+from zktui.ui.kit.missing import Onsets
 from zktui.ui.kit.painting import Painter
 from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece, content
@@ -430,7 +430,7 @@ class MainScreen(Fed, Screen[None]):
         app_of(self).push_screen(UnfinishedScreen(self._session, self._unfinished))
 
     def action_runs(self, run: str = "") -> None:
-        from zktui.ui.runs.screen import RunsScreen  # noqa: PLC0415  # likewise
+        from zktui.ui.runs.past import RunsScreen  # noqa: PLC0415  # likewise
 
         app_of(self).push_screen(RunsScreen(self._session, chosen=run), self._show_logs_of)
 

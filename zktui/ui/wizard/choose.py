@@ -12,11 +12,11 @@ from textual.containers import Horizontal
 from textual.worker import Worker
 
 from zktui.core.kube import Node
+from zktui.core.labels import parse_selector
 from zktui.core.text import count, listed
 from zktui.core.view import View
 from zktui.core.zookeeper import EnsembleKey, Member, Mode
 from zktui.maintenance.model.refusals import CannotBegin
-from zktui.maintenance.model.selectors import parse_selector
 from zktui.maintenance.run.engine import Engine
 from zktui.session import Session
 from zktui.ui.kit import grid

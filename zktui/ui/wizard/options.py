@@ -13,8 +13,8 @@ from textual.containers import Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Static
 
+from zktui.core.labels import parse_selector
 from zktui.maintenance.model.options import BY_FIELD, Hold, HoldKind, Options
-from zktui.maintenance.model.selectors import parse_selector
 from zktui.ui.kit import grid
 from zktui.ui.kit.columns import Column
 from zktui.ui.kit.contained import Contained

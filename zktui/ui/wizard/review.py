@@ -26,10 +26,10 @@ from zktui.ui.kit.theme import Tone
 from zktui.ui.kit.words import format_duration
 from zktui.ui.wizard import asking
 from zktui.ui.wizard import plan as words
+from zktui.ui.wizard.asking import NoteScreen
 from zktui.ui.wizard.band import Band
 from zktui.ui.wizard.frame import WizardScreen
 from zktui.ui.wizard.gates import noted
-from zktui.ui.wizard.note import NoteScreen
 from zktui.ui.wizard.options import OptionsScreen
 from zktui.ui.wizard.standing import Answer, Light
 

@@ -30,11 +30,10 @@ from zktui.ui.kit.text import Piece, content, printable
 from zktui.ui.kit.theme import Tone
 from zktui.ui.kit.words import format_duration
 from zktui.ui.wizard import asking, gates, journal, shape, steps, summary
-from zktui.ui.wizard.band import Band
-from zktui.ui.wizard.figures import figures
+from zktui.ui.wizard.asking import NoteScreen
+from zktui.ui.wizard.band import Band, figures
 from zktui.ui.wizard.frame import WizardScreen
 from zktui.ui.wizard.logs import LogsScreen
-from zktui.ui.wizard.note import NoteScreen
 from zktui.ui.wizard.standing import answer, safety
 
 PAINTS_A_SECOND = 10

@@ -19,7 +19,7 @@ from zktui.ui.ensemble.banner import Banner
 from zktui.ui.kit.confirm import Confirm
 from zktui.ui.kit.fed import Fed
 from zktui.ui.kit.keybar import KeyBar
-from zktui.ui.kit.onsets import Onsets
+from zktui.ui.kit.missing import Onsets
 from zktui.ui.kit.page import Page, Row, row
 from zktui.ui.kit.painting import Painter
 from zktui.ui.kit.pane import Pane

@@ -9,7 +9,7 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from zktui.core.tasks import begin
+from zktui.core.threads import begin
 from zktui.maintenance.model.run import Finding
 from zktui.ui.kit.page import Row
 

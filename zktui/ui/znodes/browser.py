@@ -8,7 +8,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 
 from zktui.core.ports import TreeError, Znode
-from zktui.core.tasks import begin
+from zktui.core.threads import begin
 from zktui.core.view import EnsembleView
 from zktui.core.zookeeper import Stat
 from zktui.ui.znodes.tree import ZnodeTree

@@ -19,7 +19,7 @@ from zktui.ui.kit.pane import Pane
 from zktui.ui.kit.reach import app_of
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.ui.znodes.dataview import DataView
+from zktui.ui.znodes.value import DataView
 from zktui.znodes.text import Form, document, size
 
 MOST = 4 << 20

@@ -23,10 +23,9 @@ from zktui.ui.kit.keybar import KeyBar
 from zktui.ui.kit.pane import GridPane
 from zktui.ui.kit.text import Piece
 from zktui.ui.kit.theme import Tone
-from zktui.znodes.aside import stream
 from zktui.znodes.branches import name_of
 from zktui.znodes.fetch import ZnodeState
-from zktui.znodes.pace import Pace, Stopped
+from zktui.znodes.pace import Pace, Stopped, stream
 from zktui.znodes.search import Usage, usage
 from zktui.znodes.text import size
 from zktui.znodes.walk import walk

@@ -16,7 +16,7 @@ from zktui.core.zookeeper import Stat
 from zktui.ui.kit.longlines import LongLines
 from zktui.ui.kit.text import middle, printable, width
 from zktui.ui.kit.theme import Tone
-from zktui.ui.znodes.dataview import CHANGED
+from zktui.ui.znodes.value import CHANGED
 from zktui.znodes.branches import Branch, Shape, Spot, State, name_of, parent_of
 from zktui.znodes.text import owner, size
 

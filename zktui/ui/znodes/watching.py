@@ -10,8 +10,7 @@ from functools import partial
 
 from zktui.core.ports import TreeError
 from zktui.core.ports.znodes import Happening, Link
-from zktui.core.tasks import begin
-from zktui.core.threads import Threads
+from zktui.core.threads import Threads, begin
 from zktui.core.view import EnsembleView
 from zktui.znodes.branches import parent_of
 from zktui.znodes.reader import preferred
