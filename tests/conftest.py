@@ -11,7 +11,7 @@ from typing import cast
 import pytest
 from _pytest.terminal import TerminalReporter
 
-from tests.scenarios.stage import CLUSTER, Stage
+from tests.scenarios.cluster import CLUSTER, Stage
 from tests.tiers import pytest_itemcollected
 from tests.workers import pytest_xdist_auto_num_workers, pytest_xdist_make_scheduler
 
@@ -49,7 +49,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 @pytest.fixture(scope="session")
 def real_stage(tmp_path_factory: pytest.TempPathFactory) -> Generator[Stage]:
     """Four real nodes and three real members in quorum. Skips, saying what is missing, where that can't be."""
-    from tests.e2e.stage import RealStage, need_real_nodes
+    from tests.e2e.scenario_cluster import RealStage, need_real_nodes
 
     need_real_nodes()
     playing = RealStage(tmp_path_factory.mktemp("real"))
@@ -92,7 +92,7 @@ def as_found(request: pytest.FixtureRequest) -> Generator[None]:
     stage: Stage | None = scenario.funcargs.get("stage")  # none where it could not be raised
     if stage is None:
         return
-    from tests.scenarios.play import put_back, restore
+    from tests.scenarios.waits import put_back, restore
 
     if scenario.stash.get(_failed, False):
         restore(stage)

@@ -26,7 +26,7 @@ MAIN = ("origin/main", "main")
 SECONDS = 75.0
 """For tests alone: importing and collecting them, and the start of clusters, take the rest of two minutes."""
 EVERYTHING = frozenset({"pyproject.toml", "requirements.lock", "requirements-dev.lock", "tests/conftest.py"})
-STARTED = {"tests.scenarios.stage": ("zktui.__main__", "zktui.demo.__main__")}
+STARTED = {"tests.scenarios.cluster": ("zktui.__main__", "zktui.demo.__main__")}
 """Programs that a module starts, which is as good as an import."""
 LONGEST = SECONDS / 2
 """A test that takes longer is left out."""

@@ -19,14 +19,14 @@ from PIL import Image
 from textual.pilot import Pilot
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.data import Znodes
-from tests.scenarios.stage import Stage
+from tests.scenarios.cluster import Stage
+from tests.scenarios.znode_client import Znodes
 from tests.ui.pilots import screen_text
-from zktui.cluster.connect import Connection, connect
-from zktui.core.ports import Answer
-from zktui.settings import Settings
-from zktui.ui.app import ZktuiApp
-from zktui.wiring import open_session
+from zktui.cli.bootstrap import open_session
+from zktui.clients.kube.connect import Connection, connect
+from zktui.config.settings import Settings
+from zktui.core.interfaces import Answer
+from zktui.tui.app import ZktuiApp
 
 FOLDER = Path(__file__).resolve().parent.parent / "screenshots"
 SIZE = (120, 36)

@@ -12,6 +12,7 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 
 TESTS = Path(__file__).parent
+PORTABLE = ("cli", "clients/kube", "core", "operations/checks", "operations/rollout", "util")
 DIRECTORY_MARKERS = {
     "scenarios": ("cluster", "scenario"),
     "embedded": ("cluster",),
@@ -19,7 +20,7 @@ DIRECTORY_MARKERS = {
     "e2e": ("cluster", "e2e"),
     "tour": ("cluster", "tour"),
     "bench": ("cluster", "bench"),
-    **{f"unit/{package}": ("portable",) for package in ("core", "cluster", "checks", "headless", "workload")},
+    **{f"unit/{package}": ("portable",) for package in PORTABLE},
 }
 
 

@@ -17,7 +17,7 @@ from xdist.workermanage import WorkerController
 
 from tests import durations
 
-WAIT = ("tests/scenarios/", "tests/embedded/", "tests/chaos/", "tests/unit/ensemble/", "tests/unit/demo/")
+WAIT = ("tests/scenarios/", "tests/embedded/", "tests/chaos/", "tests/unit/clients/zookeeper/", "tests/unit/demo/")
 """Folders whose tests mostly wait."""
 MOST = 8
 """Threads, each with a cluster of its own in its memory."""

@@ -8,7 +8,7 @@ import signal
 import sys
 from contextlib import suppress
 
-from zktui import memory
+from zktui.util import gc_tuning
 
 
 def main() -> int:
@@ -16,8 +16,8 @@ def main() -> int:
     code: int | None = None
     try:
         atexit.register(lambda: code is None or _leave(code))  # the first to be registered is the last to run
-        memory.start()
-        from zktui import cli  # noqa: PLC0415  # here a Ctrl-C is heard meanwhile
+        gc_tuning.start()
+        from zktui.cli import main as cli  # noqa: PLC0415  # here a Ctrl-C is heard meanwhile
 
         code = cli.main()
         # All is said: from here on a Ctrl-C ends the process without a word.

@@ -7,17 +7,17 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from zktui.core.ports import Clock, Cluster, Executor, LogSource, Members, Objects, Place, Probe, Trees
-from zktui.core.store import Store
-from zktui.settings import UNCONFIGURED, Config, Settings
+from zktui.config.settings import UNCONFIGURED, Config, Settings
+from zktui.core.cache.store import Store
+from zktui.core.interfaces import Clock, Cluster, Executor, LogSource, Members, Objects, Place, Probe, Trees
 
 if TYPE_CHECKING:
-    from zktui.checks.inspector import Inspects
-    from zktui.core.ports.znodes import Links
-    from zktui.drills.desk import Drills
-    from zktui.maintenance.desk import Desk
-    from zktui.maintenance.run.engine import Engine
-    from zktui.workload.desk import Workloads
+    from zktui.core.interfaces.znodes import Links
+    from zktui.maintenance.engine.runner import Engine
+    from zktui.maintenance.service import Desk
+    from zktui.operations.checks.service import Inspects
+    from zktui.operations.drills.service import Drills
+    from zktui.operations.rollout.service import Workloads
 
 
 @dataclass(frozen=True)
@@ -69,8 +69,8 @@ class Session:
     @cached_property
     def workloads(self) -> Workloads | None:
         """Where workloads are changed. None where there is no API server."""
-        from zktui.workload.desk import Workloads  # noqa: PLC0415  # loaded when it is first asked for
-        from zktui.workload.reading import Ports  # noqa: PLC0415  # likewise
+        from zktui.operations.rollout.service import Workloads  # noqa: PLC0415  # loaded when it is first asked for
+        from zktui.operations.rollout.snapshot import Ports  # noqa: PLC0415  # likewise
 
         if self.objects is None:
             return None

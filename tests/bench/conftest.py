@@ -13,10 +13,10 @@ import pytest
 from _pytest.terminal import TerminalReporter
 
 from tests.bench import tools
-from tests.bench.costs import Others
 from tests.bench.page import Page, table
+from tests.bench.resource_usage import Others
 from tests.bench.terminal import LIVING
-from tests.scenarios.stage import CLUSTER, Stage
+from tests.scenarios.cluster import CLUSTER, Stage
 
 PAGE = Path(__file__).parents[2] / "docs" / "speed.md"
 HERE = Path(__file__).parent

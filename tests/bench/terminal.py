@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 import pyte
 
-from tests.scenarios.distance import Line
+from tests.scenarios.latency_proxy import Line
 
 LOOK = 0.02
 LIVING: list[Watched] = []

@@ -8,16 +8,16 @@ import time
 from collections import defaultdict
 from collections.abc import Sequence
 
-from tests.bench import costs, tools
+from tests.bench import resource_usage, tools
 from tests.bench.page import Page
 from tests.bench.terminal import Watched
-from tests.bench.test_rest import Rest, add_rest, at_rest
-from tests.scenarios.stage import Stage
+from tests.bench.test_idle import Rest, add_rest, at_rest
+from tests.scenarios.cluster import Stage
 
 ROUNDS, COMMANDS = 3, 7
 EVERYWHERE = "--all-namespaces"
 PART = "10,000 pods on 1,000 nodes"
-BARE = (sys.executable, "-m", "tests.bench.bare")
+BARE = (sys.executable, "-m", "tests.bench.baseline_pods")
 """Reads the list and nothing more: what the server needs."""
 
 
@@ -32,17 +32,17 @@ def test_large_start_and_rest(large: Stage, beside: tools.Tools, page: Page) -> 
     ours, theirs, lists, bare = list[float](), list[float](), list[float](), list[float]()
     used = defaultdict[str, list[float]](list)
     for _ in range(1 + page.rounds(ROUNDS)):
-        bare.append(costs.command(BARE, where).wall)
+        bare.append(resource_usage.command(BARE, where).wall)
         program = tools.zktui(EVERYWHERE, where=where)
         ours.append(program.wait("roles", tools.roles) - program.begun)
-        used["zktui"].append(costs.processor(program.pid))
+        used["zktui"].append(resource_usage.processor(program.pid))
         program.close("q")
         if not isinstance(beside.kubectl, str):
-            lists.append(costs.command([str(beside.kubectl), "get", "pods", EVERYWHERE], where).wall)
+            lists.append(resource_usage.command([str(beside.kubectl), "get", "pods", EVERYWHERE], where).wall)
         if not isinstance(beside.k9s, str):
             program = Watched([str(beside.k9s), EVERYWHERE], where)
             theirs.append(program.wait("all pods", in_k9s, 120) - program.begun)
-            used["k9s"].append(costs.processor(program.pid))
+            used["k9s"].append(resource_usage.processor(program.pid))
             program.close(tools.CTRL_C)
     page.add(
         PART,
@@ -74,6 +74,6 @@ def test_large_commands(small: Stage, large: Stage, page: Page) -> None:
         there, here = list[float](), list[float]()
         for _ in range(1 + page.rounds(COMMANDS)):
             for stage, taken in ((large, there), (small, here)):
-                taken.append(costs.command([*tools.ZKTUI, *words], tools.environment(stage), expected).wall)
+                taken.append(resource_usage.command([*tools.ZKTUI, *words], tools.environment(stage), expected).wall)
                 time.sleep(0.5)
         page.add(f"{PART}, beside four nodes", what, "s", there[1:], {"on four nodes": here[1:]})

@@ -10,7 +10,7 @@ import sys
 import time
 from contextlib import contextmanager
 
-from tests.bench import costs, tools
+from tests.bench import resource_usage, tools
 from tests.bench.terminal import Watched
 from tests.bench.test_start import add_costs
 
@@ -21,7 +21,7 @@ FIRST, THREE = "0x100000000000000", re.compile(r"\d of 3\b|\b3 matches")
 
 @contextmanager
 def chattering(stage, lines, rate=0):
-    command = [sys.executable, "-m", "tests.bench.chatter", str(stage.kubeconfig), str(lines), str(rate)]
+    command = [sys.executable, "-m", "tests.bench.log_server", str(stage.kubeconfig), str(lines), str(rate)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as server:
         clusters = [{"name": "c", "cluster": {"server": f"http://127.0.0.1:{int(server.stdout.readline())}"}}]
         config = {
@@ -49,9 +49,11 @@ def following(where):
 def on_screen(where, lines):
     """From the key that asks for the last hour; and the seconds of a search afterwards."""
     program = following(where)
-    used, asked = costs.processor(program.pid), program.press("g1h\r")
+    used, asked = resource_usage.processor(program.pid), program.press("g1h\r")
     shown = program.wait("all of them", lambda screen: held(screen) >= lines - 3, 180)
-    cost = costs.Cost(shown - asked, costs.processor(program.pid) - used, costs.memory(program.pid))
+    cost = resource_usage.Cost(
+        shown - asked, resource_usage.processor(program.pid) - used, resource_usage.memory(program.pid)
+    )
     asked = program.press(f"\x06{FIRST}\r")
     found = program.wait("the oldest line of each", THREE.search, since=asked) - asked
     program.close("q")
@@ -62,14 +64,14 @@ def test_history(small, beside, page):
     with chattering(small, 500_000) as where:
 
         def printed(tool, *words):
-            return None if isinstance(tool, str) else costs.command([str(tool), *words], where)
+            return None if isinstance(tool, str) else resource_usage.command([str(tool), *words], where)
 
         rounds = [
             (
                 *on_screen(where, 500_000),
                 printed(beside.stern, "zk-", "--no-follow"),
                 printed(beside.kubectl, "logs", "-l", "app=zk", "--tail=-1"),
-                costs.command([*tools.ZKTUI, "logs"], where),
+                resource_usage.command([*tools.ZKTUI, "logs"], where),
             )
             for _ in range(1 + page.rounds(ROUNDS))
         ]
@@ -85,13 +87,13 @@ def test_history(small, beside, page):
 
 def toggling(program, key, words, leave):
     """Share of a core, each answer, and their 99th percentile. The key shows and hides the words in turn."""
-    used, begun, answers = costs.processor(program.pid), time.monotonic(), []
+    used, begun, answers = resource_usage.processor(program.pid), time.monotonic(), []
     for number in range(KEYS):
         time.sleep(0.1)
         pressed, on = program.press(key), number % 2 == 0
         shown = program.wait(words, lambda screen, on=on: (words in screen) == on, since=pressed)
         answers.append(1000 * (shown - pressed))
-    share = 100 * (costs.processor(program.pid) - used) / (time.monotonic() - begun)
+    share = 100 * (resource_usage.processor(program.pid) - used) / (time.monotonic() - begun)
     program.close(leave)
     return [share], answers, statistics.quantiles(answers, n=100, method="inclusive")[-1:]
 

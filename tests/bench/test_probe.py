@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from tests.bench import costs
-from tests.scenarios.stage import Stage
-from tests.scenarios.test_proof import probing
+from tests.bench import resource_usage
+from tests.scenarios.cluster import Stage
+from tests.scenarios.test_run_records import probing
 
 WARM_UP, WINDOW = 1.0, 5.0
 MAX_CPU_SHARE = 0.10
@@ -20,7 +20,7 @@ def test_probe(small: Stage) -> None:
         assert process.stdout is not None
         assert "3 sessions" in process.stdout.readline()
         time.sleep(WARM_UP)
-        cpu_before, started = costs.processor(process.pid), time.monotonic()
+        cpu_before, started = resource_usage.processor(process.pid), time.monotonic()
         time.sleep(WINDOW)
-        share = (costs.processor(process.pid) - cpu_before) / (time.monotonic() - started)
+        share = (resource_usage.processor(process.pid) - cpu_before) / (time.monotonic() - started)
     assert share < MAX_CPU_SHARE, f"{share:.1%} of a core"

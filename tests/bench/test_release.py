@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench import costs, tools
+from tests.bench import resource_usage, tools
 from tests.bench.page import Page
-from tests.bench.test_rest import SETTLE
+from tests.bench.test_idle import SETTLE
 from tests.bench.test_start import add_costs
-from tests.scenarios.stage import Stage
+from tests.scenarios.cluster import Stage
 
 RELEASE = "4ae89d2"
 CHECKOUT = Path(__file__).parents[2]
@@ -48,9 +48,9 @@ def test_release_start_and_status(small: Stage, sources: dict[str, Path], page: 
             environment = {**tools.environment(small), **import_from(source)}
             program = tools.zktui(where=environment)
             wall[version].append(program.wait("roles", tools.roles) - program.begun)
-            cpu[version].append(costs.processor(program.pid))
+            cpu[version].append(resource_usage.processor(program.pid))
             program.close("q")
-            status[version].append(costs.command([*tools.ZKTUI, "status"], environment))
+            status[version].append(resource_usage.command([*tools.ZKTUI, "status"], environment))
     page.add(PART, "the members with their roles on screen", "s", wall["checkout"][1:], {RELEASE: wall[RELEASE][1:]})
     page.add(PART, "processor time until then", "s", cpu["checkout"][1:], {RELEASE: cpu[RELEASE][1:]})
     add_costs(page, PART, "`zktui status`: ", status["checkout"][1:], {RELEASE: status[RELEASE][1:]})
@@ -63,6 +63,6 @@ def test_release_memory_with_many_pods(large: Stage, sources: dict[str, Path], p
             program = tools.zktui("--all-namespaces", where={**tools.environment(large), **import_from(source)})
             program.wait("roles", tools.roles)
             time.sleep(SETTLE)
-            peak[version].append(costs.memory(program.pid))
+            peak[version].append(resource_usage.memory(program.pid))
             program.close("q")
     page.add(PART, "the screen with 10,000 pods: memory", "MB", peak["checkout"], {RELEASE: peak[RELEASE]})

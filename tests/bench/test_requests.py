@@ -7,11 +7,11 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
-from tests.bench import costs, tools
+from tests.bench import resource_usage, tools
 from tests.bench.page import Page
-from tests.scenarios.between import Between
-from tests.scenarios.stage import Stage
-from zktui.demo.apiserver.requests import parse_request
+from tests.scenarios.cluster import Stage
+from tests.scenarios.fault_proxy import Between
+from zktui.demo.apiserver.request_info import parse_request
 
 PART = "Requests of one maintenance, a member's node drained and taken back"
 DWELL = "5s"
@@ -41,7 +41,7 @@ def test_requests(small: Stage, beside: tools.Tools, page: Page, tmp_path: Path)
         member = small.member("follower")
         with Between(small.kubeconfig, tmp_path / "between") as way:
             where: Mapping[str, str] = tools.environment(small, way.kubeconfig)
-            took = [costs.command(each(member["node"], member["pod"]), where).wall for each in commands]
+            took = [resource_usage.command(each(member["node"], member["pod"]), where).wall for each in commands]
         counts = Counter(map(verb, way.asked))
         taken["took"].append(sum(took))
         for name, verbs in COUNTED.items():

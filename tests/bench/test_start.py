@@ -6,10 +6,10 @@ import re
 from collections import defaultdict
 from collections.abc import Callable
 
-from tests.bench import costs, tools
+from tests.bench import resource_usage, tools
 from tests.bench.page import Page
 from tests.bench.terminal import Watched
-from tests.scenarios.stage import Stage
+from tests.scenarios.cluster import Stage
 
 ROUNDS = 5
 COMMANDS = 9
@@ -27,7 +27,7 @@ def test_start(small: Stage, beside: tools.Tools, page: Page) -> None:
 
     def watch(name: str, program: Watched, shown: Callable[[str], object], leave: str) -> None:
         wall[name].append(program.wait(name, shown) - program.begun)
-        used[name].append(costs.processor(program.pid))
+        used[name].append(resource_usage.processor(program.pid))
         wall[f"{name}, first byte"].append(program.first())
         if name == "zktui":
             wall["log"].append(program.wait("a line of a log", A_LINE.search) - program.begun)
@@ -58,16 +58,20 @@ def test_start(small: Stage, beside: tools.Tools, page: Page) -> None:
 def test_status(small: Stage, beside: tools.Tools, page: Page) -> None:
     """`zktui status` asks the members too; `kubectl get pods` can't."""
     where = tools.environment(small)
-    ours, theirs = list[costs.Cost](), list[costs.Cost]()
+    ours, theirs = list[resource_usage.Cost](), list[resource_usage.Cost]()
     for _ in range(1 + page.rounds(COMMANDS)):
-        ours.append(costs.command([*tools.ZKTUI, "status"], where))
+        ours.append(resource_usage.command([*tools.ZKTUI, "status"], where))
         if not isinstance(beside.kubectl, str):
-            theirs.append(costs.command([str(beside.kubectl), "get", "pods"], where))
+            theirs.append(resource_usage.command([str(beside.kubectl), "get", "pods"], where))
     add_costs(page, "`zktui status`", "", ours[1:], {"kubectl get pods": theirs[1:] or str(beside.kubectl)})
 
 
 def add_costs(
-    page: Page, part: str, what: str, ours: list[costs.Cost], theirs: dict[str, list[costs.Cost] | str]
+    page: Page,
+    part: str,
+    what: str,
+    ours: list[resource_usage.Cost],
+    theirs: dict[str, list[resource_usage.Cost] | str],
 ) -> None:
     """Three rows: time, processor time and memory of commands."""
     for place, (name, unit) in enumerate((("time", "s"), ("processor time", "s"), ("memory", "MB"))):

@@ -11,16 +11,16 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench import costs, tools
+from tests.bench import resource_usage, tools
 from tests.bench.page import Page
 from tests.bench.terminal import Watched
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.stage import Stage
-from tests.unit.ensemble.servers import ZooKeepers
-from zktui.core.ports.znodes import Access, Create, Link, LinkLost
-from zktui.demo.node import zookeeper
-from zktui.ensemble.links import connect
-from zktui.znodes.acls import OPEN
+from tests.scenarios.cluster import Stage
+from tests.unit.clients.zookeeper.servers import ZooKeepers
+from zktui.clients.zookeeper.znode_connect import connect
+from zktui.core.interfaces.znodes import Access, Create, Link, LinkLost
+from zktui.demo.kubelet import zk_distribution
+from zktui.znodes.acl import OPEN
 from zktui.znodes.fetch import batched
 
 MANY, ALL, EACH = 100_000, 1_000_000, 1_000
@@ -34,12 +34,12 @@ MEMORY = 300
 
 
 @pytest.fixture(scope="module")
-def found() -> zookeeper.Distribution:
-    return zookeeper.find(print)
+def found() -> zk_distribution.Distribution:
+    return zk_distribution.find(print)
 
 
 @pytest.fixture(scope="module")
-def server(found: zookeeper.Distribution, tmp_path_factory: pytest.TempPathFactory) -> Generator[str]:
+def server(found: zk_distribution.Distribution, tmp_path_factory: pytest.TempPathFactory) -> Generator[str]:
     """With a million znodes in /all, and 100,000 in /many."""
     folder = tmp_path_factory.mktemp("znodes")
     (folder / "logback.xml").write_text(QUIET)
@@ -85,22 +85,22 @@ def _filling() -> Generator[Create]:
         yield from (Create(f"/all/{folder:04}/{n:04}", b'{"number": %d}' % n, OPEN) for n in range(EACH - 1))
 
 
-def test_znodes(server: str, found: zookeeper.Distribution, zk_shell: str, page: Page, tmp_path: Path) -> None:
+def test_znodes(server: str, found: zk_distribution.Distribution, zk_shell: str, page: Page, tmp_path: Path) -> None:
     where = {**os.environ, "XDG_STATE_HOME": str(tmp_path), "HOME": str(tmp_path)}
 
-    def ours(*words: str) -> costs.Cost:
+    def ours(*words: str) -> resource_usage.Cost:
         typed = [sys.executable, "-m", "zktui", "znode", *words, "--connect", server, "--rate", "1000000"]
-        return costs.command(typed, where)
+        return resource_usage.command(typed, where)
 
-    def theirs(*words: str) -> costs.Cost:
+    def theirs(*words: str) -> resource_usage.Cost:
         """A reply of a hundred thousand names is more than zkCli.sh takes as it comes."""
         java = [str(found.java), "-Djute.maxbuffer=67108864", "-cp", found.classpath]
-        return costs.command([*java, "org.apache.zookeeper.ZooKeeperMain", "-server", server, *words], where)
+        return resource_usage.command([*java, "org.apache.zookeeper.ZooKeeperMain", "-server", server, *words], where)
 
-    def shell(line: str) -> list[costs.Cost]:
-        return [costs.command([zk_shell, server, "--run-once", line], where)]
+    def shell(line: str) -> list[resource_usage.Cost]:
+        return [resource_usage.command([zk_shell, server, "--run-once", line], where)]
 
-    def add(what: str, mine: Sequence[costs.Cost], others: dict[str, list[costs.Cost]]) -> None:
+    def add(what: str, mine: Sequence[resource_usage.Cost], others: dict[str, list[resource_usage.Cost]]) -> None:
         for name, unit, each in (("", "s", "wall"), (", memory", "MB", "megabytes")):
             beside = {tool: [getattr(cost, each) for cost in other] for tool, other in others.items()}
             page.add(PART, f"{what}{name}", unit, [getattr(cost, each) for cost in mine], beside)
@@ -112,7 +112,7 @@ def test_znodes(server: str, found: zookeeper.Distribution, zk_shell: str, page:
     walked = [(ours("du", "/many"), *shell("du /many")) for _ in range(rounds)]
     add("walk 100,000 znodes (`du`)", [one for one, _ in walked], {"zk-shell": [other for _, other in walked]})
     export = ("export", "/all", "--file", str(tmp_path / "all.jsonl"))
-    bare = [sys.executable, "-m", "tests.bench.bare_acls", server, str(ALL)]
+    bare = [sys.executable, "-m", "tests.bench.baseline_acls", server, str(ALL)]
     for what, words in (
         ("walk 1,000,000 znodes (`du`)", ("du", "/all")),
         ("find one of 1,000,000", ("find", "/all", "--name", "/all/0999/0998")),
@@ -120,7 +120,11 @@ def test_znodes(server: str, found: zookeeper.Distribution, zk_shell: str, page:
         ("export 1,000,000 with their ACLs", export),
     ):
         cost = ours(*words)
-        add(what, [cost], {"a bare socket, the ACLs alone": [costs.command(bare, where)]} if words == export else {})
+        add(
+            what,
+            [cost],
+            {"a bare socket, the ACLs alone": [resource_usage.command(bare, where)]} if words == export else {},
+        )
         assert cost.megabytes < MEMORY, what
 
 
@@ -164,7 +168,7 @@ def test_changes(server: str, page: Page, tmp_path: Path) -> None:
         ("delete 1,000,000", ("rm", "-r", "/copy", "--yes")),
         ("undo that", ("undo", "--yes")),
     ):
-        cost = costs.command([sys.executable, "-m", "zktui", "znode", *argv, "--connect", server], environment)
+        cost = resource_usage.command([sys.executable, "-m", "zktui", "znode", *argv, "--connect", server], environment)
         page.add(PART, label, "s", [cost.wall])
         page.add(PART, f"{label}, memory", "MB", [cost.megabytes])
         assert cost.megabytes < MEMORY, label

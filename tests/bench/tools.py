@@ -10,8 +10,8 @@ from pathlib import Path
 
 from tests.bench.terminal import Watched
 from tests.e2e import gobuild
-from tests.scenarios.distance import Line
-from tests.scenarios.stage import Stage
+from tests.scenarios.cluster import Stage
+from tests.scenarios.latency_proxy import Line
 
 MODULES = {"kubectl": "kubernetes", "k9s": "k9s", "stern": "stern"}
 ZKTUI = (sys.executable, "-m", "zktui")

@@ -12,11 +12,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.chaos import table
-from tests.chaos.plays import PLAYS, Seen, play
+from tests.chaos.faults import FAULTS
 from tests.chaos.soak import soak
-from tests.chaos.storms import FAULTS
-from tests.scenarios.play import restore
-from tests.scenarios.stage import Stage
+from tests.chaos.workloads import PLAYS, Seen, play
+from tests.scenarios.cluster import Stage
+from tests.scenarios.waits import restore
 
 LANES = 4
 """Clusters side by side: most of the time a play waits for its members."""

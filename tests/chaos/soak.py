@@ -12,14 +12,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.chaos.storms import FAULTS, Storm
+from tests.chaos.faults import FAULTS, Storm
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.between import Between
-from tests.scenarios.keys import Terminal
-from tests.scenarios.play import serving
-from tests.scenarios.stage import Stage, eventually
-from zktui.demo import control_client
-from zktui.demo.node.container_runner import LONGEST_BACK_OFF
+from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.fault_proxy import Between
+from tests.scenarios.terminal import Terminal
+from tests.scenarios.waits import serving
+from zktui.demo import fault_client
+from zktui.demo.kubelet.container_runner import LONGEST_BACK_OFF
 
 BREAKS = ("cut-member", "freeze-member", "kill-member", "stop-node", "restart-api", "stall-api")
 """What happens to the cluster, by the rehearsal's own names."""
@@ -96,7 +96,7 @@ def soak(folder: Path, seconds: float, seed: int) -> Soaked:
                     for _ in range(3):
                         terminal.press(rng.choice(KEYS))
                         time.sleep(STORM / 3)
-                    control_client.ask(stage.kubeconfig, {"mend": True})
+                    fault_client.ask(stage.kubeconfig, {"mend": True})
                     time.sleep(QUIET)
                     took += time.monotonic() - began
                     samples.append(_sample(terminal.pid, took))
@@ -116,12 +116,12 @@ def soak(folder: Path, seconds: float, seed: int) -> Soaked:
 
 def _break(stage: Stage, rng: random.Random) -> None:
     """One thing, of what there is now."""
-    there = control_client.ask(stage.kubeconfig)
+    there = fault_client.ask(stage.kubeconfig)
     name = rng.choice(BREAKS)
     targets = {"member": there["members"], "node": there["nodes"], "seconds": ["3"]}
     kind = next(fault["target"] for fault in there["faults"] if fault["name"] == name)
-    with suppress(control_client.NotARehearsal):  # it has ended by itself meanwhile
-        control_client.ask(stage.kubeconfig, {"break": name, "target": rng.choice(targets[kind] or [""])})
+    with suppress(fault_client.NotARehearsal):  # it has ended by itself meanwhile
+        fault_client.ask(stage.kubeconfig, {"break": name, "target": rng.choice(targets[kind] or [""])})
 
 
 def _sample(pid: int, seconds: float) -> Sample:

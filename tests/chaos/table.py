@@ -6,9 +6,9 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.chaos.plays import PLAYS, Seen
+from tests.chaos.faults import FAULTS
 from tests.chaos.soak import Soaked
-from tests.chaos.storms import FAULTS
+from tests.chaos.workloads import PLAYS, Seen
 
 PAGE = Path(__file__).parents[2] / "docs" / "faults.md"
 HEAD = """# What zktui does when the way to the cluster is in trouble

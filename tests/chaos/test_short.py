@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.chaos.plays import play
-from tests.chaos.storms import FAULTS
-from tests.scenarios.stage import Stage
+from tests.chaos.faults import FAULTS
+from tests.chaos.workloads import play
+from tests.scenarios.cluster import Stage
 
 SEED = int(os.environ.get("ZKTUI_SEED", "1"))
 PLAYS = ("status", "deploy", "maintenance")

@@ -12,7 +12,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.e2e import cluster, gobuild, images, needs, store, volumes
+from tests.e2e import cluster, gobuild, image_store, images, requirements, volumes
 from tests.e2e.cluster import KWOK, REAL, Cluster
 from tests.e2e.controlplane import ControlPlane
 
@@ -46,7 +46,7 @@ def main(arguments: list[str]) -> int:
             return 0
         if options.command == "status":
             return _status(running)
-        part = needs.real(say) if options.nodes == REAL else needs.kwok()
+        part = requirements.real(say) if options.nodes == REAL else requirements.kwok()
         if part.lacks:
             tell(f"SKIPPED: {part.name}: this machine lacks {'; '.join(part.lacks)}")
             return SKIPPED
@@ -70,7 +70,7 @@ def build(kind: str) -> None:
     gobuild.build((*gobuild.CONTROL_PLANE, *more), say)
     if kind == REAL:
         images.build(say)
-        store.build(say)
+        image_store.build(say)
 
 
 def up(running: Cluster, kind: str, count: int, affinity: bool) -> ControlPlane:

@@ -15,9 +15,9 @@ from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.e2e import controlplane, gobuild, machine, network, nodes
 from tests.e2e.controlplane import ControlPlane
 from tests.e2e.gobuild import Say
-from tests.e2e.ledger import Ledger
 from tests.e2e.network import Net
-from tests.scenarios.guard import Guard
+from tests.e2e.process_registry import Ledger
+from tests.scenarios.cleanup import Guard
 
 T = TypeVar("T")
 

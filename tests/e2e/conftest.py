@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e import needs
+from tests.e2e import requirements
 from tests.e2e.__main__ import build, up
 from tests.e2e.cluster import KWOK, Cluster
 from tests.e2e.controlplane import ControlPlane
-from tests.e2e.stage import RealStage, need
+from tests.e2e.scenario_cluster import RealStage, need
 
 
 @pytest.hookimpl(tryfirst=True)  # before xdist looks for groups
@@ -25,7 +25,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 @pytest.fixture(scope="session")
 def simulated(tmp_path_factory: pytest.TempPathFactory) -> Generator[ControlPlane]:
     """A real control plane with four nodes played by kwok."""
-    need(needs.kwok())
+    need(requirements.kwok())
     build(KWOK)
     cluster = Cluster(tmp_path_factory.mktemp("kwok") / "cluster")
     plane = up(cluster, KWOK, 4, affinity=False)

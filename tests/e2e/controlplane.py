@@ -13,8 +13,8 @@ from pathlib import Path
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import gobuild
-from tests.e2e.ledger import Ledger
 from tests.e2e.pki import Authority
+from tests.e2e.process_registry import Ledger
 
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 

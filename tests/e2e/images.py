@@ -21,13 +21,13 @@ from typing import Any
 
 from tests.e2e import cache, gobuild
 from tests.e2e.gobuild import BuildFailed, Say
-from zktui.demo.node import zookeeper
+from zktui.demo.kubelet import zk_distribution
 
 HERE = Path(__file__).parent
 SUITE = "bookworm"
 PACKAGES = ("openjdk-17-jre-headless", "netcat-openbsd", "procps", "hostname")
 JAVA_HOME = "/usr/lib/jvm/java-17-openjdk-amd64"
-HOME = f"/apache-zookeeper-{zookeeper.VERSION}-bin"
+HOME = f"/apache-zookeeper-{zk_distribution.VERSION}-bin"
 UNUSED = (
     *("usr/share/doc", "usr/share/man", "usr/share/info", "usr/share/locale", "usr/share/i18n"),
     *("var/cache/apt", "var/lib/apt/lists", "var/log", "proc", "sys", "dev", "run"),
@@ -44,7 +44,7 @@ def archives() -> dict[str, Path]:
     recipe = Path(__file__)
     pause = cache.folder("image-pause", [recipe, *sorted((gobuild.MODULES / "pause").iterdir())])
     context = sorted(path for path in (HERE / "image").rglob("*") if path.is_file())
-    server = cache.folder("image-zookeeper", [recipe, Path(zookeeper.__file__), *context])
+    server = cache.folder("image-zookeeper", [recipe, Path(zk_distribution.__file__), *context])
     return {PAUSE: pause / "pause.tar", ZOOKEEPER: server / "zookeeper.tar"}
 
 
@@ -105,11 +105,11 @@ def _debian(root: Path, log: Path) -> None:
 
 def _jars(say: Say) -> Path:
     """ZooKeeper's jars, from the cache that the embedded cluster's members run from as well."""
-    home = zookeeper.cache_folder()
+    home = zk_distribution.cache_folder()
     if not (home / "lib").is_dir():
         try:
-            zookeeper.fill_cache(home, say)
-        except zookeeper.MissingSoftware as why:
+            zk_distribution.fill_cache(home, say)
+        except zk_distribution.MissingSoftware as why:
             raise BuildFailed(str(why)) from why
     return home / "lib"
 

@@ -16,8 +16,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from tests.e2e import network
-from tests.e2e.ledger import Ledger, Started
 from tests.e2e.network import Net
+from tests.e2e.process_registry import Ledger, Started
 
 REGISTER = Path("/run/zktui-e2e")
 SETTINGS = tuple(

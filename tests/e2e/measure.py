@@ -24,13 +24,13 @@ from pathlib import Path
 import msgspec
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.e2e import measured, needs
+from tests.e2e import measured, requirements
 from tests.e2e.__main__ import SKIPPED, complain, say
-from tests.e2e.judge import READY
+from tests.e2e.drain_methods import WAYS, Bench, Took
 from tests.e2e.measured import Run
+from tests.e2e.quorum_monitor import READY
+from tests.e2e.quorum_stats import Verdict
 from tests.e2e.shapes import SHAPES, ShapedStage
-from tests.e2e.verdict import Verdict
-from tests.e2e.ways import WAYS, Bench, Took
 
 SETTLE = 65.0
 """zktui gives a member that has been Ready for less than a minute its dwell before it lets another go; the other ways
@@ -54,7 +54,7 @@ def judging(bench: Bench, log: Path, *options: str) -> Generator[Judgement]:
 
     `options` are the judge's, for an ensemble that is not the project's own.
     """
-    command = [sys.executable, "-m", "tests.e2e.judge", "--kubectl", bench.program, "--log", str(log)]
+    command = [sys.executable, "-m", "tests.e2e.quorum_monitor", "--kubectl", bench.program, "--log", str(log)]
     judge = subprocess.Popen(
         [*command, "--kubeconfig", str(bench.stage.kubeconfig), *options],
         cwd=ROOT,
@@ -146,7 +146,7 @@ def several(bench: Bench, shape: str, ways: Iterable[str], runs: int, folder: Pa
 
 def main(arguments: list[str]) -> int:
     options = _parser().parse_args(arguments)
-    part = needs.real(say)
+    part = requirements.real(say)
     if part.lacks:
         complain(f"SKIPPED: {part.name}: this machine lacks {'; '.join(part.lacks)}")
         return SKIPPED

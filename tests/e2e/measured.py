@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tests.e2e import shapes, ways
+from tests.e2e import drain_methods, shapes
 
 DATA = Path(__file__).parent / "measured.jsonl"
 PAGE = Path(__file__).parents[2] / "docs" / "measured.md"
@@ -101,7 +101,7 @@ def tables(runs: Sequence[Run]) -> str:
         lines += ["", f"## {shapes.SAID[shape]}", "", shapes.WORDS[shape], ""]
         lines += ["| rolling maintenance of four nodes | runs | " + " | ".join(f.name for f in FIGURES) + " |"]
         lines += ["| --- " * (len(FIGURES) + 2) + "|"]
-        for way in ways.WAYS:
+        for way in drain_methods.WAYS:
             every = [run for run in mine if run.way == way]
             if every:
                 of = [run for run in every if not run.failed]
@@ -109,7 +109,7 @@ def tables(runs: Sequence[Run]) -> str:
                     f"{len(every)}, of which {len(every) - len(of)} failed" if len(of) < len(every) else str(len(of))
                 )
                 cells = [_cell(figure, of) for figure in FIGURES]
-                lines.append(f"| {ways.SAID[way]} | {count} | " + " | ".join(cells) + " |")
+                lines.append(f"| {drain_methods.SAID[way]} | {count} | " + " | ".join(cells) + " |")
         whole = [run for run in mine if not run.failed]
         lines += [*_ratio(whole), *_quiet(whole)]
     return "\n".join(lines) + "\n"
@@ -128,7 +128,7 @@ def _ratio(runs: Sequence[Run]) -> list[str]:
     """How much longer zktui takes than the careful order, the dwell set aside."""
     hand = [run.seconds for run in runs if run.way == BY_HAND]
     told = [
-        f"{ways.SAID[way]} {statistics.median(own) / statistics.median(hand):.2f} times"
+        f"{drain_methods.SAID[way]} {statistics.median(own) / statistics.median(hand):.2f} times"
         for way in ZKTUI
         if hand and (own := [run.without_dwell for run in runs if run.way == way])
     ]

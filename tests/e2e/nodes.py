@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from tests.deadline import DEADLINE
-from tests.e2e import gobuild, network, store
-from tests.e2e.ledger import Ledger
+from tests.e2e import gobuild, image_store, network
 from tests.e2e.network import Net
 from tests.e2e.pki import Authority
+from tests.e2e.process_registry import Ledger
 
 T = TypeVar("T")
 
@@ -56,13 +56,13 @@ def start(place: Place, number: int) -> None:
     make_cgroups(f"{cgroup(place.net)}/{name(number)}")
     user = place.authority.issue(f"kubelet-{number}", f"system:node:{name(number)}", ["system:nodes"])
     place.authority.kubeconfig(folder / "kubeconfig", place.server, user)
-    (folder / "containerd.toml").write_text(store.configuration(folder / "containerd", folder / "cni"))
+    (folder / "containerd.toml").write_text(image_store.configuration(folder / "containerd", folder / "cni"))
     (folder / "cni" / "10-bridge.conflist").write_text(json.dumps(_cni(place, number)))
     (folder / "resolv.conf").write_text(f"nameserver {place.net.host}\n")
     (folder / "kubelet.json").write_text(json.dumps(_kubelet(place, number), indent=1))
     command = [HERE / "node.sh", name(number), folder, gobuild.binaries("kubernetes"), gobuild.binaries("containerd")]
     spaces = ["unshare", "--fork", "--kill-child", "--pid", "--mount", "--net", "--uts", "--mount-proc"]
-    outer = place.ledger.start(name(number), [*spaces, *command, place.net.node(number), store.folder()])
+    outer = place.ledger.start(name(number), [*spaces, *command, place.net.node(number), image_store.folder()])
     inner = _eventually(f"{name(number)}'s namespaces", lambda: _only_child(outer.pid))
     place.ledger.adopt(f"{name(number)}-init", inner)
     network.connect(place.net, number, place.count, inner)
@@ -174,7 +174,7 @@ def _kubelet(place: Place, number: int) -> dict[str, Any]:
         "clusterDNS": [place.net.host],
         "clusterDomain": DOMAIN,
         "resolvConf": str(folder / "resolv.conf"),
-        "containerRuntimeEndpoint": f"unix://{store.SOCKET}",
+        "containerRuntimeEndpoint": f"unix://{image_store.SOCKET}",
         "staticPodPath": str(folder / "manifests"),
         "volumePluginDir": str(folder / "plugins"),
         "podLogsDir": str(folder / "pod-logs"),

@@ -17,9 +17,9 @@ from typing import Any
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import images
 from tests.e2e.parity import Case, Content, End, Fate, Owner
-from tests.e2e.stage import RealStage
+from tests.e2e.scenario_cluster import RealStage
 from tests.scenarios.api import PATCH_TYPES, Api
-from tests.scenarios.stage import Ended, Stage, eventually
+from tests.scenarios.cluster import Ended, Stage, eventually
 
 SPACE = "parity"
 """Another namespace than the ensemble's: a drain takes the pods of all."""

@@ -21,15 +21,15 @@ from types import FrameType
 import aiohttp
 
 from tests.deadline import DEADLINE
-from tests.e2e import cluster, controlplane, needs
+from tests.e2e import cluster, controlplane, requirements
 from tests.e2e.__main__ import SKIPPED, build, complain, say, tell
 from tests.e2e.cluster import KWOK, REAL, Cluster
 from tests.e2e.controlplane import ControlPlane
-from tests.e2e.ledger import Ledger
-from tests.scenarios.guard import Guard
+from tests.e2e.process_registry import Ledger
+from tests.scenarios.cleanup import Guard
 from tests.vectors import catalogue
+from tests.vectors.client import Exchange, play
 from tests.vectors.compare import differences
-from tests.vectors.wire import Exchange, play
 
 STRANGER = "zktui-demo"
 """A user whom no role names. The embedded server's own user is called so too: refusals name him."""
@@ -39,7 +39,7 @@ COMPACTION = "3s"
 
 
 class RealServer:
-    """A real API server as :class:`tests.vectors.wire.Server`."""
+    """A real API server as :class:`tests.vectors.client.Server`."""
 
     def __init__(self, plane: ControlPlane, session: aiohttp.ClientSession, nobody: aiohttp.ClientSession) -> None:
         self.plane = plane
@@ -144,7 +144,7 @@ def main(arguments: list[str]) -> int:
     options = parser.parse_args(arguments)
     if unknown := [name for name in options.names if name not in catalogue.CASES]:
         parser.error(f"no such case: {', '.join(unknown)}; there are {', '.join(catalogue.CASES)}")
-    part = needs.real(say) if options.nodes == REAL else needs.kwok()
+    part = requirements.real(say) if options.nodes == REAL else requirements.kwok()
     if part.lacks:
         tell(f"SKIPPED: {part.name}: this machine lacks {'; '.join(part.lacks)}")
         return SKIPPED

@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import yaml
 
-from tests.e2e.stage import MANIFEST, RealStage
+from tests.e2e.scenario_cluster import MANIFEST, RealStage
 
 OURS, TUTORIAL = "ours", "tutorial"
 

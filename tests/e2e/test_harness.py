@@ -17,10 +17,10 @@ from tests.deadline import DEADLINE
 from tests.e2e import cluster, controlplane, machine, nodes
 from tests.e2e.cluster import Cluster
 from tests.e2e.controlplane import ControlPlane
-from tests.e2e.ledger import Ledger, Started
 from tests.e2e.network import Net
-from tests.e2e.stage import MANIFEST, RealStage
-from tests.scenarios.stage import eventually
+from tests.e2e.process_registry import Ledger, Started
+from tests.e2e.scenario_cluster import MANIFEST, RealStage
+from tests.scenarios.cluster import eventually
 
 
 def exec_in(stage: RealStage, pod: str, *command: str) -> str:
@@ -213,7 +213,9 @@ def test_the_last_cluster_puts_the_kernel_back(folder: Path, stage: RealStage, m
 
 
 def test_a_guard_acts_when_its_process_is_killed_and_not_when_dismissed(folder: Path) -> None:
-    guards = "from tests.scenarios.guard import Guard; import sys; one, two = (Guard('touch', p) for p in sys.argv[1:])"
+    guards = (
+        "from tests.scenarios.cleanup import Guard; import sys; one, two = (Guard('touch', p) for p in sys.argv[1:])"
+    )
     program = f"{guards}; two.dismiss(); print('ready', flush=True); sys.stdin.read()"
     killed, dismissed = folder / "killed", folder / "dismissed"
     command = [sys.executable, "-c", program, str(killed), str(dismissed)]

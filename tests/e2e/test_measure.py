@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from tests.e2e.drain_methods import Bench
 from tests.e2e.measure import once
+from tests.e2e.scenario_cluster import RealStage
 from tests.e2e.shapes import OURS
-from tests.e2e.stage import RealStage
-from tests.e2e.ways import Bench
 
 ONE_ELECTION = 5.0
 """Seconds without a leader that one election may take on a busy machine; it takes less than one on a quiet one."""

@@ -10,9 +10,9 @@ from _pytest.mark import ParameterSet
 
 from tests.e2e import parity
 from tests.e2e.parity import CASES, Case
-from tests.e2e.parity_play import hold_both_to
 from tests.e2e.parity_rig import Rig
-from tests.e2e.stage import RealStage
+from tests.e2e.parity_runner import hold_both_to
+from tests.e2e.scenario_cluster import RealStage
 
 MANAGED = next(case for case in CASES if case.key == "managed")
 
@@ -41,7 +41,7 @@ def test_both_do_the_same(rig: Rig, case: Case) -> None:
 def test_a_cordon_that_fails(rig: Rig) -> None:
     """kubectl goes on and evicts from a node that is still open; zktui changes nothing. On purpose.
 
-    On the embedded cluster tests/scenarios/test_trouble.py takes the right away.
+    On the embedded cluster tests/scenarios/test_degraded.py takes the right away.
     """
     node, who = rig.spare(), f"--kubeconfig={rig.user_without_cordon()}"
     try:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Generator
 from contextlib import contextmanager
 
-from tests.e2e.stage import RealStage
+from tests.e2e.scenario_cluster import RealStage
 from tests.scenarios.api import Api
-from tests.scenarios.play import STATEFUL_SET, by_name, whole
-from tests.scenarios.trouble import OnStage
+from tests.scenarios.faults import OnStage
+from tests.scenarios.waits import STATEFUL_SET, by_name, whole
 
 
 @contextmanager

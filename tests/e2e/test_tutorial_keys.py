@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.e2e.stage import RealStage
-from tests.scenarios.keys import Terminal, to_node
-from tests.scenarios.stage import eventually, has
+from tests.e2e.scenario_cluster import RealStage
+from tests.scenarios.cluster import eventually, has
+from tests.scenarios.terminal import Terminal, to_node
 
 NODES = ("node-1", "node-2", "node-3", "node-4")
 

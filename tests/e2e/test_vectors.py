@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from tests.e2e import needs, record
+from tests.e2e import record, requirements
 from tests.e2e.__main__ import build
 from tests.e2e.cluster import KWOK
-from tests.e2e.stage import RealStage, need
+from tests.e2e.scenario_cluster import RealStage, need
 from tests.vectors import catalogue
 from tests.vectors.compare import differences
 
@@ -20,7 +20,7 @@ def check(folder: Path, names: Iterable[str]) -> None:
 
 
 def test_an_api_server_says_what_was_recorded(folder: Path) -> None:
-    need(needs.kwok())
+    need(requirements.kwok())
     build(KWOK)
     check(folder, catalogue.CASES.keys() - catalogue.ON_NODES.keys())
 

@@ -1,7 +1,7 @@
-"""``python -m tests.e2e.types``: zktui/demo/objects/types.txt anew, from a real API server's OpenAPI v3.
+"""``python -m tests.e2e.types``: zktui/demo/storage/types.txt anew, from a real API server's OpenAPI v3.
 
 ``--check`` compares with the file instead. ``--documents FOLDER`` reads the documents from a folder that names them as
-Kubernetes' sources do (``api/openapi-spec/v3``), without a server. zktui.demo.objects.schema tells how it is written.
+Kubernetes' sources do (``api/openapi-spec/v3``), without a server. zktui.demo.storage.schema tells how it is written.
 Exit codes: 0 done, or no difference; 1 it differs, or failed; 75 skipped, because this machine lacks something.
 """
 
@@ -16,12 +16,12 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, cast
 
-from tests.e2e import needs
+from tests.e2e import requirements
 from tests.e2e.__main__ import SKIPPED, build, complain, say, tell
 from tests.e2e.cluster import KWOK
 from tests.e2e.record import api_only
-from zktui.demo.objects import schema
-from zktui.demo.objects.resources import Resource, groups
+from zktui.demo.storage import schema
+from zktui.demo.storage.resources import Resource, groups
 
 Object = dict[str, Any]
 Read = Callable[[str], Object]
@@ -122,7 +122,7 @@ def main(arguments: list[str]) -> int:
     if options.documents:
         text = written(from_folder(options.documents))
     else:
-        part = needs.kwok()
+        part = requirements.kwok()
         if part.lacks:
             tell(f"SKIPPED: {part.name}: this machine lacks {'; '.join(part.lacks)}")
             return SKIPPED

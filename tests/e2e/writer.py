@@ -19,7 +19,7 @@ from kazoo.exceptions import KazooException, NoNodeError
 from kazoo.handlers.threading import KazooTimeoutError
 
 from tests.deadline import DEADLINE
-from tests.e2e.verdict import Writes
+from tests.e2e.quorum_stats import Writes
 
 EVERY = 0.05
 """Seconds from one write to the next, as long as they are answered so fast."""

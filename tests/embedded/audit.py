@@ -15,9 +15,9 @@ from typing import Any
 
 from aiohttp import web
 
-from zktui.demo.apiserver.requests import RequestInfo
+from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.cluster import DemoCluster
-from zktui.demo.objects.errors import ApiError
+from zktui.demo.storage.errors import ApiError
 
 POLL = 0.2
 """Seconds between two questions to one member."""

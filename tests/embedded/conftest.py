@@ -7,7 +7,7 @@ from collections.abc import Generator
 import pytest
 
 from tests.scenarios.api import Api
-from tests.scenarios.stage import Stage
+from tests.scenarios.cluster import Stage
 
 
 @pytest.fixture(scope="session")

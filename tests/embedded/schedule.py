@@ -14,9 +14,10 @@ from msgspec.structs import replace
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.embedded.audit import EVICTIONS, LEASES, NODES, journals
-from tests.embedded.place import Clock, Place, eventually, until
-from tests.embedded.weather import ANY_CHANGE, OF_EVICTIONS, Weather
-from zktui.maintenance.model.refusals import CannotBegin
+from tests.embedded.cluster import Clock, Place, eventually, until
+from tests.embedded.faults import ANY_CHANGE, OF_EVICTIONS, Weather
+from zktui.maintenance.engine.runner import Engine
+from zktui.maintenance.model.errors import CannotBegin
 from zktui.maintenance.model.run import (
     Command,
     CommandKind,
@@ -31,7 +32,6 @@ from zktui.maintenance.model.run import (
     Unfinished,
 )
 from zktui.maintenance.model.run import Plan as Reviewed
-from zktui.maintenance.run.engine import Engine
 from zktui.session import Session
 
 WILD = 8.0

@@ -10,9 +10,9 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.scenarios.api import Api
-from tests.scenarios.play import PODS, by_name, kubectl, needs_kubectl, whole
-from tests.scenarios.stage import Stage, eventually
-from zktui.demo.node.zookeeper import find_java
+from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.waits import PODS, by_name, kubectl, needs_kubectl, whole
+from zktui.demo.kubelet.zk_distribution import find_java
 
 SLEEPER = """
 public class Beside {

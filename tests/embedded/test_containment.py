@@ -13,9 +13,9 @@ import pytest_asyncio
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.embedded.test_break import SLEEPER
 from zktui.demo.cluster import DemoCluster, NotContained
-from zktui.demo.node.runtime import ExecProcess
-from zktui.demo.node.zookeeper import find_java
-from zktui.demo.objects.reading import Object, is_ready
+from zktui.demo.kubelet.runtime import ExecProcess
+from zktui.demo.kubelet.zk_distribution import find_java
+from zktui.demo.storage.unstructured import Object, is_ready
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 

@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios import nursery
+from tests.scenarios import fork_server
 from tests.scenarios.api import Api
-from tests.scenarios.play import container, pod
-from tests.scenarios.stage import Ended, eventually
-from zktui.cluster.log_rotation import START_GRACE
+from tests.scenarios.cluster import Ended, eventually
+from tests.scenarios.waits import container, pod
+from zktui.clients.kube.api.log_rotation import START_GRACE
 from zktui.demo.cluster import DemoCluster
-from zktui.demo.node.container_log import ContainerLog
+from zktui.demo.kubelet.container_log import ContainerLog
 
 NAMES = ("zk-0", "zk-1", "zk-2")
 
@@ -42,12 +42,12 @@ async def crash_until_back_off(cluster: DemoCluster, api: Api, name: str) -> Non
 
 
 async def test_incomplete_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zktui.demo.node.container_runner.BACK_OFF", 300.0)
+    monkeypatch.setattr("zktui.demo.kubelet.container_runner.BACK_OFF", 300.0)
     kubeconfig = tmp_path / "kubeconfig"
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig)}
 
     async def run(*argv: str) -> Ended:
-        return Ended(*await asyncio.to_thread(nursery.command, argv, environment, CLUSTER_DEADLINE))
+        return Ended(*await asyncio.to_thread(fork_server.command, argv, environment, CLUSTER_DEADLINE))
 
     async with DemoCluster() as cluster:
         await cluster.wait_ready(CLUSTER_DEADLINE)

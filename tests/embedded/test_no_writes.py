@@ -14,11 +14,11 @@ from dataclasses import dataclass
 import pytest
 
 from tests.embedded.witness import WitnessedCluster, start_witnessed_cluster
-from tests.scenarios.play import LEASES, PODS, STATEFUL_SET
-from tests.scenarios.stage import Ended, eventually
-from zktui.flags import parser
+from tests.scenarios.cluster import Ended, eventually
+from tests.scenarios.waits import LEASES, PODS, STATEFUL_SET
+from zktui.cli.arguments import subcommands
+from zktui.cli.parser import parser
 from zktui.maintenance.model.run import LEASE_NAME
-from zktui.parsing import subcommands
 
 PREVIEW_FLAGS = ("--plan", "--diff", "--dry-run")
 BROKEN_CONFIG = '[[context]]\nname = "zktui-*"\nread-only = true\n'

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.scenarios.stage import Stage, eventually, kubectl_program
+from tests.scenarios.cluster import Stage, eventually, kubectl_program
 
 VOTERS = ("zoo1", "zoo2", "zoo3")
 PORTS = "2888:3888"

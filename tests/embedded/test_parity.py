@@ -9,9 +9,9 @@ import pytest
 
 from tests.e2e import gobuild
 from tests.e2e.parity import CASES, Case
-from tests.e2e.parity_play import hold_both_to
 from tests.e2e.parity_rig import Rig
-from tests.scenarios.stage import Stage, kubectl_program
+from tests.e2e.parity_runner import hold_both_to
+from tests.scenarios.cluster import Stage, kubectl_program
 
 
 class Compared(Stage):

@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.embedded.place import Place, clocks_that_can_be_set, opened
+from tests.embedded.cluster import Place, clocks_that_can_be_set, opened
 from tests.embedded.schedule import FATES, HAPPENINGS, ROUND, Schedule
 
 SEED = os.environ.get("ZKTUI_SEED", "")

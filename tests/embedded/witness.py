@@ -16,13 +16,13 @@ from aiohttp import web
 from kazoo.client import KazooClient
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.scenarios import nursery
+from tests.scenarios import fork_server
 from tests.scenarios.api import Api
-from tests.scenarios.play import PODS, container
-from tests.scenarios.stage import Ended, eventually
-from zktui.demo.apiserver.requests import RequestInfo
+from tests.scenarios.cluster import Ended, eventually
+from tests.scenarios.waits import PODS, container
+from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.cluster import DemoCluster
-from zktui.demo.objects.errors import ApiError
+from zktui.demo.storage.errors import ApiError
 
 REVIEWS = ("selfsubjectaccessreviews", "selfsubjectrulesreviews", "selfsubjectreviews")
 
@@ -69,7 +69,7 @@ class WitnessedCluster:
         self.writes.clear()
         self._refuses = lambda _: True
         try:
-            return Ended(*nursery.command(argv, self._environment | environment, CLUSTER_DEADLINE))
+            return Ended(*fork_server.command(argv, self._environment | environment, CLUSTER_DEADLINE))
         finally:
             self._refuses = lambda _: False
 

@@ -3,9 +3,9 @@
 import shlex
 from pathlib import Path
 
-from zktui.core.ports import Place, ProbeGap, ProbeSession, ProbeSummary
-from zktui.drills.undo import unfinished
-from zktui.flags import parser
+from zktui.cli.parser import parser
+from zktui.core.interfaces import Place, ProbeGap, ProbeSession, ProbeSummary
+from zktui.operations.drills.storage_recovery import unfinished
 
 STORED = Path(__file__).parent / "stored"
 STORED_CLUSTER = Place("zktui-demo", "", "https://cluster.example:6443", "", "default")

@@ -1,26 +1,26 @@
 """Pins all values of the enums that are printed or stored, including those that no sample document has."""
 
 from tests.golden.compare import assert_golden
-from zktui.checks.model import Result
 from zktui.core.deltas import Kind
-from zktui.core.ports.znodes import Happening, Why
-from zktui.core.quorum import Health
-from zktui.core.zookeeper import Mode
+from zktui.core.interfaces.znodes import Happening, Why
+from zktui.core.zookeeper.quorum import Health
+from zktui.core.zookeeper.types import Mode
 from zktui.demo.__main__ import State
-from zktui.logs.events import Level as LogLevel
+from zktui.logs.parser import Level as LogLevel
+from zktui.maintenance.model.eviction_result import Outcome
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import ActionKind, GateName, PlanAct, Standing
 from zktui.maintenance.model.plan import Level as FindingLevel
 from zktui.maintenance.model.plan import Verdict as EvictionVerdict
-from zktui.maintenance.model.replies import Outcome
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
-from zktui.maintenance.record.lease import Work
-from zktui.workload.applying import Verdict as ApplyVerdict
-from zktui.workload.rolling import Status
-from zktui.workload.updating import Verb
-from zktui.znodes.compare import Differs
+from zktui.maintenance.state.lease import Work
+from zktui.operations.checks.model import Result
+from zktui.operations.rollout.apply import Verdict as ApplyVerdict
+from zktui.operations.rollout.rolling_update import Status
+from zktui.operations.rollout.template_change import Verb
 from zktui.znodes.edit.merge import Verdict as ImportVerdict
 from zktui.znodes.edit.operations import Action
+from zktui.znodes.transfer.diff import Differs
 
 ENUMS = {
     "check result": Result,

@@ -13,22 +13,22 @@ from textual.binding import Binding
 
 import zktui
 from tests.golden.compare import assert_golden
-from zktui.checks.model import Chapter
-from zktui.cluster.execplugin import _ExecCredential
-from zktui.cluster.kubefile import _Config
-from zktui.cluster.objects import _Page
-from zktui.cluster.resources import BUDGETS, CLAIMS, CSI_NODES, LEASES, NODES, PODS, STATEFULSETS, VOLUMES
-from zktui.cluster.wire import ApiResources, Event, Page, Review, Status, Version
-from zktui.config import read_config
+from zktui.cli.handlers.check import chapters_of
+from zktui.cli.parser import parser
+from zktui.clients.kube.api.dynamic_client import _Page
+from zktui.clients.kube.api.resources import BUDGETS, CLAIMS, CSI_NODES, LEASES, NODES, PODS, STATEFULSETS, VOLUMES
+from zktui.clients.kube.auth.exec_plugin import _ExecCredential
+from zktui.clients.kube.codec.structs import ApiResources, Event, Page, Review, Status, Version
+from zktui.clients.kube.kubeconfig.schema import _Config
+from zktui.clients.zookeeper.membership.data_dirs import _AdminConfiguration
+from zktui.config.loader import read_config
 from zktui.demo.__main__ import parser as build_demo_parser
-from zktui.ensemble.data_dirs import _AdminConfiguration
-from zktui.errors import UsageError
-from zktui.flags import parser
-from zktui.headless.check import chapters_of
 from zktui.maintenance.model.plan import Finding
-from zktui.ui.ensemble.members import EnsemblePane
-from zktui.ui.kit.theme import THEMES
-from zktui.ui.znodes.forms import MODES
+from zktui.operations.checks.model import Chapter
+from zktui.tui.ensemble.members import EnsemblePane
+from zktui.tui.support.theme import THEMES
+from zktui.tui.znodes.forms import MODES
+from zktui.util.errors import UsageError
 
 LITERALS = {
     "environment variable": r"(ZKTUI|XDG|KUBERNETES)_[A-Z_]+|KUBECONFIG|POD_NAMESPACE|NO_COLOR|VISUAL|EDITOR|\w+_HOME",

@@ -7,28 +7,28 @@ import shutil
 
 from tests.golden.compare import assert_golden, describe_documents, parse_documents
 from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command
-from tests.ui.wizard_states import review
-from tests.unit.core.test_joining import ZOOS, crews
-from tests.unit.drills.fakes import DrillBench
-from tests.unit.drills.test_storage_drill import _left_behind
-from tests.unit.drills.test_storage_drill import drilled as run_storage_drill
-from tests.unit.maintenance.test_proof import ALL, QUICK, laid
-from tests.unit.maintenance.test_record import state
-from tests.unit.maintenance.test_schedules import DIRECTED, schedule
-from tests.unit.maintenance.test_stored import LINES
-from zktui.cluster.announcing import _body
-from zktui.commands.maintain import request_of
-from zktui.core.joining import join
-from zktui.headless.maintain import _Attendant, options_of
-from zktui.headless.plan import document as build_plan_document
-from zktui.headless.runs import RunsRequest, runs
+from tests.ui.maintenance.run_states import review
+from tests.unit.core.discovery.test_membership import ZOOS, crews
+from tests.unit.maintenance.engine.test_recorder import ALL, QUICK, laid
+from tests.unit.maintenance.schedules.test_schedules import DIRECTED, schedule
+from tests.unit.maintenance.state.test_lease_payload import state
+from tests.unit.maintenance.state.test_stored_ensemble import LINES
+from tests.unit.operations.drills.fakes import DrillBench
+from tests.unit.operations.drills.test_storage_drill import _left_behind
+from tests.unit.operations.drills.test_storage_drill import drilled as run_storage_drill
+from zktui.cli.commands.maintain import request_of
+from zktui.cli.handlers.maintain import _Attendant, options_of
+from zktui.cli.handlers.plan import document as build_plan_document
+from zktui.cli.handlers.runs import RunsRequest, runs
+from zktui.clients.kube.api.event_recorder import _body
+from zktui.core.discovery.membership import join
+from zktui.maintenance.model.errors import CannotBegin
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Level
-from zktui.maintenance.model.refusals import CannotBegin
-from zktui.maintenance.record.journal import to_json
-from zktui.maintenance.record.lease_record import from_record, to_record
-from zktui.maintenance.record.planned import options_data
-from zktui.maintenance.record.stored import crews_to_json
+from zktui.maintenance.state.journal import to_json
+from zktui.maintenance.state.journal_header import options_data
+from zktui.maintenance.state.lease_payload import from_record, to_record
+from zktui.maintenance.state.stored_ensemble import crews_to_json
 
 ALL_OPTIONS = """
     --grace-period 5 --timeout 9 --delete-emptydir-data --ignore-daemonsets --force --pod-selector a=b

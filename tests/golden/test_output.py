@@ -9,36 +9,36 @@ import pytest
 
 from tests.golden.compare import assert_golden, describe_documents, parse_documents
 from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command, read_unfinished_drill
-from tests.ui.check_reports import TROUBLED
+from tests.ui.checks.reports import TROUBLED
 from tests.ui.fakes import World
-from tests.unit.headless.test_evidence import session_of
-from tests.unit.headless.test_incident import line
-from tests.unit.headless.test_where import IN_PROD, LEASE, PLACE, RUN
-from tests.unit.maintenance.test_proof import Witness
-from tests.unit.workload.test_desk import Api
-from tests.unit.workload.world import World as WorkloadWorld
-from tests.unit.znodes.memory import Memory
-from zktui.commands.deploy import request_of as build_deploy_request
-from zktui.commands.rollout import request_of as build_rollout_request
-from zktui.commands.znode import work_of
-from zktui.core.kube import Node
-from zktui.core.logring import LogLine
-from zktui.core.ports.znodes import Acl, Happening, Mode
-from zktui.errors import ZktuiError
-from zktui.headless.check import check
-from zktui.headless.deploy import deploy
-from zktui.headless.incident import IncidentRequest, incident
-from zktui.headless.loglines import as_documents
-from zktui.headless.overview import Overview
-from zktui.headless.probe import QUIET, ProbeRequest, probe
-from zktui.headless.rollout import rollout
-from zktui.headless.status import status
-from zktui.headless.where import document as build_where_document
-from zktui.headless.znode import Request, attend
-from zktui.incident.signs import SIGNS
-from zktui.maintenance.record.service import OutOfService
-from zktui.settings import Settings
-from zktui.workload.applying import Conflict, Outcome, Verdict, as_json
+from tests.unit.cli.handlers.test_incident import line
+from tests.unit.cli.handlers.test_status_explain import session_of
+from tests.unit.cli.handlers.test_where import IN_PROD, LEASE, PLACE, RUN
+from tests.unit.maintenance.engine.test_recorder import Witness
+from tests.unit.operations.rollout.simulator import World as WorkloadWorld
+from tests.unit.operations.rollout.test_service import Api
+from tests.unit.znodes.memory_client import Memory
+from zktui.cli.commands.deploy import request_of as build_deploy_request
+from zktui.cli.commands.rollout import request_of as build_rollout_request
+from zktui.cli.commands.znode import work_of
+from zktui.cli.handlers.check import check
+from zktui.cli.handlers.deploy import deploy
+from zktui.cli.handlers.incident import IncidentRequest, incident
+from zktui.cli.handlers.log_format import as_documents
+from zktui.cli.handlers.probe import QUIET, ProbeRequest, probe
+from zktui.cli.handlers.rollout import rollout
+from zktui.cli.handlers.status import status
+from zktui.cli.handlers.unfinished import Overview
+from zktui.cli.handlers.where import document as build_where_document
+from zktui.cli.handlers.znode.common import Request, attend
+from zktui.config.settings import Settings
+from zktui.core.interfaces.znodes import Acl, Happening, Mode
+from zktui.core.kube.objects import Node
+from zktui.core.log_buffer import LogLine
+from zktui.logs.incident.from_logs import SIGNS
+from zktui.maintenance.state.out_of_service import OutOfService
+from zktui.operations.rollout.apply import Conflict, Outcome, Verdict, as_json
+from zktui.util.errors import ZktuiError
 
 
 @pytest.fixture

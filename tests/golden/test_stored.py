@@ -13,30 +13,30 @@ from msgspec.structs import replace
 from tests.golden.compare import parse_documents
 from tests.golden.samples import STORED, STORED_CLUSTER, read_unfinished_drill
 from tests.ui.fakes import World
-from tests.unit.maintenance.test_remembered import STORED as V1_JOURNALS
-from tests.unit.znodes.test_files import RELEASED
-from zktui.cluster.decoding import lease_body
-from zktui.cluster.resources import LEASES, NODES
-from zktui.cluster.wire import decoder
-from zktui.config import read_config
-from zktui.core.kube import Node
-from zktui.drills.undo import cleared, unfinished, write
-from zktui.headless.runs import RunsRequest, runs
-from zktui.incident.fromevents import from_events
+from tests.unit.maintenance.resume.test_from_journals import STORED as V1_JOURNALS
+from tests.unit.znodes.transfer.test_export_file import RELEASED
+from zktui.cli.handlers.runs import RunsRequest, runs
+from zktui.clients.kube.api.resources import LEASES, NODES
+from zktui.clients.kube.codec.decode import lease_body
+from zktui.clients.kube.codec.structs import decoder
+from zktui.config.loader import read_config
+from zktui.core.kube.objects import Node
+from zktui.logs.incident.from_events import from_events
 from zktui.maintenance.model.run import STATE_ANNOTATION
-from zktui.maintenance.record.annotations import on_cordon, on_uncordon, run_of
-from zktui.maintenance.record.journal import read, to_json
-from zktui.maintenance.record.lease import Work, work_of
-from zktui.maintenance.record.lease_record import _options, from_record
-from zktui.maintenance.record.planned import place_in
-from zktui.maintenance.record.planned import to_json as encode_place
-from zktui.ui.lessons.panel import LessonPanel
-from zktui.ui.shell.looks import first_theme
-from zktui.ui.znodes.places import Places
-from zktui.workload.partition import is_held, released
+from zktui.maintenance.state.journal import read, to_json
+from zktui.maintenance.state.journal_header import place_in
+from zktui.maintenance.state.journal_header import to_json as encode_place
+from zktui.maintenance.state.lease import Work, work_of
+from zktui.maintenance.state.lease_payload import _options, from_record
+from zktui.maintenance.state.node_annotations import on_cordon, on_uncordon, run_of
+from zktui.operations.drills.storage_recovery import cleared, unfinished, write
+from zktui.operations.rollout.partition import is_held, released
+from zktui.tui.screens.theme_choice import first_theme
+from zktui.tui.tour.panel import LessonPanel
+from zktui.tui.znodes.bookmarks import Places
 from zktui.znodes.edit.backup import _encode_entry, list_backups, read_entries
-from zktui.znodes.files import load_export
-from zktui.znodes.records import encode_record
+from zktui.znodes.transfer.export_file import load_export
+from zktui.znodes.transfer.export_format import encode_record
 
 RELEASE = STORED / "4ae89d2"
 STATE = RELEASE / "state/zktui"

@@ -12,8 +12,8 @@ import kubernetes
 import kubernetes.stream as streaming
 
 from tests.deadline import DEADLINE
-from tests.scenarios.stage import Ended, eventually
-from zktui.cluster.access import Access
+from tests.scenarios.cluster import Ended, eventually
+from zktui.clients.kube.rest.endpoint import Access
 
 PATCH_TYPES = {
     "merge": "application/merge-patch+json",

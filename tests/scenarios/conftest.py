@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from tests.scenarios.api import Api
-from tests.scenarios.data import Znodes
-from tests.scenarios.play import needs_kubectl, whole
-from tests.scenarios.stage import CLUSTER, Stage, eventually
-from tests.scenarios.theatre import NODES, typed
+from tests.scenarios.cluster import CLUSTER, Stage, eventually
+from tests.scenarios.extra_ensembles import NODES, typed
+from tests.scenarios.waits import needs_kubectl, whole
+from tests.scenarios.znode_client import Znodes
 
 NOT_ON_EMBEDDED: dict[str, str] = {}
 """Scenarios, by name, that the embedded cluster can't play, and why: none."""
@@ -69,9 +69,10 @@ def _raised(folder: Path) -> Stage:
     if CLUSTER == "embedded":
         return Stage(folder)
     if CLUSTER == "kwok":
-        from tests.e2e import needs, stage
+        from tests.e2e import requirements
+        from tests.e2e import scenario_cluster as stage
 
-        stage.need(needs.kwok())
+        stage.need(requirements.kwok())
         return stage.SimulatedStage(folder)
     raise pytest.UsageError(f"ZKTUI_CLUSTER={CLUSTER}: embedded, real or kwok")
 

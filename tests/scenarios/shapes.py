@@ -1,7 +1,7 @@
 """Ensembles as people's charts and operators make them, each in a namespace of its own: manifests in their shape.
 
 Image, command, labels, ports and variables are those of the charts; what really serves is said by annotations, as the
-embedded cluster takes them (zktui/demo/node/own_config.py). Real nodes have one image, which is told the same.
+embedded cluster takes them (zktui/demo/kubelet/zk_custom_config.py). Real nodes have one image, which is told the same.
 """
 
 from __future__ import annotations

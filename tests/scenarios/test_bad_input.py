@@ -11,7 +11,7 @@ from typing import Any, cast
 import pytest
 import yaml
 
-from tests.scenarios.stage import Ended, Stage, on_terminal
+from tests.scenarios.cluster import Ended, Stage, on_terminal
 
 pytestmark = pytest.mark.no_nodes
 

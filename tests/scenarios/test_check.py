@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from tests.scenarios.api import Api
-from tests.scenarios.play import kubectl, whole
-from tests.scenarios.stage import Stage, kubectl_program
+from tests.scenarios.cluster import Stage, kubectl_program
+from tests.scenarios.waits import kubectl, whole
 
 MYID = "/var/lib/zookeeper/data/myid"
 OF_THE_CLUSTER = {

@@ -10,10 +10,10 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import Api
-from tests.scenarios.keys import Terminal
-from tests.scenarios.play import whole
-from tests.scenarios.stage import Stage, eventually, has
+from tests.scenarios.cluster import Stage, eventually, has
+from tests.scenarios.terminal import Terminal
 from tests.scenarios.test_tutorial_nodes import homes, nodes_with, spares
+from tests.scenarios.waits import whole
 
 
 def test_by_keys(stage: Stage, api: Api, folder: Path) -> None:

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from tests.scenarios import shapes
-from tests.scenarios.keys import Terminal
-from tests.scenarios.stage import Stage, eventually, has
-from tests.scenarios.theatre import NO_GO, playing, pods, typed
+from tests.scenarios.cluster import Stage, eventually, has
+from tests.scenarios.extra_ensembles import NO_GO, playing, pods, typed
+from tests.scenarios.terminal import Terminal
 
 NAMESPACE = "limited"
 NOTE = "maxClientCnxns is 2: client probe and background sessions are off"

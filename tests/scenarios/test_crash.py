@@ -8,9 +8,9 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.scenarios.api import Api
-from tests.scenarios.data import Znodes
-from tests.scenarios.play import by_name, container, events_of, is_ready, kubectl, pod, whole
-from tests.scenarios.stage import Stage, eventually
+from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.waits import by_name, container, events_of, is_ready, kubectl, pod, whole
+from tests.scenarios.znode_client import Znodes
 
 
 @pytest.mark.parametrize("role", ["follower", "leader"])

@@ -8,10 +8,10 @@ import uuid
 import pytest
 
 from tests.scenarios.api import Api
-from tests.scenarios.data import Znodes
-from tests.scenarios.play import MANIFEST, PODS, STATEFUL_SET, by_name, events_of, kubectl, needs_kubectl, pod, whole
-from tests.scenarios.stage import Stage, eventually
+from tests.scenarios.cluster import Stage, eventually
 from tests.scenarios.test_rollout import settled
+from tests.scenarios.waits import MANIFEST, PODS, STATEFUL_SET, by_name, events_of, kubectl, needs_kubectl, pod, whole
+from tests.scenarios.znode_client import Znodes
 
 DEFAULT = "/api/v1/namespaces/default"
 CLAIMS = f"{DEFAULT}/persistentvolumeclaims"

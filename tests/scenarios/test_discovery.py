@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from tests.scenarios.api import Api
-from tests.scenarios.play import whole
-from tests.scenarios.stage import Stage, eventually
+from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.waits import whole
 
 
 @pytest.fixture

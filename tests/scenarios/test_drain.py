@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.data import Znodes
-from tests.scenarios.keys import Terminal, to_node
-from tests.scenarios.play import by_name, nodes, whole
-from tests.scenarios.stage import Stage, has
+from tests.scenarios.cluster import Stage, has
+from tests.scenarios.terminal import Terminal, to_node
+from tests.scenarios.waits import by_name, nodes, whole
+from tests.scenarios.znode_client import Znodes
 
 SHORT = ("--dwell", "2s")
 """Where it is not the point how long a member must have served."""
@@ -108,8 +108,8 @@ def uncordon(stage: Stage, node: str) -> None:
     """As the operator would by hand."""
     import asyncio
 
-    from zktui.cluster.connect import connect
-    from zktui.core.ports import Answer
+    from zktui.clients.kube.connect import connect
+    from zktui.core.interfaces import Answer
 
     connection = connect(str(stage.kubeconfig))
 

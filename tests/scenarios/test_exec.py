@@ -8,8 +8,8 @@ import uuid
 import pytest
 
 from tests.scenarios.api import Api
-from tests.scenarios.play import by_name, kubectl, whole
-from tests.scenarios.stage import Stage
+from tests.scenarios.cluster import Stage
+from tests.scenarios.waits import by_name, kubectl, whole
 
 IDENTITY = [
     (("hostname",), "zk-{n}\n"),

@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Any
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+from tests.e2e.drain_methods import Bench
 from tests.e2e.measure import judging
-from tests.e2e.ways import Bench
 from tests.scenarios.api import Api
-from tests.scenarios.play import PODS, by_name, nodes, serving, whole
-from tests.scenarios.stage import Stage, eventually
+from tests.scenarios.cluster import Stage, eventually
 from tests.scenarios.test_resume import held, maintaining
+from tests.scenarios.waits import PODS, by_name, nodes, serving, whole
 
 
 @contextmanager

@@ -14,12 +14,12 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.chaos.storms import Storm
+from tests.chaos.faults import Storm
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.between import Between
-from tests.scenarios.keys import Terminal
-from tests.scenarios.play import by_name, whole
-from tests.scenarios.stage import Stage, has
+from tests.scenarios.cluster import Stage, has
+from tests.scenarios.fault_proxy import Between
+from tests.scenarios.terminal import Terminal
+from tests.scenarios.waits import by_name, whole
 
 VERSION = "client.authentication.k8s.io/v1"
 

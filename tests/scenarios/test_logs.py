@@ -13,13 +13,13 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import Api
-from tests.scenarios.keys import Terminal
-from tests.scenarios.play import PODS, by_name, kubectl, pod, whole
-from tests.scenarios.stage import Stage, eventually, has
-from zktui.cluster.connect import connect
-from zktui.core.kube import PodKey
-from zktui.core.logring import LogLine
-from zktui.core.ports import LogBatch
+from tests.scenarios.cluster import Stage, eventually, has
+from tests.scenarios.terminal import Terminal
+from tests.scenarios.waits import PODS, by_name, kubectl, pod, whole
+from zktui.clients.kube.connect import connect
+from zktui.core.interfaces import LogBatch
+from zktui.core.kube.objects import PodKey
+from zktui.core.log_buffer import LogLine
 
 CONTAINER = "kubernetes-zookeeper"
 

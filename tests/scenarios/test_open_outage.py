@@ -6,9 +6,9 @@ import time
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import Api
-from tests.scenarios.play import nodes, restore, whole
-from tests.scenarios.stage import Stage, eventually
+from tests.scenarios.cluster import Stage, eventually
 from tests.scenarios.test_resume import held, journal, maintaining
+from tests.scenarios.waits import nodes, restore, whole
 
 STATEFULSET = "/apis/apps/v1/namespaces/default/statefulsets/zk"
 OUTAGE = 12.0

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from tests.scenarios.api import Api
-from tests.scenarios.play import nodes, whole
-from tests.scenarios.stage import Stage, eventually
+from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.waits import nodes, whole
 
 BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 BUDGET = f"{BUDGETS}/zk-pdb"

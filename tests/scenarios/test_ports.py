@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.scenarios.between import Between
-from tests.scenarios.play import needs_kubectl, whole
-from tests.scenarios.stage import Stage, eventually
-from zktui.cluster.connect import Connection, connect
-from zktui.core.kube import PodKey
-from zktui.core.ports import Answer, DialError
+from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.fault_proxy import Between
+from tests.scenarios.waits import needs_kubectl, whole
+from zktui.clients.kube.connect import Connection, connect
+from zktui.core.interfaces import Answer, DialError
+from zktui.core.kube.objects import PodKey
 
 
 @pytest.fixture

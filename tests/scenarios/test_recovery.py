@@ -10,9 +10,9 @@ import pytest
 
 from tests.certificates import issue
 from tests.scenarios import shapes
+from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.extra_ensembles import NO_GO, SHORT, playing, pods, typed
 from tests.scenarios.shapes import Shape
-from tests.scenarios.stage import Stage, eventually
-from tests.scenarios.theatre import NO_GO, SHORT, playing, pods, typed
 
 PASSWORD = "throw-away"
 

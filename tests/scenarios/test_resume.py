@@ -17,9 +17,9 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.scenarios.api import Api
-from tests.scenarios.data import Znodes
-from tests.scenarios.play import by_name, kubectl, nodes, restore, whole
-from tests.scenarios.stage import Ended, Stage, eventually, kubectl_program, run
+from tests.scenarios.cluster import Ended, Stage, eventually, kubectl_program, run
+from tests.scenarios.waits import by_name, kubectl, nodes, restore, whole
+from tests.scenarios.znode_client import Znodes
 
 LEASE = "/apis/coordination.k8s.io/v1/namespaces/default/leases/zktui-maintenance"
 RUNS = Path("state") / "zktui" / "runs"

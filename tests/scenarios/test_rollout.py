@@ -11,19 +11,9 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.scenarios.api import Api
-from tests.scenarios.data import Znodes
-from tests.scenarios.play import (
-    STATEFUL_SET,
-    by_name,
-    container,
-    events_of,
-    is_ready,
-    kubectl,
-    pod,
-    serving,
-    whole,
-)
-from tests.scenarios.stage import Stage, eventually
+from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.waits import STATEFUL_SET, by_name, container, events_of, is_ready, kubectl, pod, serving, whole
+from tests.scenarios.znode_client import Znodes
 
 BUDGET = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
 CONTAINER = "/spec/template/spec/containers/0"

@@ -7,9 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.shapes import MOVED, deployments, weighted
-from tests.scenarios.stage import Stage, eventually
-from tests.scenarios.theatre import (
+from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.extra_ensembles import (
     NO_GO,
     NODES,
     SHORT,
@@ -20,6 +19,7 @@ from tests.scenarios.theatre import (
     pods,
     typed,
 )
+from tests.scenarios.shapes import MOVED, deployments, weighted
 
 
 @pytest.mark.parametrize("shape", MOVED)

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from tests.scenarios import shapes
+from tests.scenarios.cluster import CLUSTER, Ended, Stage, eventually
+from tests.scenarios.extra_ensembles import NO_GO, playing, pods, typed
 from tests.scenarios.shapes import Shape
-from tests.scenarios.stage import CLUSTER, Ended, Stage, eventually
-from tests.scenarios.theatre import NO_GO, playing, pods, typed
 
 LABELS = {"app": "zk"}
 QUICK = ("--yes", "--dwell", "1s")

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from tests.scenarios.play import needs_kubectl
-from tests.scenarios.stage import Stage
+from tests.scenarios.cluster import Stage
+from tests.scenarios.waits import needs_kubectl
 
 
 @pytest.mark.smoke

@@ -9,10 +9,10 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import Api
-from tests.scenarios.keys import Terminal, to_node
-from tests.scenarios.play import by_name, nodes, serving, whole
-from tests.scenarios.stage import Stage, eventually, has
+from tests.scenarios.cluster import Stage, eventually, has
+from tests.scenarios.terminal import Terminal, to_node
 from tests.scenarios.test_resume import evictions, held, journal, newest, shorten, where
+from tests.scenarios.waits import by_name, nodes, serving, whole
 
 WRONG = "19700101-000000-0000"
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.between import THROTTLED, Between
-from tests.scenarios.stage import Stage
+from tests.scenarios.cluster import Stage
+from tests.scenarios.fault_proxy import THROTTLED, Between
 
 pytestmark = pytest.mark.no_nodes
 

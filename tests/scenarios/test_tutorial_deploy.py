@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from tests.scenarios.api import Api
-from tests.scenarios.play import kubectl, whole
-from tests.scenarios.stage import CLUSTER, Ended, Stage, eventually
+from tests.scenarios.cluster import CLUSTER, Ended, Stage, eventually
+from tests.scenarios.waits import kubectl, whole
 
 TUTORIAL = Path(__file__).parents[2] / "manifests" / "tutorial-3.4.yaml"
 OBJECTS = (
@@ -45,7 +45,7 @@ def space(stage: Stage, api: Api) -> Generator[str]:
 
 
 def _disks(stage: Stage, api: Api, space: str) -> list[str]:
-    from tests.e2e.stage import RealStage
+    from tests.e2e.scenario_cluster import RealStage
     from tests.e2e.volumes import volume
 
     assert isinstance(stage, RealStage)

@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 from tests.scenarios.api import Api
-from tests.scenarios.data import Znodes
-from tests.scenarios.play import PODS, STATEFUL_SET, by_name, container, kubectl, pod, serving, whole
-from tests.scenarios.stage import Ended, Stage, eventually, kubectl_program
+from tests.scenarios.cluster import Ended, Stage, eventually, kubectl_program
+from tests.scenarios.waits import PODS, STATEFUL_SET, by_name, container, kubectl, pod, serving, whole
+from tests.scenarios.znode_client import Znodes
 
 
 def drilled(stage: Stage, *arguments: str, code: int = 0) -> list[dict[str, Any]]:

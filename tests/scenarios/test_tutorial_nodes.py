@@ -7,8 +7,8 @@ from contextlib import contextmanager
 from typing import Any
 
 from tests.scenarios.api import Api
-from tests.scenarios.play import PODS, whole
-from tests.scenarios.stage import Stage
+from tests.scenarios.cluster import Stage
+from tests.scenarios.waits import PODS, whole
 
 ZONE = "topology.kubernetes.io/zone"
 BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"

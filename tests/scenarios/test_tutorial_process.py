@@ -13,9 +13,9 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import Api
-from tests.scenarios.play import STATEFUL_SET, by_name, kubectl, pod, whole
-from tests.scenarios.stage import Ended, Stage, eventually
+from tests.scenarios.cluster import Ended, Stage, eventually
 from tests.scenarios.test_rollout import order_of_births, settled
+from tests.scenarios.waits import STATEFUL_SET, by_name, kubectl, pod, whole
 
 CPU = '.spec.containers[name="kubernetes-zookeeper"].resources.requests.cpu'
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.scenarios.data import Znodes
-from tests.scenarios.play import by_name, kubectl, whole
-from tests.scenarios.stage import Stage
+from tests.scenarios.cluster import Stage
+from tests.scenarios.waits import by_name, kubectl, whole
+from tests.scenarios.znode_client import Znodes
 
 SANITY = ("sanity.sync", "sanity.write", "sanity.read", "sanity.cleared")
 

@@ -12,8 +12,8 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.scenarios.api import Api
-from tests.scenarios.play import STATEFUL_SET, is_ready, restore, whole
-from tests.scenarios.stage import Stage, eventually
+from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.waits import STATEFUL_SET, is_ready, restore, whole
 
 SPACE = "podset"
 PODS = f"/api/v1/namespaces/{SPACE}/pods"

@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.between import Between
+from tests.scenarios.cluster import CLUSTER, Stage, eventually
+from tests.scenarios.extra_ensembles import NO_GO, SHORT, evicted, playing, pods, typed
+from tests.scenarios.fault_proxy import Between
 from tests.scenarios.shapes import PEERS, Shape, budget, container, service, stateful_set, template, zoo_cfg
-from tests.scenarios.stage import CLUSTER, Stage, eventually
-from tests.scenarios.theatre import NO_GO, SHORT, evicted, playing, pods, typed
 
 LABELS = {"app": "zk"}
 embedded_only = pytest.mark.skipif(CLUSTER != "embedded", reason="not on real nodes: it needs the demo's volumes")

@@ -2,9 +2,9 @@
 
 import json
 
+from tests.scenarios.cluster import eventually
+from tests.scenarios.extra_ensembles import NO_GO, SHORT, playing, pods, typed
 from tests.scenarios.shapes import budget, container, grown, single_server, stateful_set
-from tests.scenarios.stage import eventually
-from tests.scenarios.theatre import NO_GO, SHORT, playing, pods, typed
 
 
 def wait_for_plan(theatre, shape, node, *options):

@@ -9,10 +9,10 @@ from typing import Any, cast
 
 import pytest
 
-from tests.scenarios.data import Znodes
-from tests.scenarios.keys import Terminal
-from tests.scenarios.play import whole
-from tests.scenarios.stage import Stage, has
+from tests.scenarios.cluster import Stage, has
+from tests.scenarios.terminal import Terminal
+from tests.scenarios.waits import whole
+from tests.scenarios.znode_client import Znodes
 
 
 def test_the_cursor_rests_on_null_and_on_empty_data(stage: Stage, znodes: Znodes, folder: Path) -> None:

@@ -11,16 +11,16 @@ from typing import cast
 import pytest
 from syrupy.assertion import SnapshotAssertion
 
-from tests.ui import check_reports as reports
-from tests.ui import wizard_states as states
+from tests.ui.checks import reports
+from tests.ui.checks.test_pane import at, looked, opened
 from tests.ui.fakes import World
+from tests.ui.maintenance import run_states as states
+from tests.ui.maintenance.test_wizard import FakeDesk
 from tests.ui.pilots import painted, screen_text
-from tests.ui.test_checks import at, looked, opened
-from tests.ui.test_wizard import FakeDesk
-from zktui.core.zookeeper import Mode
-from zktui.maintenance.desk import Desk
-from zktui.ui.app import ZktuiApp
-from zktui.ui.wizard import RunScreen
+from zktui.core.zookeeper.types import Mode
+from zktui.maintenance.service import Desk
+from zktui.tui.app import ZktuiApp
+from zktui.tui.maintenance import RunScreen
 
 SIZES = [(120, 36), (80, 24), (60, 20)]
 LARGE = (160, 45)

@@ -14,8 +14,8 @@ import aiohttp
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.embedded.test_faces import served
-from tests.scenarios.stage import eventually
+from tests.embedded.test_frontends import served
+from tests.scenarios.cluster import eventually
 
 QUIET = (
     *("--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"),

@@ -9,9 +9,9 @@ import sys
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.keys import Terminal, to_node
-from tests.scenarios.stage import eventually, has
-from zktui.ui.lessons.course import LESSONS
+from tests.scenarios.cluster import eventually, has
+from tests.scenarios.terminal import Terminal, to_node
+from zktui.tui.tour.lessons import LESSONS
 
 WHOLE = ("quorum 3/3", "allows 1")
 

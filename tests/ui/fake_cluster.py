@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, TypeVar
 from msgspec.structs import replace
 
 from zktui.core.deltas import Kind
-from zktui.core.kube import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
-from zktui.core.ports import Answer, Evicted, Refused, Reply
-from zktui.core.zookeeper import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions
+from zktui.core.interfaces import Answer, Evicted, Refused, Reply
+from zktui.core.kube.objects import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
+from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions
 
 if TYPE_CHECKING:
     from tests.ui.fakes import World

@@ -10,24 +10,14 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from tests.ui.fake_cluster import FakeCluster, FakeMembers
-from zktui.checks.model import Chapter, Report
+from zktui.config.settings import Settings
+from zktui.core.cache.store import Store
 from zktui.core.deltas import Configured, Fact, Kind, Lost, Polled, Remove, Reset, Upsert
-from zktui.core.kube import (
-    Budget,
-    Container,
-    Node,
-    Owner,
-    Pod,
-    PodKey,
-    PodSpec,
-    StatefulSet,
-)
-from zktui.core.labels import Selector
-from zktui.core.logring import LogCursor, LogLine
-from zktui.core.ordering import naturally
-from zktui.core.ports import LogBatch, Past, Place, TreeError, Znode
-from zktui.core.store import Store
-from zktui.core.zookeeper import (
+from zktui.core.interfaces import LogBatch, Past, Place, TreeError, Znode
+from zktui.core.kube.labels import Selector
+from zktui.core.kube.objects import Budget, Container, Node, Owner, Pod, PodKey, PodSpec, StatefulSet
+from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.core.zookeeper.types import (
     Children,
     Ensemble,
     EnsembleConfig,
@@ -38,9 +28,10 @@ from zktui.core.zookeeper import (
     Stat,
     Zxid,
 )
-from zktui.maintenance.desk import Desk
+from zktui.maintenance.service import Desk
+from zktui.operations.checks.model import Chapter, Report
 from zktui.session import Session
-from zktui.settings import Settings
+from zktui.util.natsort import naturally
 
 NOW = 10_000.0
 WALL = 1_790_000_000.0

@@ -10,8 +10,8 @@ from typing import cast
 from textual.pilot import Pilot
 
 from tests.deadline import DEADLINE
-from zktui.ui.app import ZktuiApp
-from zktui.ui.shell.main import MainScreen
+from zktui.tui.app import ZktuiApp
+from zktui.tui.screens.main import MainScreen
 
 LOOK = 0.05
 """Seconds between two looks."""

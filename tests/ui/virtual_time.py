@@ -22,10 +22,10 @@ import textual._time
 import textual.app
 import textual.pilot
 
-from zktui.ui.kit import grid
-from zktui.ui.znodes import browser, search, tree, value, watching
+from zktui.tui.widgets import table
+from zktui.tui.znodes import controller, search, tree, value, watch
 
-MODULES_THAT_READ_THE_CLOCK = (grid, browser, search, tree, value, watching)
+MODULES_THAT_READ_THE_CLOCK = (table, controller, search, tree, value, watch)
 
 MAX_BUSY_ITERATIONS, TICK = 100, 0.001
 """After this many iterations without a break, each counts as TICK seconds, so that spinning cannot stop the clock."""

@@ -20,9 +20,9 @@ from packaging.version import Version
 
 ROOT = Path(__file__).parents[2]
 ADAPTERS = {
-    "textual": "zktui.ui.kit.textual_internals",
-    "kazoo": "zktui.ensemble.kazoo_client",
-    "textual_serve": "zktui.web",
+    "textual": "zktui.tui.support.textual_internals",
+    "kazoo": "zktui.clients.zookeeper.protocol.kazoo_client",
+    "textual_serve": "zktui.cli.web",
 }
 LIBRARIES = (*ADAPTERS, "rich")
 NAMED_TUPLE_API = {"_replace", "_asdict", "_fields", "_make"}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.vectors.wire import MERGE, Case, Object, Wire
+from tests.vectors.client import MERGE, Case, Object, Wire
 
 OTHER = "11111111-2222-4333-8444-555555555555"
 

@@ -6,7 +6,7 @@ import asyncio
 from typing import Any
 
 from tests.deadline import DEADLINE
-from tests.vectors.wire import Case, Object, Wire, pod_body
+from tests.vectors.client import Case, Object, Wire, pod_body
 
 FORWARD = "v4.channel.k8s.io"
 EXEC = "v5.channel.k8s.io"

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from tests.deadline import DEADLINE
-from tests.vectors.wire import MERGE, TABLE, Case, Object, Wire, pod_body
+from tests.vectors.client import MERGE, TABLE, Case, Object, Wire, pod_body
 
 METADATA = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io,application/json"
 METADATA_LIST = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io,application/json"

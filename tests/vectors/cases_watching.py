@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from tests.vectors.wire import MERGE, TABLE, Case, Object, Wire, pod_body
+from tests.vectors.client import MERGE, TABLE, Case, Object, Wire, pod_body
 
 Events = list[Object]
 

@@ -8,7 +8,7 @@ from typing import Any
 import yaml
 
 from tests.vectors.cases_reading import stateful_set, with_node
-from tests.vectors.wire import MERGE, Case, Object, Wire, pod_body
+from tests.vectors.client import MERGE, Case, Object, Wire, pod_body
 
 MANIFEST = Path(__file__).parent / "manifest.yaml"
 STRATEGIC = "application/strategic-merge-patch+json"

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from tests.vectors import cases_eviction, cases_kubelet, cases_reading, cases_watching, cases_writing
-from tests.vectors.wire import Case, Exchange
+from tests.vectors.client import Case, Exchange
 
 RECORDED = Path(__file__).parent / "recorded"
 ON_NODES: dict[str, Case] = cases_kubelet.ON_NODES

@@ -6,8 +6,8 @@ import enum
 
 from msgspec import Struct
 
-from zktui.core.kube import Budget, Claim, Node, Pod, StatefulSet, Volume
-from zktui.core.zookeeper import EnsembleConfig, EnsembleKey, MemberReport
+from zktui.core.kube.objects import Budget, Claim, Node, Pod, StatefulSet, Volume
+from zktui.core.zookeeper.types import EnsembleConfig, EnsembleKey, MemberReport
 
 
 class Kind(enum.StrEnum):

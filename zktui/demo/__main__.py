@@ -15,11 +15,11 @@ from pathlib import Path
 from typing import NoReturn
 
 from zktui.demo.cluster import CONTAINMENTS, DemoCluster, NotContained
-from zktui.demo.control_client import NotARehearsal, ask
-from zktui.demo.node import zookeeper
-from zktui.demo.node.network import NoAddress
-from zktui.demo.node.zookeeper import MissingSoftware
-from zktui.demo.state_folder import FolderInUse, NotWritable
+from zktui.demo.fault_client import NotARehearsal, ask
+from zktui.demo.kubelet import zk_distribution
+from zktui.demo.kubelet.network import NoAddress
+from zktui.demo.kubelet.zk_distribution import MissingSoftware
+from zktui.demo.state_dir import FolderInUse, NotWritable
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 INTERRUPTED = 130
@@ -180,7 +180,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     options = parser().parse_args(argv)
     try:
         if options.prepare:
-            found = zookeeper.find(say)
+            found = zk_distribution.find(say)
             say(f"ZooKeeper {found.version} on {found.java}")
             return 0
         if options.breaking:

@@ -12,36 +12,36 @@ from typing import Any
 
 import yaml
 
-from zktui.demo import control, kubeconfig_file
+from zktui.demo import fault_api, kubeconfig_file
 from zktui.demo.apiserver.discovery import VERSION
 from zktui.demo.apiserver.server import ApiServer
-from zktui.demo.control_client import CONTEXT
 from zktui.demo.controllers.base import Controller
-from zktui.demo.controllers.claims import CLASS, PROVISIONER, ClaimController
 from zktui.demo.controllers.custom_sets import CustomSetController
 from zktui.demo.controllers.deployment import DeploymentController
 from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
-from zktui.demo.controllers.garbage import GarbageCollector
-from zktui.demo.controllers.lost_nodes import LostNodeController
+from zktui.demo.controllers.garbage_collector import GarbageCollector
+from zktui.demo.controllers.node_lifecycle import LostNodeController
 from zktui.demo.controllers.nodes import LEASE_NAMESPACE, NodeController, create_node
+from zktui.demo.controllers.pv_binder import CLASS, PROVISIONER, ClaimController
 from zktui.demo.controllers.replicaset import ReplicaSetController
 from zktui.demo.controllers.scheduler import Scheduler
 from zktui.demo.controllers.statefulset import StatefulSetController
+from zktui.demo.fault_client import CONTEXT
 from zktui.demo.faults import Faults
-from zktui.demo.node import namespaces, zookeeper
-from zktui.demo.node.container_runner import Host
-from zktui.demo.node.kubelet import Kubelet
-from zktui.demo.node.namespaces import Namespaces
-from zktui.demo.node.network import Network
-from zktui.demo.node.process import ProcessGuard
-from zktui.demo.node.sleeping import put_to_sleep
-from zktui.demo.objects.events import EventRecorder
-from zktui.demo.objects.fieldmanager import LAST_APPLIED, Manager
-from zktui.demo.objects.reading import Object, is_ready
-from zktui.demo.objects.resources import BY_KIND
-from zktui.demo.objects.store import Store
-from zktui.demo.state_folder import NotWritable, StateFolder
+from zktui.demo.kubelet import namespaces, zk_distribution
+from zktui.demo.kubelet.container_runner import Host
+from zktui.demo.kubelet.fake_pods import put_to_sleep
+from zktui.demo.kubelet.kubelet import Kubelet
+from zktui.demo.kubelet.namespaces import Namespaces
+from zktui.demo.kubelet.network import Network
+from zktui.demo.kubelet.process import ProcessGuard
+from zktui.demo.state_dir import NotWritable, StateFolder
+from zktui.demo.storage.events import EventRecorder
+from zktui.demo.storage.field_manager import LAST_APPLIED, Manager
+from zktui.demo.storage.resources import BY_KIND
+from zktui.demo.storage.store import Store
+from zktui.demo.storage.unstructured import Object, is_ready
 
 CLIENT_SIDE = "kubectl-client-side-apply"
 """How kubectl signs an ``apply`` that is not server-side; it takes such fields over when it applies there."""
@@ -140,7 +140,7 @@ class DemoCluster:
 
     async def __aenter__(self) -> DemoCluster:
         loop = asyncio.get_running_loop()
-        distribution = await asyncio.to_thread(zookeeper.find, lambda line: _tell(loop, self._say, line))
+        distribution = await asyncio.to_thread(zk_distribution.find, lambda line: _tell(loop, self._say, line))
         self._say(f"ZooKeeper {distribution.version} on {distribution.java}")
         try:
             await self._start(distribution)
@@ -157,7 +157,7 @@ class DemoCluster:
     ) -> None:
         await self.stop()
 
-    async def _start(self, distribution: zookeeper.Distribution) -> None:
+    async def _start(self, distribution: zk_distribution.Distribution) -> None:
         self._state = StateFolder(self._keep)
         root = self._state.path
         self._network = Network(root / "run")
@@ -186,11 +186,11 @@ class DemoCluster:
         controllers.append(ClaimController(self.store, events, root))
         self._loops = [asyncio.ensure_future(controller.run()) for controller in controllers]
         self._faults = Faults(self.store, self._kubelet, self._server)
-        self._server.control = control.handler(self._faults)
+        self._server.control = fault_api.handler(self._faults)
         await self._server.start()
         self._say(f"Kubernetes API on {self._server.url}, {self._nodes} nodes")
 
-    async def _namespaces(self, root: Path, distribution: zookeeper.Distribution) -> Namespaces | None:
+    async def _namespaces(self, root: Path, distribution: zk_distribution.Distribution) -> Namespaces | None:
         """What pods are contained by, told to the person who starts the cluster; None for emulation."""
         found: Namespaces | str = "as asked for"
         if self._contain != "emulation":
@@ -251,7 +251,7 @@ class DemoCluster:
         return self.server.kubeconfig(CONTEXT)
 
     def write_kubeconfig(self, path: Path) -> None:
-        """Until the cluster stops. Raises :class:`~zktui.demo.state_folder.NotWritable`."""
+        """Until the cluster stops. Raises :class:`~zktui.demo.state_dir.NotWritable`."""
         self._files.append((path, kubeconfig_file.write(path, self.kubeconfig())))
 
     async def wait_ready(self, seconds: float = 90) -> None:

@@ -10,11 +10,11 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from zktui.demo.apiserver.server import ApiServer
-from zktui.demo.node import four_letter, partition
-from zktui.demo.node.kubelet import Kubelet
-from zktui.demo.objects.errors import ApiError, bad_request
-from zktui.demo.objects.reading import Object, name_of
-from zktui.demo.objects.store import Store
+from zktui.demo.kubelet import four_letter, network_partition
+from zktui.demo.kubelet.kubelet import Kubelet
+from zktui.demo.storage.errors import ApiError, bad_request
+from zktui.demo.storage.store import Store
+from zktui.demo.storage.unstructured import Object, name_of
 
 LEADER = "leader"
 SECONDS = 20.0
@@ -150,7 +150,7 @@ class Faults:
         return f"{pod} is killed"
 
     def _cut(self, pod: str) -> str:
-        if not partition.possible():
+        if not network_partition.possible():
             raise bad_request(f"a member can be cut off only on Linux 5.6 and later, not on {sys.platform}")
         self._kubelet.container("default", pod)
         if pod in self._cuts:
@@ -164,8 +164,8 @@ class Faults:
         """Whatever is connected still, also after its process was started again, is cut again."""
         while True:
             with contextlib.suppress(ApiError, OSError):  # it may not run just now
-                partition.cut(self._kubelet.container("default", pod).main.pid)
-            await asyncio.sleep(partition.EVERY)
+                network_partition.cut(self._kubelet.container("default", pod).main.pid)
+            await asyncio.sleep(network_partition.EVERY)
 
     async def _join(self, pod: str) -> str:
         if pod not in self._cuts:

@@ -8,9 +8,9 @@ from typing import Any, cast
 
 import yaml
 
-from zktui.demo.control_client import CONTEXT
-from zktui.demo.objects.reading import Object
-from zktui.demo.state_folder import NotWritable
+from zktui.demo.fault_client import CONTEXT
+from zktui.demo.state_dir import NotWritable
+from zktui.demo.storage.unstructured import Object
 
 ADVICE = "choose another with --write-kubeconfig"
 
@@ -18,7 +18,7 @@ ADVICE = "choose another with --write-kubeconfig"
 def write(path: Path, kubeconfig: Object) -> str:
     """Write it by a rename, so that who waits for the file never reads half of it; the text that was written.
 
-    Raises :class:`~zktui.demo.state_folder.NotWritable`, also where the file is there and leads to another cluster.
+    Raises :class:`~zktui.demo.state_dir.NotWritable`, also where the file is there and leads to another cluster.
     """
     fresh, text = path.parent / f".{path.name}.new", yaml.safe_dump(kubeconfig, sort_keys=False)
     try:

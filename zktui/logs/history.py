@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import cast
 
-from zktui.core.kube import Pod
-from zktui.core.logring import LogCursor, LogLine
-from zktui.core.ports import LogBatch, LogSource, Past
-from zktui.logs.order import Order, sort_key
+from zktui.core.interfaces import LogBatch, LogSource, Past
+from zktui.core.kube.objects import Pod
+from zktui.core.log_buffer import LogCursor, LogLine
+from zktui.logs.merge import Order, sort_key
 
 _key = itemgetter(0)
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from zktui.core.logring import LogLine
-from zktui.logs.moments import stamp
+from zktui.core.log_buffer import LogLine
+from zktui.logs.timestamps import stamp
 
 _RUN = "run "
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from bisect import bisect_left
 
-from zktui.logs.patterns import Needle
-from zktui.logs.shown import Shown
+from zktui.logs.buffer import Shown
+from zktui.logs.pattern import Needle
 
 
 class Search:

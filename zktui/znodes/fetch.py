@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
-from zktui.core.ports.znodes import Acl, Acls, Link, Value, Why, ZnodeError
-from zktui.core.tuples import make_tuple
-from zktui.core.zookeeper import Stat
+from zktui.core.interfaces.znodes import Acl, Acls, Link, Value, Why, ZnodeError
+from zktui.core.zookeeper.types import Stat
+from zktui.util.fast_tuple import make_tuple
 
 REPLY_BUDGET = 4_000_000
 """Expected bytes in one reply: half of the 8 MB limit. A larger value or child list is requested alone."""

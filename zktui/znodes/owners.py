@@ -9,15 +9,15 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Protocol
 
-from zktui.core.kube import Pod
-from zktui.core.ports import Answer, Reply, TreeError, Znode
-from zktui.core.view import EnsembleView
-from zktui.core.zookeeper import Ensemble, Stat
-from zktui.znodes.branches import join, name_of, parent_of
-from zktui.znodes.kinds import session_of
-from zktui.znodes.known import in_turn, known, number_of
-from zktui.znodes.layers import peel
+from zktui.core.cache.view import EnsembleView
+from zktui.core.interfaces import Answer, Reply, TreeError, Znode
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.types import Ensemble, Stat
+from zktui.znodes.formats.detect import peel
+from zktui.znodes.formats.known_apps import in_turn, known, number_of
 from zktui.znodes.reader import Reader
+from zktui.znodes.stat import session_of
+from zktui.znodes.tree_model import join, name_of, parent_of
 
 KEPT = 15.0
 """Seconds for which it is known which client has which session."""
@@ -31,13 +31,13 @@ _QUEUES = re.compile(r"lock|latch|elect|leader|mutex|semaphore|barrier", re.IGNO
 
 
 class Clients(Protocol):
-    """`core.ports.Members`, as far as it is needed here."""
+    """`core.interfaces.Members`, as far as it is needed here."""
 
     async def clients(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]: ...
 
 
 class Pods(Protocol):
-    """`core.ports.Cluster`, likewise."""
+    """`core.interfaces.Cluster`, likewise."""
 
     async def pods_at(self, address: str) -> Reply[tuple[Pod, ...]]: ...
 

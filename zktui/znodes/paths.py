@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from zktui.znodes.branches import join, name_of, parent_of
+from zktui.znodes.tree_model import join, name_of, parent_of
 
 __all__ = ["inside", "join", "moved", "name_of", "parent_of", "problem", "steps", "typed_path", "under"]
 

@@ -6,11 +6,11 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
 
-from zktui.core.kube import Pod
-from zktui.core.ports import Tree, TreeError, Trees, Znode
-from zktui.core.threads import begin
-from zktui.core.view import EnsembleView
-from zktui.core.zookeeper import Children, Mode
+from zktui.core.cache.view import EnsembleView
+from zktui.core.interfaces import Tree, TreeError, Trees, Znode
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.types import Children, Mode
+from zktui.util.concurrency import begin
 
 T = TypeVar("T")
 

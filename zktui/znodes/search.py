@@ -10,11 +10,11 @@ from typing import AnyStr, Generic, NamedTuple
 
 from msgspec import Struct
 
-from zktui.errors import UsageError
-from zktui.timed_regex import compile_regex
+from zktui.util.errors import UsageError
+from zktui.util.timed_regex import compile_regex
 from zktui.znodes.fetch import ZnodeState
-from zktui.znodes.kinds import Kind, kind_of, session_of
 from zktui.znodes.paths import inside, name_of
+from zktui.znodes.stat import Kind, kind_of, session_of
 
 SEARCH_BUDGET = 2.0
 """Seconds of processor time that a pattern may use beyond its allowance."""

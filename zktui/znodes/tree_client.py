@@ -7,13 +7,13 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from typing import TypeVar
 
-from zktui.core.kube import Pod
-from zktui.core.ordering import naturally
-from zktui.core.ports import Tree, TreeError, Znode
-from zktui.core.ports.znodes import Access, Acls, Link, LinkLost, Links, ZnodeError
-from zktui.core.threads import Threads, aside
-from zktui.core.zookeeper import Children, Ensemble
-from zktui.znodes.acls import format_entry
+from zktui.core.interfaces import Tree, TreeError, Znode
+from zktui.core.interfaces.znodes import Access, Acls, Link, LinkLost, Links, ZnodeError
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.types import Children, Ensemble
+from zktui.util.concurrency import Threads, aside
+from zktui.util.natsort import naturally
+from zktui.znodes.acl import format_entry
 
 T = TypeVar("T")
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from zktui.core.ordering import in_order
-from zktui.core.ports.znodes import Link, Why, ZnodeError
-from zktui.znodes.acls import is_world_readable
+from zktui.core.interfaces.znodes import Link, Why, ZnodeError
+from zktui.util.natsort import in_order
+from zktui.znodes.acl import is_world_readable
 from zktui.znodes.fetch import MAX_BATCH, REPLY_BUDGET, ChildLister, ZnodeState, fetch_acls, fetch_stats, fetch_values
-from zktui.znodes.pace import Pace
+from zktui.znodes.progress import Pace
 
 _FIRST_BATCH = 32
 """Znodes in the first round. Each round doubles it, so that the first results come at once."""

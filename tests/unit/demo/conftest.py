@@ -14,9 +14,9 @@ import pytest
 
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.certificates import Certificate
-from zktui.demo.node.runtime import ExecProcess, LogOptions
-from zktui.demo.objects.errors import bad_request
-from zktui.demo.objects.store import Store
+from zktui.demo.kubelet.runtime import ExecProcess, LogOptions
+from zktui.demo.storage.errors import bad_request
+from zktui.demo.storage.store import Store
 
 Object = dict[str, Any]
 PDB = "poddisruptionbudgets.policy"

@@ -17,21 +17,21 @@ import pytest
 import yaml
 
 from tests.deadline import DEADLINE
+from zktui.cli.demo_launcher import Demo
 from zktui.demo import __main__ as program
-from zktui.demo import control, control_client
+from zktui.demo import fault_api, fault_client
 from zktui.demo.apiserver.server import ApiServer
-from zktui.demo.control_client import CONTROL
-from zktui.demo.controllers.lost_nodes import OUT_OF_SERVICE, LostNodeController
+from zktui.demo.controllers.node_lifecycle import OUT_OF_SERVICE, LostNodeController
 from zktui.demo.controllers.nodes import LEASE_NAMESPACE, LEASES
+from zktui.demo.fault_client import CONTROL
 from zktui.demo.faults import Faults
-from zktui.demo.node import partition
-from zktui.demo.node.process import ProcessGuard
-from zktui.demo.objects.errors import ApiError
-from zktui.demo.objects.events import EventRecorder
-from zktui.demo.objects.reading import children, condition
-from zktui.demo.objects.store import Store
-from zktui.demo_process import Demo
-from zktui.errors import ZktuiError
+from zktui.demo.kubelet import network_partition
+from zktui.demo.kubelet.process import ProcessGuard
+from zktui.demo.storage.errors import ApiError
+from zktui.demo.storage.events import EventRecorder
+from zktui.demo.storage.store import Store
+from zktui.demo.storage.unstructured import children, condition
+from zktui.util.errors import ZktuiError
 
 # -- a cut network -----------------------------------------------------------------------------------------
 
@@ -50,7 +50,7 @@ print("cut" if connection.recv(1) == b"" else "data", flush=True)
 """
 
 
-@pytest.mark.skipif(not partition.possible(), reason="only Linux 5.6 and later lets us have a child's sockets")
+@pytest.mark.skipif(not network_partition.possible(), reason="only Linux 5.6 and later lets us have a child's sockets")
 async def test_a_cut_process_loses_its_connections_to_others_and_keeps_those_to_us() -> None:
     guard = ProcessGuard()
     ours = socket.create_server(("127.0.0.1", 0))
@@ -61,12 +61,12 @@ async def test_a_cut_process_loses_its_connections_to_others_and_keeps_those_to_
         peer = await guard.start([sys.executable, "-c", PEER, port, str(ours.getsockname()[1])])
         assert await anext(aiter(peer.lines())) == b"connected"
         mine, _ = ours.accept()
-        assert partition.cut(peer.pid) == 1
+        assert network_partition.cut(peer.pid) == 1
         assert await asyncio.wait_for(anext(said), DEADLINE) == b"cut"
         mine.setblocking(False)
         with pytest.raises(BlockingIOError):
             mine.recv(1)
-        assert partition.cut(peer.pid) in (0, 1), "what is shut already counts no more once it is gone"
+        assert network_partition.cut(peer.pid) in (0, 1), "what is shut already counts no more once it is gone"
         mine.close()
     finally:
         ours.close()
@@ -78,7 +78,7 @@ async def test_a_process_that_is_gone_can_t_be_cut() -> None:
     child = await guard.start(["true"])
     await child.wait()
     with pytest.raises(OSError):
-        partition.cut(child.pid)
+        network_partition.cut(child.pid)
     await guard.close()
 
 
@@ -175,7 +175,7 @@ class NoKubelet:
 @pytest.fixture
 async def faults(store: Store, server: ApiServer) -> Faults:
     made = Faults(store, NoKubelet(), server)  # pyright: ignore[reportArgumentType] - as much of one as it takes here
-    server.control = control.handler(made)
+    server.control = fault_api.handler(made)
     return made
 
 
@@ -245,21 +245,21 @@ async def test_asked_by_its_kubeconfig(
     faults: Faults, kubeconfig: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert faults.present()["broken"]["api"] == ""
-    found = await asyncio.to_thread(control_client.ask, kubeconfig)
+    found = await asyncio.to_thread(fault_client.ask, kubeconfig)
     assert found["nodes"][0] == "node-1"
-    with pytest.raises(control_client.NotARehearsal, match="nonsense is no fault"):
-        await asyncio.to_thread(control_client.ask, kubeconfig, {"break": "nonsense"})
+    with pytest.raises(fault_client.NotARehearsal, match="nonsense is no fault"):
+        await asyncio.to_thread(fault_client.ask, kubeconfig, {"break": "nonsense"})
     other = tmp_path / "other"
     other.write_text(json.dumps({"clusters": [], "users": []}))
-    with pytest.raises(control_client.NotARehearsal, match="other is no rehearsal cluster's kubeconfig; say with"):
-        control_client.ask(other)
-    with pytest.raises(control_client.NotARehearsal, match="gone can't be read: No such file or directory; say with"):
-        control_client.ask(tmp_path / "gone")
+    with pytest.raises(fault_client.NotARehearsal, match="other is no rehearsal cluster's kubeconfig; say with"):
+        fault_client.ask(other)
+    with pytest.raises(fault_client.NotARehearsal, match="gone can't be read: No such file or directory; say with"):
+        fault_client.ask(tmp_path / "gone")
     ended = yaml.safe_load(await asyncio.to_thread(kubeconfig.read_text))
     ended["clusters"][0]["cluster"]["server"] = "https://127.0.0.1:1"
     other.write_text(json.dumps(ended))
-    with pytest.raises(control_client.NotARehearsal, match="does not answer: Connection refused; it may have ended"):
-        control_client.ask(other)
+    with pytest.raises(fault_client.NotARehearsal, match="does not answer: Connection refused; it may have ended"):
+        fault_client.ask(other)
     assert os.environ.get("KUBECONFIG") != str(other)
     monkeypatch.setenv("KUBECONFIG", f"{kubeconfig}{os.pathsep}{other}")
     assert await asyncio.to_thread(program.main, ["--break", "list"]) == 0, "the first of several files"

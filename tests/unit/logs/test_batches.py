@@ -4,11 +4,11 @@ import random
 
 import pytest
 
-from zktui.core.logring import LogLine, LogRing
-from zktui.logs import shown
-from zktui.logs.order import Order
-from zktui.logs.patterns import Needle
-from zktui.logs.sifting import Choice
+from zktui.core.log_buffer import LogLine, LogRing
+from zktui.logs import buffer
+from zktui.logs.filter import Choice
+from zktui.logs.merge import Order
+from zktui.logs.pattern import Needle
 
 HEAD = "2026-01-01 00:00:00,000 - INFO  [main] - "
 TEXTS = [f"{HEAD}plain", f"{HEAD}needle", f"{HEAD}Processing ruok command from /a"] * 4 + ["\tat needle", "bare"]
@@ -35,12 +35,12 @@ def test_order(seed):
 @pytest.mark.parametrize("seed", range(10))
 def test_rows(seed, words, monkeypatch):
     def rows():
-        made = shown.Shown(100)
+        made = buffer.Shown(100)
         made.choose(Choice(Needle(words)))
         return [(made.extend(batch), made.kept, [*made.lines(0, made.ring.total)]) for batch in batches(seed)]
 
     short = rows()
-    monkeypatch.setattr(shown, "all_headed", lambda _: False)
+    monkeypatch.setattr(buffer, "all_headed", lambda _: False)
     assert short == rows()
 
 

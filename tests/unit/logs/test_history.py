@@ -6,8 +6,8 @@ from itertools import pairwise
 import pytest
 
 from tests.ui.fakes import World
-from zktui.core.logring import LogLine
-from zktui.core.ports import Past
+from zktui.core.interfaces import Past
+from zktui.core.log_buffer import LogLine
 from zktui.logs.history import History
 
 

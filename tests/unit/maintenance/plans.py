@@ -8,13 +8,13 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules import read
-from tests.unit.maintenance.world import EPOCH, NAMESPACE, World
-from zktui.core.kube import Budget
-from zktui.maintenance.facts.fresh import Facts, Reading
-from zktui.maintenance.facts.scope import Scope
+from tests.unit.maintenance.schedules.runner import read
+from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, World
+from zktui.core.kube.objects import Budget
 from zktui.maintenance.model.run import Level, Options, Plan
-from zktui.maintenance.planning.planner import plan
+from zktui.maintenance.planner.build_plan import plan
+from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
+from zktui.maintenance.snapshot.scope import Scope
 
 DRAIN = Options(ignore_daemonsets=True)
 ALL = ("node-1", "node-2", "node-3", "node-4")

@@ -21,12 +21,23 @@ def rule(text: str, *tests: str, seen: bool = False) -> Rule:
     return Rule(text, tests, seen)
 
 
-GATES, MACHINE, PLAN, OFFERS = (f"maintenance/test_{name}.py" for name in ("gates", "machine", "planning", "offers"))
-ENGINE, CORDON, EVICT = (f"maintenance/test_{name}.py" for name in ("engine", "cordoning", "evicting"))
-REPLIES, PAPER, REQUESTS = "maintenance/test_replies.py", "maintenance/test_simulation.py", "cluster/test_requests.py"
-RESUME, UNFINISHED, LANDING = (f"maintenance/test_{name}.py" for name in ("resuming", "unfinished", "landing"))
-REPORT = "maintenance/test_report.py"
-QUORUM, DISRUPTION, LIVE = "core/test_quorum.py", "core/test_disruption.py", "ensemble/test_live.py"
+GATES = "maintenance/gates/test_evaluate.py"
+MACHINE = "maintenance/engine/test_state_machine.py"
+PLAN = "maintenance/planner/test_build_plan.py"
+OFFERS = "maintenance/gates/test_remediations.py"
+ENGINE = "maintenance/engine/test_runner.py"
+CORDON = "maintenance/engine/test_cordon.py"
+EVICT = "maintenance/engine/test_evict.py"
+REPLIES = "maintenance/model/test_eviction_result.py"
+PAPER = "maintenance/planner/test_simulation.py"
+REQUESTS = "clients/kube/api/test_typed_client.py"
+RESUME = "maintenance/resume/test_restore.py"
+UNFINISHED = "maintenance/resume/test_from_leases.py"
+LANDING = "maintenance/snapshot/test_placement.py"
+REPORT = "maintenance/report/test_report.py"
+QUORUM = "core/zookeeper/test_quorum.py"
+DISRUPTION = "core/kube/test_pdb.py"
+LIVE = "clients/zookeeper/status/test_live.py"
 EACH_REPLY = f"{REPLIES}::test_each_reply_means_what_the_table_says"
 
 EVIDENCE = (
@@ -39,7 +50,7 @@ EVIDENCE = (
     rule(
         "every gate is complete on srvr alone",
         f"{GATES}::test_all_gates_are_open_on_a_healthy_ensemble",
-        "ensemble/test_polling.py::test_srvr_alone_makes_a_whole_report",
+        "clients/zookeeper/status/test_member_client.py::test_srvr_alone_makes_a_whole_report",
     ),
     rule(
         "evidence older than 2 s is unknown, and unknown is no",
@@ -54,8 +65,8 @@ EVIDENCE = (
     ),
     rule(
         "an unresponsive member never makes other evidence stale, and its own node can be drained",
-        "maintenance/test_unresponsive.py::test_its_node_can_be_drained",
-        "/scenarios/test_sick_nodes.py::test_a_hung_members_own_node_is_drained",
+        "maintenance/snapshot/test_unresponsive.py::test_its_node_can_be_drained",
+        "/scenarios/test_unhealthy_nodes.py::test_a_hung_members_own_node_is_drained",
     ),
     rule("two leaders are no quorum", f"{GATES}::test_two_leaders_are_no_quorum", seen=True),
     rule(
@@ -75,10 +86,10 @@ EVIDENCE = (
     ),
     rule(
         "each server is asked which voters it counts, and those who stay are a quorum by the count of each",
-        "core/test_counting.py::test_no_mixture_of_memberships_opens_an_outage",
-        "ensemble/test_counting_live.py::test_a_leader_that_never_followed_is_asked_elsewhere",
-        "ensemble/test_counting_live.py::test_without_its_word_only_its_own_move_is_open",
-        "maintenance/test_grown.py::test_nobody_is_left_without_a_quorum_by_its_own_count",
+        "core/zookeeper/test_voter_lists.py::test_no_mixture_of_memberships_opens_an_outage",
+        "clients/zookeeper/membership/test_voters_live.py::test_a_leader_that_never_followed_is_asked_elsewhere",
+        "clients/zookeeper/membership/test_voters_live.py::test_without_its_word_only_its_own_move_is_open",
+        "maintenance/schedules/test_scaled_ensembles.py::test_nobody_is_left_without_a_quorum_by_its_own_count",
     ),
     rule(
         "observers never count",
@@ -88,7 +99,7 @@ EVIDENCE = (
     ),
     rule(
         "groups and weights are judged as ZooKeeper does; only who could not be spared with all serving is an outage",
-        "core/test_votes.py::test_zookeepers_own_verifier_says_the_same_of_every_set",
+        "core/zookeeper/test_quorum_verifier.py::test_zookeepers_own_verifier_says_the_same_of_every_set",
         f"{GATES}::test_by_weight_one_voter_is_an_outage_and_the_others_are_not",
         f"{GATES}::test_an_accepted_outage_opens_nothing_for_a_voter_that_could_be_spared",
         f"{QUORUM}::test_groups_and_weights_decide_where_they_are_in_use",
@@ -105,15 +116,15 @@ BEFORE = (
         f"{GATES}::test_budget_closed_waits_with_its_figures",
         f"{GATES}::test_budget_that_never_allows_is_blocked",
         f"{DISRUPTION}::test_what_the_server_would_say",
-        "/scenarios/test_budgets.py::test_one_eviction_at_a_time",
-        "/scenarios/test_budgets.py::test_a_budget_whose_change_was_not_seen_yet",
+        "/scenarios/test_pdb.py::test_one_eviction_at_a_time",
+        "/scenarios/test_pdb.py::test_a_budget_whose_change_was_not_seen_yet",
     ),
     rule(
         "budget: an unready pod goes when enough others are healthy, or under AlwaysAllow",
         f"{GATES}::test_budget_of_an_unready_pod_opens_when_the_others_are_healthy",
         f"{DISRUPTION}::test_what_the_server_would_say",
         f"{PLAN}::test_findings_of_the_ensemble",
-        "/scenarios/test_budgets.py::test_an_unready_pod",
+        "/scenarios/test_pdb.py::test_an_unready_pod",
         seen=True,
     ),
     rule(
@@ -181,17 +192,17 @@ BEFORE = (
     ),
     rule(
         "the only copy of the data is given up only by its own code, and an unacknowledged loss fails the run",
-        "maintenance/test_data_loss.py::test_the_only_voter_is_a_stop_until_its_code_is_acknowledged",
-        "maintenance/test_data_loss.py::test_the_replacement_is_compared_with_what_left",
+        "maintenance/gates/test_data_loss.py::test_the_only_voter_is_a_stop_until_its_code_is_acknowledged",
+        "maintenance/gates/test_data_loss.py::test_the_replacement_is_compared_with_what_left",
         "/scenarios/test_unrecoverable.py::test_a_single_server_with_its_log_on_no_volume",
     ),
     rule(
         "an expired quorum certificate stops the review",
-        "maintenance/test_certificates.py::test_only_its_own_code_lets_a_review_pass",
+        "maintenance/snapshot/test_certificates.py::test_only_its_own_code_lets_a_review_pass",
     ),
     rule(
         "after go the run completes, and after no-go it evicts no member",
-        "maintenance/test_verdict.py::test_go_completes_and_no_go_evicts_no_member",
+        "maintenance/planner/test_verdict.py::test_go_completes_and_no_go_evicts_no_member",
     ),
     rule(
         "landing: emptyDir as dataDir wants a typed word, and only while all others serve",
@@ -261,12 +272,12 @@ REPLY = (
     rule(
         "budget, pod and members are read right before each eviction and after every 429",
         f"{EVICT}::test_everything_is_read_again_right_before_each_eviction_and_after_each_refusal",
-        "/scenarios/test_each_change.py::test_each_change_is_written_down_and_read_for_before_it_is_made",
+        "/scenarios/test_write_order.py::test_each_change_is_written_down_and_read_for_before_it_is_made",
     ),
     rule(
         "the UID is sent as a precondition",
         f"{REQUESTS}::test_an_eviction_names_the_uid_and_its_refusal_is_told_whole",
-        "/scenarios/test_each_change.py::test_each_change_is_written_down_and_read_for_before_it_is_made",
+        "/scenarios/test_write_order.py::test_each_change_is_written_down_and_read_for_before_it_is_made",
     ),
     rule(
         "201 proves nothing on a pod that terminates already: none is sent; overdue is blocked",
@@ -278,7 +289,7 @@ REPLY = (
     rule(
         "404: gone",
         EACH_REPLY,
-        "/scenarios/test_each_change.py::test_a_pod_that_is_gone_when_its_eviction_arrives_is_gone",
+        "/scenarios/test_write_order.py::test_a_pod_that_is_gone_when_its_eviction_arrives_is_gone",
     ),
     rule(
         "409 for the UID: replan; the refused try has spent the budget",
@@ -297,7 +308,7 @@ REPLY = (
     rule(
         "429 otherwise: Retry-After",
         f"{REPLIES}::test_retry_after_is_honoured_when_throttled",
-        "/scenarios/test_lost_answers.py::test_each_change_s_answer_is_lost_once",
+        "/scenarios/test_lost_responses.py::test_each_change_s_answer_is_lost_once",
     ),
     rule(
         "403 NamespaceTerminating: as it says",
@@ -313,13 +324,13 @@ REPLY = (
         "403 otherwise: verb and resource",
         f"{EVICT}::test_a_missing_right_ends_the_run_with_verb_and_resource",
         f"{ENGINE}::test_missing_permission_is_found_in_review",
-        "/scenarios/test_trouble.py::test_no_permission_to_change",
+        "/scenarios/test_degraded.py::test_no_permission_to_change",
     ),
     rule(
         "500, two budgets: refused in Review",
         EACH_REPLY,
         f"{PLAN}::test_findings_of_the_ensemble",
-        "/scenarios/test_budgets.py::test_two_budgets_on_one_pod",
+        "/scenarios/test_pdb.py::test_two_budgets_on_one_pod",
         "/scenarios/test_plan.py::test_a_member_that_two_budgets_cover_is_refused_in_the_review",
     ),
     rule(
@@ -327,7 +338,7 @@ REPLY = (
         f"{ENGINE}::test_a_lost_answer_is_read_before_anything_is_sent_again",
         f"{CORDON}::test_a_lost_answer_to_a_cordon_is_found_out_by_the_runs_id_on_the_node",
         f"{CORDON}::test_a_lost_answer_to_an_uncordon_is_not_told_as_a_strangers_doing",
-        "/scenarios/test_lost_answers.py::test_each_change_s_answer_is_lost_once",
+        "/scenarios/test_lost_responses.py::test_each_change_s_answer_is_lost_once",
     ),
     rule(
         "a dying pod can show phase Failed",
@@ -354,12 +365,12 @@ NODE = (
     ),
     rule(
         "after a hold, uncordon only once the node is Ready and its kubelet has renewed its Lease",
-        "maintenance/test_heartbeat.py::test_a_node_that_is_off_stays_cordoned_until_it_is_back",
-        "/scenarios/test_sick_nodes.py::test_a_node_that_is_switched_off_during_its_hold_stays_cordoned",
+        "maintenance/engine/test_node_heartbeat.py::test_a_node_that_is_off_stays_cordoned_until_it_is_back",
+        "/scenarios/test_unhealthy_nodes.py::test_a_node_that_is_switched_off_during_its_hold_stays_cordoned",
     ),
     rule(
         "other pods that would use up their PDB and never come back stop the review",
-        "maintenance/test_deadlock.py::test_pods_with_nowhere_to_go_are_counted_in_the_order_of_their_eviction",
+        "maintenance/planner/test_pdb_deadlock.py::test_pods_with_nowhere_to_go_are_counted_in_the_order_of_their_eviction",
         "/scenarios/test_unrecoverable.py::test_two_brokers_that_are_pinned_to_the_node",
     ),
     rule(
@@ -387,7 +398,7 @@ NODE = (
     rule(
         "our node uncordoned by someone else in mid-drain: pause",
         f"{MACHINE}::test_an_uncordon_by_someone_else_during_the_drain_pauses",
-        "/scenarios/test_each_change.py::test_a_node_that_somebody_uncordons_in_mid_drain_pauses_and_stays_theirs",
+        "/scenarios/test_write_order.py::test_a_node_that_somebody_uncordons_in_mid_drain_pauses_and_stays_theirs",
     ),
     rule(
         "the end of a node is a member verified: elsewhere before Hold, else after the uncordon",
@@ -401,7 +412,7 @@ RUN = (
         "the run's state lives in the Lease and the journal, written before each effect",
         f"{ENGINE}::test_every_change_is_on_disk_before_it_is_made",
         f"{RESUME}::test_every_change_stands_in_the_lease_before_it_is_sent",
-        "/scenarios/test_each_change.py::test_each_change_is_written_down_and_read_for_before_it_is_made",
+        "/scenarios/test_write_order.py::test_each_change_is_written_down_and_read_for_before_it_is_made",
     ),
     rule(
         "quitting leaves a run unattended, says so, and it can be resumed",
@@ -417,8 +428,8 @@ RUN = (
         "two figures in a report: outage at the servers, and the gap that a client felt",
         f"{REPORT}::test_an_outage_is_known_as_exactly_as_was_looked",
         f"{REPORT}::test_an_election_between_two_readings_is_an_outage_of_at_most_their_distance",
-        "/scenarios/test_proof.py::test_a_whole_maintenance_and_its_report",
-        "/scenarios/test_proof.py::test_the_probe_through_an_election",
+        "/scenarios/test_run_records.py::test_a_whole_maintenance_and_its_report",
+        "/scenarios/test_run_records.py::test_the_probe_through_an_election",
         seen=True,
     ),
     rule(

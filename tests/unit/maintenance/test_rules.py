@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.maintenance.rules import RULES, Rule
-from tests.unit.maintenance.tried import TRIED, page
+from tests.unit.maintenance.rules_page import TRIED, page
 
 TESTS = Path(__file__).parents[2]
 PAGE = TESTS.parent / "docs" / "rules.md"
@@ -43,4 +43,4 @@ def test_what_was_tried_is_of_rules_that_exist() -> None:
 
 
 def test_the_page_says_what_the_table_says() -> None:
-    assert PAGE.read_text() == page(), "python -m tests.unit.maintenance.tried >docs/rules.md"
+    assert PAGE.read_text() == page(), "python -m tests.unit.maintenance.rules_page >docs/rules.md"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.ensemble.conftest import distribution  # noqa: F401 - a fixture
+from tests.unit.clients.zookeeper.conftest import distribution  # noqa: F401 - a fixture
 from tests.unit.znodes.live import running_server
 
 RELEASES = [pytest.param("current", marks=pytest.mark.smoke), "3.8.1", "3.6.4"]

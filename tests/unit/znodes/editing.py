@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.unit.znodes.memory import Memory
+from tests.unit.znodes.memory_client import Memory
 from zktui.znodes.edit.backup import find_last_change
 from zktui.znodes.edit.execute import WriteAccess, execute
 from zktui.znodes.edit.operations import Edit
 from zktui.znodes.edit.plan import Plan
 from zktui.znodes.edit.undo import undo
 from zktui.znodes.edit.writer import Outcome
-from zktui.znodes.pace import Pace
+from zktui.znodes.progress import Pace
 
 UNLIMITED = 1e9
 

@@ -14,15 +14,15 @@ from kazoo.retry import KazooRetry
 from kazoo.security import ACL, Id, make_digest_acl_credential
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.unit.ensemble.releases import find_release
-from tests.unit.ensemble.servers import ZooKeepers
-from zktui.commands.znode import work_of
-from zktui.core.ports.znodes import Access, Login
-from zktui.ensemble.links import connect
-from zktui.errors import ZktuiError
-from zktui.flags import parser
-from zktui.headless.znode import Request, attend
-from zktui.settings import Settings
+from tests.unit.clients.zookeeper.releases import find_release
+from tests.unit.clients.zookeeper.servers import ZooKeepers
+from zktui.cli.commands.znode import work_of
+from zktui.cli.handlers.znode.common import Request, attend
+from zktui.cli.parser import parser
+from zktui.clients.zookeeper.znode_connect import connect
+from zktui.config.settings import Settings
+from zktui.core.interfaces.znodes import Access, Login
+from zktui.util.errors import ZktuiError
 
 PASSWORD = "secret"
 OPEN = "world:anyone:cdrwa"

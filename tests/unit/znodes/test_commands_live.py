@@ -9,9 +9,9 @@ from functools import partial
 
 import pytest
 
-from tests.unit.ensemble.servers import left_behind
+from tests.unit.clients.zookeeper.servers import left_behind
 from tests.unit.znodes.live import ANN, DEFAULT_MAX_BUFFER, OPEN, Terminal
-from zktui.errors import EXIT_BLOCKED, EXIT_FORBIDDEN
+from zktui.util.errors import EXIT_BLOCKED, EXIT_FORBIDDEN
 
 PRIVATE = (f"{ANN}:cdrwa",)
 MASKED_FOR_OTHERS = (*PRIVATE, "world:anyone:r")

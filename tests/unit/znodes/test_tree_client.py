@@ -4,8 +4,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from tests.unit.znodes.memory import Memory
-from zktui.core.ports.znodes import LinkLost
+from tests.unit.znodes.memory_client import Memory
+from zktui.core.interfaces.znodes import LinkLost
 from zktui.znodes.tree_client import READ_TIMEOUT, LinkTree
 
 

@@ -8,14 +8,14 @@ import time
 
 import pytest
 
-from tests.unit.znodes.memory import Memory
-from zktui.core.ports.znodes import Acl, Mode, ZnodeError
-from zktui.core.threads import Threads
-from zktui.errors import UsageError
-from zktui.znodes.kinds import Kind
-from zktui.znodes.pace import Pace, Stopped, stream
+from tests.unit.znodes.memory_client import Memory
+from zktui.core.interfaces.znodes import Acl, Mode, ZnodeError
+from zktui.util.concurrency import Threads
+from zktui.util.errors import UsageError
 from zktui.znodes.paths import inside, moved, problem, steps, under
+from zktui.znodes.progress import Pace, Stopped, stream
 from zktui.znodes.search import SearchPattern, Wanted, find, grep, usage
+from zktui.znodes.stat import Kind
 from zktui.znodes.walk import walk
 
 MAX_REPLY = 8_000_000

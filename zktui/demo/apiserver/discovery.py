@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from zktui.demo.objects.reading import Object
-from zktui.demo.objects.resources import Resource, groups
+from zktui.demo.storage.resources import Resource, groups
+from zktui.demo.storage.unstructured import Object
 
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 VERSION: Object = {

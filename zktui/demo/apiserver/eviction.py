@@ -7,15 +7,15 @@ deletion itself, after the budget was spent.
 
 from __future__ import annotations
 
-from zktui.demo.apiserver.requests import DeleteOptions
-from zktui.demo.objects import errors
-from zktui.demo.objects.deletion import check_preconditions
-from zktui.demo.objects.errors import ApiError
-from zktui.demo.objects.names import now
-from zktui.demo.objects.reading import Object, child, condition, is_ready, labels_of, meta, name_of, namespace_of
-from zktui.demo.objects.resources import BY_KEY
-from zktui.demo.objects.selectors import matches_selector
-from zktui.demo.objects.store import Store
+from zktui.demo.apiserver.request_info import DeleteOptions
+from zktui.demo.storage import errors
+from zktui.demo.storage.deletion import check_preconditions
+from zktui.demo.storage.errors import ApiError
+from zktui.demo.storage.names import now
+from zktui.demo.storage.resources import BY_KEY
+from zktui.demo.storage.selectors import matches_selector
+from zktui.demo.storage.store import Store
+from zktui.demo.storage.unstructured import Object, child, condition, is_ready, labels_of, meta, name_of, namespace_of
 
 PDB = "poddisruptionbudgets.policy"
 MAX_DISRUPTED_PODS = 2000

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from zktui.demo.objects import schema
-from zktui.demo.objects.patches import TYPES
-from zktui.demo.objects.reading import Object
-from zktui.demo.objects.resources import Resource, groups
-from zktui.demo.objects.schema import Type
+from zktui.demo.storage import schema
+from zktui.demo.storage.patch import TYPES
+from zktui.demo.storage.resources import Resource, groups
+from zktui.demo.storage.schema import Type
+from zktui.demo.storage.unstructured import Object
 
 V2_TYPE = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 REF = "#/components/schemas/"

@@ -20,12 +20,12 @@ from collections.abc import Awaitable, Callable
 from aiohttp import WSMsgType, web
 
 from zktui.demo.apiserver import spdy
-from zktui.demo.apiserver.podlogs import check_host
-from zktui.demo.apiserver.requests import RequestInfo
-from zktui.demo.node.own_config import refuses_localhost
-from zktui.demo.node.runtime import PodRuntime
-from zktui.demo.objects.errors import bad_request
-from zktui.demo.objects.reading import Object
+from zktui.demo.apiserver.pod_logs import check_host
+from zktui.demo.apiserver.request_info import RequestInfo
+from zktui.demo.kubelet.runtime import PodRuntime
+from zktui.demo.kubelet.zk_custom_config import refuses_localhost
+from zktui.demo.storage.errors import bad_request
+from zktui.demo.storage.unstructured import Object
 
 PROTOCOL = "v4.channel.k8s.io"
 BARE = "portforward.k8s.io"

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from zktui.demo.objects.errors import bad_request, unsupported_media_type
-from zktui.demo.objects.reading import Object
+from zktui.demo.storage.errors import bad_request, unsupported_media_type
+from zktui.demo.storage.unstructured import Object
 
 MAGIC = b"k8s\x00"
 Field = tuple[str, str]

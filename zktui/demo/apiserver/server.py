@@ -11,11 +11,12 @@ from typing import Any
 from aiohttp import web
 
 from zktui.demo.apiserver import discovery, openapi, warnings
-from zktui.demo.apiserver.api import Api, Reply, check_verb
-from zktui.demo.apiserver.podlogs import serve_logs
+from zktui.demo.apiserver.authorization import ANONYMOUS, USER, Authorizer, refusal
+from zktui.demo.apiserver.handlers import Api, Reply, check_verb
+from zktui.demo.apiserver.pod_exec import serve_exec
+from zktui.demo.apiserver.pod_logs import serve_logs
 from zktui.demo.apiserver.portforward import serve_portforward
-from zktui.demo.apiserver.remotecommand import serve_exec
-from zktui.demo.apiserver.requests import (
+from zktui.demo.apiserver.request_info import (
     METADATA,
     TABLE,
     RequestInfo,
@@ -24,16 +25,15 @@ from zktui.demo.apiserver.requests import (
     read_body,
     read_object,
 )
-from zktui.demo.apiserver.reviews import ANONYMOUS, USER, Authorizer, refusal
 from zktui.demo.apiserver.tables import included, partial_metadata, table
 from zktui.demo.apiserver.watch import Watch
 from zktui.demo.certificates import Certificate
-from zktui.demo.control_client import CONTROL
-from zktui.demo.node.runtime import PodRuntime
-from zktui.demo.objects import errors, patches
-from zktui.demo.objects.errors import ApiError
-from zktui.demo.objects.reading import Object
-from zktui.demo.objects.store import Store
+from zktui.demo.fault_client import CONTROL
+from zktui.demo.kubelet.runtime import PodRuntime
+from zktui.demo.storage import errors, patch
+from zktui.demo.storage.errors import ApiError
+from zktui.demo.storage.store import Store
+from zktui.demo.storage.unstructured import Object
 
 Interceptor = Callable[[RequestInfo, web.Request], Awaitable[None]]
 Eavesdropper = Callable[[RequestInfo, web.Request, int], Awaitable[None]]
@@ -262,7 +262,7 @@ async def _body(request: web.Request, info: RequestInfo) -> Any:
     """The decoded body where the verb has one."""
     if info.verb in ("create", "update"):
         return await read_object(request, info)
-    if info.verb == "patch" and request.content_type not in patches.TYPES:
+    if info.verb == "patch" and request.content_type not in patch.TYPES:
         raise errors.unsupported_patch()
     return await read_body(request) if info.verb in ("patch", "delete", "deletecollection") else None
 

@@ -12,9 +12,9 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 
 from aiohttp import web
 
-from zktui import spdy
-from zktui.demo.objects.errors import ApiError
-from zktui.spdy import GOAWAY, PING, RST_STREAM, SYN_STREAM, Framer, Malformed
+from zktui.demo.storage.errors import ApiError
+from zktui.util import spdy
+from zktui.util.spdy import GOAWAY, PING, RST_STREAM, SYN_STREAM, Framer, Malformed
 
 CHUNK = 16 * 1024
 Write = Callable[[bytes], Awaitable[None]]

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from zktui.demo.apiserver.podstatus import container_statuses, pod_restarts, pod_status, readiness_gates
-from zktui.demo.objects.errors import bad_request
-from zktui.demo.objects.quantities import age
-from zktui.demo.objects.reading import Object, child, children, labels_of, meta
-from zktui.demo.objects.resources import Resource
+from zktui.demo.apiserver.pod_printer import container_statuses, pod_restarts, pod_status, readiness_gates
+from zktui.demo.storage.errors import bad_request
+from zktui.demo.storage.quantity import age
+from zktui.demo.storage.resources import Resource
+from zktui.demo.storage.unstructured import Object, child, children, labels_of, meta
 
 Cell = Callable[[Object], Any]
 Column = tuple[str, int, Cell]

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from zktui.demo.objects.reading import Object, child, children, name_of
-from zktui.demo.objects.resources import Resource
+from zktui.demo.storage.resources import Resource
+from zktui.demo.storage.unstructured import Object, child, children, name_of
 
 OLD_LABELS = {"beta.kubernetes.io/os": "kubernetes.io/os", "beta.kubernetes.io/arch": "kubernetes.io/arch"}
 

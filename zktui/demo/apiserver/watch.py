@@ -15,15 +15,15 @@ from collections.abc import Callable
 from aiohttp import web
 
 from zktui.demo.apiserver import warnings
-from zktui.demo.apiserver.listoptions import check_watch
-from zktui.demo.apiserver.requests import METADATA, TABLE, RequestInfo
+from zktui.demo.apiserver.list_options import check_watch
+from zktui.demo.apiserver.request_info import METADATA, TABLE, RequestInfo
 from zktui.demo.apiserver.tables import included, partial_metadata, table
-from zktui.demo.objects import selectors
-from zktui.demo.objects.defaults import EMPTY
-from zktui.demo.objects.errors import ApiError
-from zktui.demo.objects.history import Change
-from zktui.demo.objects.reading import Object, labels_of, meta, namespace_of
-from zktui.demo.objects.store import Store
+from zktui.demo.storage import selectors
+from zktui.demo.storage.defaults import EMPTY
+from zktui.demo.storage.errors import ApiError
+from zktui.demo.storage.store import Store
+from zktui.demo.storage.unstructured import Object, labels_of, meta, namespace_of
+from zktui.demo.storage.watch_history import Change
 
 LAST_BOOKMARK = 2.0
 """Seconds before the end of a watch."""

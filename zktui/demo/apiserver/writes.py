@@ -6,14 +6,14 @@ import json
 from dataclasses import dataclass, replace
 from typing import Any, cast
 
-from zktui.demo.apiserver.requests import RequestInfo, typed, without_nulls
+from zktui.demo.apiserver.request_info import RequestInfo, typed, without_nulls
 from zktui.demo.apiserver.tables import selector_text
-from zktui.demo.objects import errors, schema
-from zktui.demo.objects.fieldmanager import Manager, not_declared
-from zktui.demo.objects.patches import APPLY_PATCH, apply_patch
-from zktui.demo.objects.reading import Object, child, meta
-from zktui.demo.objects.resources import BY_KIND
-from zktui.demo.objects.store import Store, thaw
+from zktui.demo.storage import errors, schema
+from zktui.demo.storage.field_manager import Manager, not_declared
+from zktui.demo.storage.patch import APPLY_PATCH, apply_patch
+from zktui.demo.storage.resources import BY_KIND
+from zktui.demo.storage.store import Store, thaw
+from zktui.demo.storage.unstructured import Object, child, meta
 
 LEASES = "leases.coordination.k8s.io"
 """A resource whose updates may create, and must name the version that they change."""

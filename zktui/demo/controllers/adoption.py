@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from zktui.demo.controllers.revisions import REVISIONS
-from zktui.demo.objects.names import ordinal
-from zktui.demo.objects.reading import Object, child, controller_of, labels_of, meta, name_of, namespace_of
-from zktui.demo.objects.selectors import matches_selector
-from zktui.demo.objects.store import Store
+from zktui.demo.storage.names import ordinal
+from zktui.demo.storage.selectors import matches_selector
+from zktui.demo.storage.store import Store
+from zktui.demo.storage.unstructured import Object, child, controller_of, labels_of, meta, name_of, namespace_of
 
 
 def adopt(store: Store, stateful_set: Object, owner: Object) -> None:

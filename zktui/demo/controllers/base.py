@@ -7,10 +7,10 @@ import contextlib
 import logging
 from typing import ClassVar
 
-from zktui.demo.objects.errors import ApiError
-from zktui.demo.objects.events import EventRecorder
-from zktui.demo.objects.reading import Object, meta
-from zktui.demo.objects.store import Store
+from zktui.demo.storage.errors import ApiError
+from zktui.demo.storage.events import EventRecorder
+from zktui.demo.storage.store import Store
+from zktui.demo.storage.unstructured import Object, meta
 
 log = logging.getLogger(__name__)
 RETRY = 1.0

@@ -9,10 +9,10 @@ from __future__ import annotations
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.objects.events import EventRecorder
-from zktui.demo.objects.reading import Object, child, controller_of, meta, name_of, namespace_of
-from zktui.demo.objects.resources import BY_KIND
-from zktui.demo.objects.store import Store, thaw
+from zktui.demo.storage.events import EventRecorder
+from zktui.demo.storage.resources import BY_KIND
+from zktui.demo.storage.store import Store, thaw
+from zktui.demo.storage.unstructured import Object, child, controller_of, meta, name_of, namespace_of
 
 KEPT = ("name", "generateName", "namespace", "labels", "annotations", "ownerReferences", "finalizers")
 

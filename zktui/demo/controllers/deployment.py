@@ -13,9 +13,9 @@ from typing import Any, ClassVar, cast
 
 from zktui.demo.controllers.adoption import adopt_orphans
 from zktui.demo.controllers.base import Controller, owned_by
-from zktui.demo.objects.names import ALPHABET, now
-from zktui.demo.objects.quantities import resolve_percentage
-from zktui.demo.objects.reading import Object, child, condition, controller_of, meta, name_of, namespace_of
+from zktui.demo.storage.names import ALPHABET, now
+from zktui.demo.storage.quantity import resolve_percentage
+from zktui.demo.storage.unstructured import Object, child, condition, controller_of, meta, name_of, namespace_of
 
 DEPLOYMENTS, SETS = "deployments.apps", "replicasets.apps"
 NAME = "deployment-controller"

@@ -6,9 +6,11 @@ from datetime import UTC, datetime, timedelta
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.objects.names import now, parse_time
-from zktui.demo.objects.quantities import resolve_percentage
-from zktui.demo.objects.reading import (
+from zktui.demo.storage.names import now, parse_time
+from zktui.demo.storage.quantity import resolve_percentage
+from zktui.demo.storage.resources import BY_KIND
+from zktui.demo.storage.selectors import matches_selector
+from zktui.demo.storage.unstructured import (
     Object,
     child,
     condition,
@@ -20,8 +22,6 @@ from zktui.demo.objects.reading import (
     name_of,
     namespace_of,
 )
-from zktui.demo.objects.resources import BY_KIND
-from zktui.demo.objects.selectors import matches_selector
 
 BUDGETS = "poddisruptionbudgets.policy"
 EXPIRY = timedelta(minutes=2)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any, ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.objects.names import random_suffix
-from zktui.demo.objects.reading import Object, child, children, is_ready, labels_of, meta, name_of, namespace_of
-from zktui.demo.objects.store import thaw
+from zktui.demo.storage.names import random_suffix
+from zktui.demo.storage.store import thaw
+from zktui.demo.storage.unstructured import Object, child, children, is_ready, labels_of, meta, name_of, namespace_of
 
 SLICES = "endpointslices.discovery.k8s.io"
 SERVICE = "kubernetes.io/service-name"

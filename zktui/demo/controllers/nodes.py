@@ -6,13 +6,13 @@ import platform
 from typing import Any, ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.node.kubelet import NODE_NUMBER
-from zktui.demo.node.network import ADDRESSED, Network
-from zktui.demo.node.sleeping import TAINT
-from zktui.demo.objects.events import EventRecorder
-from zktui.demo.objects.names import measure_age, now, now_micro
-from zktui.demo.objects.reading import Object, child, children, condition, meta, name_of
-from zktui.demo.objects.store import Store, thaw
+from zktui.demo.kubelet.fake_pods import TAINT
+from zktui.demo.kubelet.kubelet import NODE_NUMBER
+from zktui.demo.kubelet.network import ADDRESSED, Network
+from zktui.demo.storage.events import EventRecorder
+from zktui.demo.storage.names import measure_age, now, now_micro
+from zktui.demo.storage.store import Store, thaw
+from zktui.demo.storage.unstructured import Object, child, children, condition, meta, name_of
 
 LEASES = "leases.coordination.k8s.io"
 LEASE_NAMESPACE = "kube-node-lease"

@@ -8,9 +8,9 @@ from typing import ClassVar
 
 from zktui.demo.controllers.adoption import adopt_orphans
 from zktui.demo.controllers.base import Controller, owned_by
-from zktui.demo.node import sleeping
-from zktui.demo.objects.names import parse_time
-from zktui.demo.objects.reading import (
+from zktui.demo.kubelet import fake_pods
+from zktui.demo.storage.names import parse_time
+from zktui.demo.storage.unstructured import (
     Object,
     child,
     condition,
@@ -35,7 +35,7 @@ class ReplicaSetController(Controller):
         sets = [
             one
             for one in self.store.list(SETS)[0]
-            if not meta(one).get("deletionTimestamp") and namespace_of(one) != sleeping.NAMESPACE
+            if not meta(one).get("deletionTimestamp") and namespace_of(one) != fake_pods.NAMESPACE
         ]
         return min(filter(None, [self._reconcile(one) for one in sets]), default=None)
 

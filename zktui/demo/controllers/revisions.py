@@ -6,9 +6,9 @@ import copy
 import hashlib
 import json
 
-from zktui.demo.objects.names import ALPHABET
-from zktui.demo.objects.reading import Object, child, children, meta, name_of, namespace_of
-from zktui.demo.objects.store import Store, thaw
+from zktui.demo.storage.names import ALPHABET
+from zktui.demo.storage.store import Store, thaw
+from zktui.demo.storage.unstructured import Object, child, children, meta, name_of, namespace_of
 
 REVISIONS = "controllerrevisions.apps"
 HASH_LABEL = "controller-revision-hash"

@@ -7,11 +7,11 @@ from decimal import Decimal
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.controllers.claims import CLASS
-from zktui.demo.controllers.filters import Placement, Rejection, guarded_from, reject, requested
-from zktui.demo.objects.names import now
-from zktui.demo.objects.reading import Object, child, children, condition, meta, name_of, namespace_of
-from zktui.demo.objects.store import thaw
+from zktui.demo.controllers.pv_binder import CLASS
+from zktui.demo.controllers.scheduler_filters import Placement, Rejection, guarded_from, reject, requested
+from zktui.demo.storage.names import now
+from zktui.demo.storage.store import thaw
+from zktui.demo.storage.unstructured import Object, child, children, condition, meta, name_of, namespace_of
 
 NAME = "default-scheduler"
 NOT_HELPFUL = "Preemption is not helpful for scheduling"

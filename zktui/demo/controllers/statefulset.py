@@ -20,9 +20,11 @@ from typing import ClassVar
 from zktui.demo.controllers.adoption import adopt
 from zktui.demo.controllers.base import RETRY, Controller, owned_by
 from zktui.demo.controllers.revisions import HASH_LABEL, REVISIONS, sync_revisions, template_of, truncate
-from zktui.demo.objects.errors import ApiError
-from zktui.demo.objects.names import ordinal, parse_time
-from zktui.demo.objects.reading import (
+from zktui.demo.storage.errors import ApiError
+from zktui.demo.storage.names import ordinal, parse_time
+from zktui.demo.storage.selectors import matches_selector
+from zktui.demo.storage.store import Store
+from zktui.demo.storage.unstructured import (
     Object,
     child,
     children,
@@ -35,8 +37,6 @@ from zktui.demo.objects.reading import (
     name_of,
     namespace_of,
 )
-from zktui.demo.objects.selectors import matches_selector
-from zktui.demo.objects.store import Store
 
 CLAIMS = "persistentvolumeclaims"
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from zktui.core.kube import Pod, PodKey
-from zktui.core.standalone import find_standalone_members
-from zktui.core.storage import VolatileDir, VolumeKind, find_volatile_dirs, resolve_data_dirs
-from zktui.core.zookeeper import Ensemble, Member, Mode, ServerRole
-from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.model.lineage import DATA_LOSS
+from zktui.core.discovery.data_volumes import VolatileDir, VolumeKind, find_volatile_dirs, resolve_data_dirs
+from zktui.core.kube.objects import Pod, PodKey
+from zktui.core.zookeeper.standalone import find_standalone_members
+from zktui.core.zookeeper.types import Ensemble, Member, Mode, ServerRole
 from zktui.maintenance.model.run import Finding, Level, Needs, Options, PlannedMember
+from zktui.maintenance.model.unknown_servers import DATA_LOSS
+from zktui.maintenance.snapshot.cluster_snapshot import Facts
 
 
 def format_data_loss_code(pod: Pod | PodKey) -> str:

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from zktui.core.kube import Pod
-from zktui.core.quorum import caught_up
-from zktui.core.zookeeper import EVIDENCE_MAX_AGE, Ensemble, Member, MemberReport, Mode
-from zktui.maintenance.facts.fresh import Facts
-from zktui.maintenance.facts.members import POLL_TIMEOUT
-from zktui.maintenance.record.state import Good
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.quorum import caught_up
+from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, Ensemble, Member, MemberReport, Mode
+from zktui.maintenance.snapshot.cluster_snapshot import Facts
+from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
+from zktui.maintenance.state.run_state import Good
 
 LONGEST_GAP = 5.0
 """The longest time between two answers, in seconds, that still counts as serving without a break."""

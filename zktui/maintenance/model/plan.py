@@ -9,8 +9,8 @@ import enum
 
 from msgspec import Struct
 
-from zktui.core.kube import PodKey
-from zktui.core.zookeeper import EnsembleKey, Mode
+from zktui.core.kube.objects import PodKey
+from zktui.core.zookeeper.types import EnsembleKey, Mode
 from zktui.maintenance.model.options import Options
 
 GATE_CLOSED = "gate-closed"

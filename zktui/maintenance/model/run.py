@@ -12,10 +12,9 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from zktui.core.data_watermark import Watermark
-from zktui.core.kube import PodKey
-from zktui.core.zookeeper import EnsembleKey
-from zktui.maintenance.model.lineage import Lineage
+from zktui.core.kube.objects import PodKey
+from zktui.core.zookeeper.data_watermark import Watermark
+from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.plan import (
     POWERED_OFF,
@@ -36,6 +35,7 @@ from zktui.maintenance.model.plan import (
     Standing,
     Verdict,
 )
+from zktui.maintenance.model.unknown_servers import Lineage
 
 __all__ = [
     "HOME_ANNOTATION",

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.core.documents import as_json
-from zktui.core.ports import ProbeGap, ProbeSession, ProbeSummary
+from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
+from zktui.core.kube.unstructured import as_json
 from zktui.maintenance.model.run import JsonValue
-from zktui.maintenance.record.planned import place_in
+from zktui.maintenance.report.blind_spots import Unwatched, seconds_of
+from zktui.maintenance.report.model import BudgetPoint, Move, NodePart, Report, Said
 from zktui.maintenance.report.outages import BELOW, LEADERLESS, UNKNOWN, Election, Outage, QuorumSeen
-from zktui.maintenance.report.summary import BudgetPoint, Move, NodePart, Report, Said
-from zktui.maintenance.report.unwatched import Unwatched, seconds_of
+from zktui.maintenance.state.journal_header import place_in
 
 Document = dict[str, JsonValue]
 

@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
-from zktui.core.documents import texts
-from zktui.core.text import clock, format_age, printable
-from zktui.maintenance.record.planned import place_in, reach_of
+from zktui.core.kube.unstructured import texts
+from zktui.maintenance.report.blind_spots import elsewhere_words
+from zktui.maintenance.report.model import UNATTENDED, Report
 from zktui.maintenance.report.outline import Section, outline
-from zktui.maintenance.report.summary import UNATTENDED, Report
-from zktui.maintenance.report.unwatched import elsewhere_words
+from zktui.maintenance.state.journal_header import place_in, reach_of
+from zktui.util.text import clock, format_age, printable
 
 _MARKUP = re.compile(r"([\\`*_\[\]<>|#~&!])")
 

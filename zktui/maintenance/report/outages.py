@@ -13,10 +13,10 @@ from itertools import groupby, pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.documents import Document, get_float, get_items, get_string
-from zktui.core.quorum import Health
-from zktui.core.votes import majority
-from zktui.core.zookeeper import EVIDENCE_MAX_AGE
+from zktui.core.kube.unstructured import Document, get_float, get_items, get_string
+from zktui.core.zookeeper.quorum import Health
+from zktui.core.zookeeper.quorum_verifier import majority
+from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.run import Event
 
 BELOW = "below majority"

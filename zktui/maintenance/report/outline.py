@@ -7,12 +7,11 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct
 
-from zktui.core.documents import get_string, objects, texts
-from zktui.core.ports import ProbeSession
-from zktui.core.quorum import Health
-from zktui.core.text import clock, count, format_age
-from zktui.maintenance.record.planned import typed
-from zktui.maintenance.report.gaps import describe_longest_gap
+from zktui.core.interfaces import ProbeSession
+from zktui.core.kube.unstructured import get_string, objects, texts
+from zktui.core.zookeeper.quorum import Health
+from zktui.maintenance.report.blind_spots import Unwatched, not_watched
+from zktui.maintenance.report.model import Report, Said
 from zktui.maintenance.report.outages import (
     BELOW,
     LEADERLESS,
@@ -22,8 +21,9 @@ from zktui.maintenance.report.outages import (
     most_in_words,
     seen_in_words,
 )
-from zktui.maintenance.report.summary import Report, Said
-from zktui.maintenance.report.unwatched import Unwatched, not_watched
+from zktui.maintenance.report.probe_gaps import describe_longest_gap
+from zktui.maintenance.state.journal_header import typed
+from zktui.util.text import clock, count, format_age
 
 LASTED = "not over when the journal ended"
 NONE = "–"

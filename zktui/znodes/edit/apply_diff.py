@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from zktui.core.ports.znodes import Link
-from zktui.znodes.acls import is_masked
-from zktui.znodes.compare import Difference, Differs, compare
+from zktui.core.interfaces.znodes import Link
+from zktui.znodes.acl import is_masked
 from zktui.znodes.edit.merge import Pairing, import_acl_choice, merge_znode
 from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanItem
 from zktui.znodes.fetch import ZnodeState
-from zktui.znodes.guard import is_reserved
-from zktui.znodes.pace import Pace
 from zktui.znodes.paths import inside, moved, parent_of
-from zktui.znodes.records import Record
+from zktui.znodes.progress import Pace
+from zktui.znodes.protected import is_reserved
+from zktui.znodes.transfer.diff import Difference, Differs, compare
+from zktui.znodes.transfer.export_format import Record
 
 MAX_DIFFERENCES, MAX_BYTES = 5_000, 64 << 20
 """Limits on what is kept in memory to choose from."""

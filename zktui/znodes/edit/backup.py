@@ -17,11 +17,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from zktui.core.ports.znodes import Acl
-from zktui.znodes.acls import format_entry
+from zktui.core.interfaces.znodes import Acl
+from zktui.znodes.acl import format_entry
 from zktui.znodes.edit.operations import Action, Skip
 from zktui.znodes.errors import StorageError
-from zktui.znodes.records import Record, decode_record, encode_record
+from zktui.znodes.transfer.export_format import Record, decode_record, encode_record
 
 FORMAT = "zktui/znode-changes/v1"
 UNDO_PREFIX = "undo "

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.core.ports.znodes import Acl, Link, Why, ZnodeError
-from zktui.core.zookeeper import Stat
-from zktui.znodes.acls import OPEN, format_acl, is_same
+from zktui.core.interfaces.znodes import Acl, Link, Why, ZnodeError
+from zktui.core.zookeeper.types import Stat
+from zktui.znodes.acl import OPEN, format_acl, is_same
 from zktui.znodes.edit.operations import CreateZnode, Edit, Failure, PlanItem, UpdateZnode
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState, fetch_acls, fetch_stats, fetch_znode
-from zktui.znodes.guard import reserved_roots
-from zktui.znodes.pace import Pace
+from zktui.znodes.progress import Pace
+from zktui.znodes.protected import reserved_roots
 from zktui.znodes.walk import walk
 
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.core.ports.znodes import Link, Why, ZnodeError
+from zktui.core.interfaces.znodes import Link, Why, ZnodeError
 from zktui.znodes.edit.merge import AclChoice, Pairing, Verdict, merge_znode, pair_with_targets, verdict_of
 from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanItem, Skip, UpdateZnode
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState, fetch_stats
-from zktui.znodes.guard import is_reserved, server_path
-from zktui.znodes.pace import Pace
 from zktui.znodes.paths import inside, moved, under
-from zktui.znodes.records import to_record
+from zktui.znodes.progress import Pace
+from zktui.znodes.protected import is_reserved, server_path
+from zktui.znodes.transfer.export_format import to_record
 from zktui.znodes.walk import walk
 
 

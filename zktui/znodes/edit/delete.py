@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.core.ports.znodes import Link, Why, ZnodeError
-from zktui.core.text import count
+from zktui.core.interfaces.znodes import Link, Why, ZnodeError
+from zktui.util.text import count
 from zktui.znodes.edit.basic import require_version
 from zktui.znodes.edit.operations import Blocker, DeleteZnode, Edit, PlanItem
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState, fetch_znode
-from zktui.znodes.guard import RESERVED
-from zktui.znodes.pace import Pace
+from zktui.znodes.progress import Pace
+from zktui.znodes.protected import RESERVED
 from zktui.znodes.walk import walk
 
 

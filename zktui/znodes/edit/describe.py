@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import NamedTuple
 
-from zktui.core.text import count
-from zktui.znodes.acls import OPEN, format_acl
+from zktui.util.text import count
+from zktui.znodes.acl import OPEN, format_acl
 from zktui.znodes.edit.operations import Action
 from zktui.znodes.edit.plan import NotesByCause, PathNotes, Plan
 from zktui.znodes.edit.writer import Outcome
-from zktui.znodes.text import size
+from zktui.znodes.formats.render import size
 
 _VERBS = {Action.CREATE: "Create", Action.WRITE: "Overwrite", Action.ACL: "Change the ACL of", Action.DELETE: "Delete"}
 

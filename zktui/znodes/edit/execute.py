@@ -8,16 +8,16 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from zktui.core.ports.znodes import Link, WritableLink
-from zktui.znodes.acls import format_acl, is_masked
+from zktui.core.interfaces.znodes import Link, WritableLink
+from zktui.znodes.acl import format_acl, is_masked
 from zktui.znodes.edit.backup import BackupWriter
 from zktui.znodes.edit.operations import Blocker, CreateZnode, DeleteZnode, Edit, Failure, Operation, Skip
 from zktui.znodes.edit.plan import Plan
 from zktui.znodes.edit.schedule import schedule
 from zktui.znodes.edit.writer import Outcome, Writer
 from zktui.znodes.errors import ChangeRefused, ProtectedZnodes
-from zktui.znodes.guard import is_reserved, server_path
-from zktui.znodes.pace import Pace
+from zktui.znodes.progress import Pace
+from zktui.znodes.protected import is_reserved, server_path
 
 WRITE_RATE = 10_000.0
 """Changes per second. Each one is written to every member's disk."""

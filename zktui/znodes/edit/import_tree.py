@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
-from zktui.core.ports.znodes import Link
-from zktui.core.text import count
-from zktui.znodes.acls import OPEN
+from zktui.core.interfaces.znodes import Link
+from zktui.util.text import count
+from zktui.znodes.acl import OPEN
+from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.basic import create_parents
 from zktui.znodes.edit.delete import delete_znode
 from zktui.znodes.edit.merge import AclChoice, Verdict, import_acl_choice, merge_znode, pair_with_targets, verdict_of
 from zktui.znodes.edit.operations import Blocker, Edit, PlanItem, Skip
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import fetch_stats
-from zktui.znodes.guard import reserved_roots
-from zktui.znodes.pace import Pace
 from zktui.znodes.paths import inside, moved, steps, under
-from zktui.znodes.records import Record
-from zktui.znodes.store import PathStore
+from zktui.znodes.progress import Pace
+from zktui.znodes.protected import reserved_roots
+from zktui.znodes.transfer.export_format import Record
 from zktui.znodes.walk import walk
 
 

@@ -6,15 +6,15 @@ import enum
 from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple
 
-from zktui.core.ports.znodes import Acl, Link, Why, ZnodeError
-from zktui.znodes.acls import OPEN, format_acl, is_known_to_differ, is_masked, is_same
+from zktui.core.interfaces.znodes import Acl, Link, Why, ZnodeError
+from zktui.znodes.acl import OPEN, format_acl, is_known_to_differ, is_masked, is_same
 from zktui.znodes.edit.operations import CreateZnode, UpdateZnode
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState, batched, fetch_znodes
-from zktui.znodes.guard import is_reserved
-from zktui.znodes.pace import Pace
 from zktui.znodes.paths import inside, moved
-from zktui.znodes.records import Record
+from zktui.znodes.progress import Pace
+from zktui.znodes.protected import is_reserved
+from zktui.znodes.transfer.export_format import Record
 
 AclChoice = Literal["source", "target"] | tuple[Acl, ...] | None
 """The value of `--acl`: which ACL an existing target ends up with, or one ACL for every znode."""

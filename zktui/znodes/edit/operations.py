@@ -6,10 +6,10 @@ import enum
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
-from zktui.core.ports.znodes import Acl, Link, Mode, ZnodeError
+from zktui.core.interfaces.znodes import Acl, Link, Mode, ZnodeError
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState
-from zktui.znodes.pace import Pace
+from zktui.znodes.progress import Pace
 
 if TYPE_CHECKING:
     from zktui.znodes.edit.backup import Backup

@@ -5,8 +5,8 @@ from __future__ import annotations
 import ipaddress
 from functools import cached_property, lru_cache
 
-from zktui.core.ports.znodes import Acl, Link
-from zktui.znodes.acls import ADMIN, ALL, WORLD, is_masked
+from zktui.core.interfaces.znodes import Acl, Link
+from zktui.znodes.acl import ADMIN, ALL, WORLD, is_masked
 
 _LOGIN_SCHEMES = ("digest", "sasl", "x509")
 _SHA1_BASE64_LENGTH = 28

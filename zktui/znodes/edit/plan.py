@@ -6,14 +6,14 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple, Self
 
-from zktui.core.ports.znodes import Acl, Change, ZnodeError
-from zktui.core.zookeeper import Stat
+from zktui.core.interfaces.znodes import Acl, Change, ZnodeError
+from zktui.core.zookeeper.types import Stat
+from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.operations import Action, CreateZnode, DeleteZnode, Edit, Operation, actions_of
 from zktui.znodes.errors import ChangeRefused
-from zktui.znodes.guard import protection_reason
-from zktui.znodes.kinds import session_of
-from zktui.znodes.records import Record
-from zktui.znodes.store import PathStore
+from zktui.znodes.protected import protection_reason
+from zktui.znodes.stat import session_of
+from zktui.znodes.transfer.export_format import Record
 
 MAX_LISTED = 1_000
 """Entries that are kept of each list. Totals count all of them."""

@@ -13,19 +13,19 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from zktui.core.ports.znodes import Acl, Check, Create, Delete, Link, Mode, Why, Write, ZnodeError
-from zktui.core.text import count
-from zktui.core.zookeeper import Stat
-from zktui.znodes.acls import ADMIN, CREATE, DELETE, READ, WRITE, format_entry, is_masked, keeps_readers
+from zktui.core.interfaces.znodes import Acl, Check, Create, Delete, Link, Mode, Why, Write, ZnodeError
+from zktui.core.zookeeper.types import Stat
+from zktui.util.text import count
+from zktui.znodes.acl import ADMIN, CREATE, DELETE, READ, WRITE, format_entry, is_masked, keeps_readers
 from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Operation, UpdateZnode
 from zktui.znodes.edit.permissions import Permissions
 from zktui.znodes.edit.plan import AdvanceCounter, Plan, SetAcl, Step
 from zktui.znodes.edit.sizes import SERVER_LIMIT, request_size
 from zktui.znodes.fetch import ZnodeState, batched, fetch_acls
-from zktui.znodes.kinds import session_of
-from zktui.znodes.pace import Pace
 from zktui.znodes.paths import inside, parent_of
-from zktui.znodes.records import Record, to_record
+from zktui.znodes.progress import Pace
+from zktui.znodes.stat import session_of
+from zktui.znodes.transfer.export_format import Record, to_record
 
 MAX_COUNTER_STEPS = 1_000
 _MAX_SEQUENCE = 2**31 - 1

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.core.ports.znodes import Change, Create, Write
+from zktui.core.interfaces.znodes import Change, Create, Write
 
 SERVER_LIMIT = 1_048_575
 """Bytes that a server accepts in one request by default (`jute.maxbuffer`)."""

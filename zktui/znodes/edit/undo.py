@@ -6,8 +6,9 @@ from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import cached_property
 
-from zktui.core.ports.znodes import Acl, Link
-from zktui.znodes.acls import OPEN, is_masked, is_same
+from zktui.core.interfaces.znodes import Acl, Link
+from zktui.znodes.acl import OPEN, is_masked, is_same
+from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.backup import (
     UNDO_PREFIX,
     Backup,
@@ -20,11 +21,10 @@ from zktui.znodes.edit.backup import (
 from zktui.znodes.edit.operations import Action, CreateZnode, DeleteZnode, Edit, PlanItem, Skip, UpdateZnode
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState, batched, fetch_znodes
-from zktui.znodes.guard import protection_reason
-from zktui.znodes.pace import Pace
 from zktui.znodes.paths import problem
-from zktui.znodes.records import Record
-from zktui.znodes.store import PathStore
+from zktui.znodes.progress import Pace
+from zktui.znodes.protected import protection_reason
+from zktui.znodes.transfer.export_format import Record
 
 History = list[BackupEntry]
 """What one change did to one znode, in order."""

@@ -8,8 +8,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import cast
 
-from zktui.core.ports.trees import TreeError
-from zktui.core.ports.znodes import (
+from zktui.core.interfaces.znode_browser import TreeError
+from zktui.core.interfaces.znodes import (
     ANY,
     Change,
     Check,
@@ -22,18 +22,18 @@ from zktui.core.ports.znodes import (
     Write,
     ZnodeError,
 )
-from zktui.core.zookeeper import Stat
-from zktui.znodes.acls import OPEN
+from zktui.core.zookeeper.types import Stat
+from zktui.znodes.acl import OPEN
+from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.backup import BackupEntry, BackupWriter, acl_fingerprint, data_fingerprint
 from zktui.znodes.edit.operations import Action
 from zktui.znodes.edit.plan import AdvanceCounter, PathNotes, Plan, SetAcl, Step
 from zktui.znodes.edit.sizes import SERVER_LIMIT, request_size
 from zktui.znodes.errors import StorageError
 from zktui.znodes.fetch import REPLY_BUDGET, ZnodeState, fetch_acls, fetch_values, fetch_znodes
-from zktui.znodes.pace import Pace, Stopped
 from zktui.znodes.paths import join
-from zktui.znodes.records import Record, to_record
-from zktui.znodes.store import PathStore
+from zktui.znodes.progress import Pace, Stopped
+from zktui.znodes.transfer.export_format import Record, to_record
 
 MAX_TRANSACTION_CHANGES = 500
 MAX_TRANSACTION_BYTES = 32_000

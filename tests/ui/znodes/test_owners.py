@@ -1,0 +1,88 @@
+"""Whose a znode is, who waits for a lock, and what well-known programs keep."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from tests.ui.fakes import World
+from tests.ui.znodes.driver import desk
+from zktui.clients.zookeeper.admin import adminserver, parsers
+from zktui.core.zookeeper.types import Stat
+from zktui.session import Session
+from zktui.znodes.formats.known_apps import in_turn, known, number_of
+
+
+@pytest.mark.parametrize(
+    ("path", "value", "said"),
+    [
+        ("/brokers/ids/1", {"endpoints": ["PLAINTEXT://k-1:9092"]}, "Kafka broker 1 at PLAINTEXT://k-1:9092"),
+        ("/prod/brokers/ids/1", {"host": "k-1", "port": 9092}, "Kafka broker 1 at k-1:9092"),
+        ("/brokers/ids/1", None, "Kafka broker 1"),
+        ("/controller", {"version": 1, "brokerid": 2}, "The Kafka controller is broker 2"),
+        (
+            "/brokers/topics/t",
+            {"partitions": {"0": [1, 2], "1": [2, 1]}},
+            "Kafka topic t: 2 partitions, 2 replicas each",
+        ),
+        (
+            "/brokers/topics/t/partitions/0/state",
+            {"leader": -1, "isr": [2]},
+            "Kafka partition t-0: no leader, in sync: 2",
+        ),
+        ("/hbase/rs/rs-1.hbase,16020,1690000000000", None, "HBase region server rs-1.hbase:16020"),
+        ("/live_nodes/solr-0.solr:8983_solr", None, "Solr node solr-0.solr:8983, live"),
+        ("/collections/c/state.json", {"c": {"shards": {"s1": {}, "s2": {}}}}, "Solr collection c: 2 shards"),
+        ("/clickhouse/tables/01/hits/replicas/ch-0", None, "ClickHouse replica ch-0 of 01/hits"),
+        (
+            "/services/x/1",
+            {"name": "x", "id": "1", "address": "10.0.0.1", "port": 80, "serviceType": "DYNAMIC"},
+            "Curator: service x at 10.0.0.1:80",
+        ),
+        ("/mine", {"brokerid": 1}, ""),
+        ("/controller", [1], ""),
+        ("/brokers/topics/t", {"partitions": 7}, ""),
+    ],
+)
+def test_znodes_of_well_known_programs_are_told(path: str, value: object, said: str) -> None:
+    assert known(path, json.dumps(value) if value is not None else "") == said
+
+
+def test_sequential_znodes_wait_in_the_order_of_their_numbers_whatever_stands_before_them() -> None:
+    names = ["_c_b-lock-0000000002", "_c_c-lock-0000000001", "x", "a-lock-1234567890", "z--000000007", "z--2147483648"]
+    assert in_turn(names) == [names[1], names[0], names[3], names[5], names[4]]
+    assert number_of("lock-0000000123") == 123
+    assert number_of("z--000000007") == (1 << 32) - 7, "after 2147483647 it goes on below zero"
+
+
+def test_clients_are_read_from_cons_and_from_adminserver() -> None:
+    cons = (
+        " /10.2.0.7:51234[1](queued=0,recved=9,sent=9,sid=0x1000a3b4c5d0001,lop=PING,est=1,to=30000)\n"
+        " /[fd00:0:0:0:0:0:0:7]:51[1](queued=0,sid=0x2,to=4000)\n /10.2.0.9:1[0](queued=0,recved=1,sent=0)\n"
+    )
+    assert parsers.parse_clients(cons) == {"0x1000a3b4c5d0001": "10.2.0.7:51234", "0x2": "[fd00:0:0:0:0:0:0:7]:51"}
+    told = {"connections": [{"remote_socket_address": "app.x/10.2.0.7:5", "session_id": -1}, {"session_id": 3}, 7]}
+    assert adminserver.parse_clients(json.dumps(told).encode()) == {"0xffffffffffffffff": "10.2.0.7:5"}
+    assert adminserver.parse_clients(b"[") == {}
+
+
+async def test_a_lock_names_its_holder_and_who_waits_in_turn(
+    world: World, session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    real = world.trees.stat_of
+    sessions = {"a": 0xA, "b": 0xB, "c": 0xC}
+
+    def stat_of(path: str) -> Stat:
+        return real(path)._replace(ephemeral_owner=sessions.get(path.rpartition("/")[2][:1], 0))
+
+    monkeypatch.setattr(world.trees, "stat_of", stat_of)
+    world.clients = {"zk-0": {"0xa": "10.2.0.1:7", "0xb": "10.9.9.9:7"}}
+    paths = ("/locks/a-lock-0000000003", "/locks/b-lock-0000000001=me", "/locks/c-lock-0000000002=[red]worker")
+    async with desk(world, session, *paths, size=(160, 20)) as (at, pilot):
+        await at.press(pilot, "down", "right")
+        assert "Lock held by 10.9.9.9:7; 2 wait: [red]worker, pod default/zk-0" in at.screen_text()
+        await at.press(pilot, "right")
+        assert at.tree.cursor == "/locks/a-lock-0000000003"
+        assert "Ephemeral: session 0xa of pod default/zk-0" in at.screen_text()
+        assert "2 before it: lock held by 10.9.9.9:7; 2 wait: " in at.screen_text()

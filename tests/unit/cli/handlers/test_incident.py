@@ -1,0 +1,73 @@
+"""`zktui incident` over a session without a cluster."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from tests.ui.fakes import WALL, World
+from zktui.cli.handlers.incident import IncidentRequest, incident
+from zktui.core.log_buffer import LogLine
+from zktui.logs.timestamps import stamp
+from zktui.maintenance.model.run import Event
+from zktui.maintenance.state.journal import FileJournal, path_for
+
+
+def line(member: int, second: float, text: str) -> LogLine:
+    head = "2026-09-21 14:00:00,123 [myid:1] - WARN  [main:Main@1] - "
+    return LogLine(f"zk-{member}", f"uid-zk-{member}", stamp(WALL - 600 + second), head + text)
+
+
+@pytest.fixture
+async def world() -> World:
+    made = World()
+    made.ensemble()
+    made.logs.past["uid-zk-1"] = [
+        line(1, 0, "LEADING - LEADER ELECTION TOOK - 230 MS"),
+        *(line(1, 10 + n, f"fsync-ing the write ahead log in SyncThread:1 took {n}210ms which will") for n in range(5)),
+    ]
+    made.logs.past["uid-zk-0"] = [line(0, 16, "Exception when following the leader")]
+    return made
+
+
+async def test_a_timeline_with_the_lines_behind_each_entry(
+    world: World, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    journal = FileJournal(path_for(tmp_path, "20260921-140320-aaaa"))
+    plan = {"run": "20260921-140320-aaaa", "who": "ann@desk/1 (x)", "nodes": ["node-3"]}
+    journal.append(Event(0, WALL - 590, "plan", "planned", data=plan))
+    journal.append(Event(0, WALL - 582, "evict", "evicting zk-2", pod="zk-2"))
+    journal.close()
+    code = await incident(world.session(tmp_path), IncidentRequest(utc=True, lines=1))
+    out, err = capsys.readouterr()
+    assert (code, err) == (0, "")
+    assert out.splitlines() == [
+        "default/zk from 2026-09-21 13:13:20Z to 2026-09-21 14:13:20Z: 4 events",
+        "2026-09-21 14:03:20Z ! zk-1  was elected leader",
+        "           14:03:20.000  LEADING - LEADER ELECTION TOOK - 230 MS",
+        "2026-09-21 14:03:30Z ! zk-1  waited for its disk: an fsync took 4210 ms (5 times until 14:03:34)",
+        "           14:03:30.000  fsync-ing the write ahead log in SyncThread:1 took 0210ms which will",
+        "           … and 4 more lines",
+        "2026-09-21 14:03:36Z ! zk-0  lost its leader, 6s after zk-1 waited for its disk: an fsync took 4210 ms",
+        "           14:03:36.000  Exception when following the leader",
+        "2026-09-21 14:03:38Z ! zk-2  evicting zk-2 (maintenance 20260921-140320-aaaa by ann@desk/1)",
+    ]
+
+
+async def test_json_and_what_could_not_be_read(
+    world: World, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    world.logs.refused["uid-zk-2"] = "not permitted: pods/log is forbidden"
+    code = await incident(world.session(tmp_path), IncidentRequest(output="json"))
+    out, err = capsys.readouterr()
+    told = json.loads(out)
+    assert code == 4
+    assert "the log of zk-2: not permitted" in err
+    assert told["missing"] == ["the log of zk-2: not permitted: pods/log is forbidden"]
+    assert [(each["kind"], each["count"], len(each["lines"])) for each in told["events"]] == [
+        ("leads", 1, 1),
+        ("fsync", 5, 5),
+        ("leader-lost", 1, 1),
+    ]

@@ -1,0 +1,127 @@
+"""`zktui status --explain`: what each workload was taken for, and why."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from tests.ui.fake_cluster import FakeCluster
+from tests.ui.fakes import World
+from zktui.cli.handlers.status import status
+from zktui.config.settings import Config
+from zktui.core.deltas import Kind, Reset
+from zktui.core.interfaces import Answer, Refused, Reply
+from zktui.core.kube.objects import Container, Owner, Pod, PodSpec, StatefulSet
+from zktui.core.kube.overrides import Override, Rule, Word, annotated
+from zktui.session import Session
+from zktui.util.errors import NoEnsemble
+
+KAFKA = Container("broker", "apache/kafka:3.6", ("kafka-server-start.sh", "--override", "zookeeper.connect=zk:2181"))
+
+
+def made(name: str, container: Container, **annotations: str) -> Pod:
+    owner = Owner("ReplicaSet", f"{name}-5d", f"rs-{name}")
+    said = annotated({f"zktui/{key.replace('_', '-')}": value for key, value in annotations.items()})
+    labels, spec = {"pod-template-hash": "5d"}, PodSpec(containers=(container,))
+    return Pod("data", f"{name}-5d-x", f"uid-{name}", labels=labels, owner=owner, spec=spec, override=said)
+
+
+OTHERS = (
+    made("broker", KAFKA),
+    made("web", Container("web", "nginx:1.27")),
+    made("shop", Container("shop", "acme/shop:7")),
+    made("coordination", Container("main", "acme/coordination:3"), zookeeper="true", client_port="21x"),
+    replace(made("job", KAFKA), phase="Succeeded"),
+)
+
+
+class Whole(FakeCluster):
+    """With pods that the store does not keep."""
+
+    refused: bool = False
+
+    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
+        if self.refused:
+            return Refused(403, "Forbidden", "pods is forbidden", self._world.clock.now())
+        kept = await super().pods(namespace)
+        assert isinstance(kept, Answer)
+        return Answer((*kept.value, *OTHERS), kept.at)
+
+    async def statefulsets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[StatefulSet, ...]]:
+        return Answer(self._world.store.view().statefulsets, self._world.clock.now())
+
+
+def session_of(world: World, folder: Path, *rules: Rule, refused: bool = False) -> Session:
+    cluster = Whole(world)
+    cluster.refused = refused
+    return dataclasses.replace(world.session(folder), cluster=cluster, config=Config(rules))
+
+
+def section(text: str, title: str) -> str:
+    """What stands below this line, up to the next empty one."""
+    return " ".join(text.partition(f"{title}\n")[2].partition("\n\n")[0].split())
+
+
+async def test_it_says_what_was_taken_for_what(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    world = World()
+    world.ensemble()
+    said = Override(zookeeper=Word(True, "config.toml line 3: zookeeper = true"))
+    rules = (
+        Rule(("deployment/nope",), said),
+        Rule(("nope",), said, context="another"),
+        Rule(("deployment/web",), said),
+    )
+    assert await status(session_of(world, tmp_path, *rules), explain=True) == 0
+    out = capsys.readouterr().out
+    assert max(map(len, out.partition("Recognised as")[2].splitlines())) <= 80
+    servers = section(out, "Recognised as ZooKeeper servers:")
+    assert "statefulset/zk, container" in servers and "zk-0: srvr says" in servers
+    assert "data deployment/coordination, container main annotation zktui/zookeeper=true" in servers
+    assert "annotation zktui/client-port=21x: expected a port from 1 to 65535" in servers
+    near = section(out, "Left out, though something about them suggests ZooKeeper:")
+    assert near == "data deployment/broker: image apache/kafka:3.6 runs kafka-server-start"
+    others = section(out, "Left out, with no sign of ZooKeeper:")
+    assert others == "data deployment/shop, data deployment/web"
+    assert section(out, "Rules of yours that cover nothing here:") == said.sources[0]
+    assert "deployment/job" not in out
+
+
+async def test_its_document_only_adds_to_that_of_status(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    world = World()
+    world.ensemble()
+    session = session_of(world, tmp_path)
+    await status(session, "json")
+    plain = json.loads(capsys.readouterr().out)
+    await status(session, "json", explain=True)
+    explained = json.loads(capsys.readouterr().out)
+    workloads = {each["name"]: each for each in explained.pop("workloads")}
+    assert explained == plain
+    assert {name for name, each in workloads.items() if each["zookeeper"]} == {"zk", "coordination"}
+    assert workloads["web"]["why"] == ["image nginx:1.27 is not ZooKeeper's, by its name"]
+    assert workloads["zk"]["pods"][0]["ensemble"] == "zk"
+    assert workloads["zk"]["pods"][0]["myidKnownBy"] in ("server", "line")
+
+
+async def test_where_nothing_is_found_it_says_why(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("zktui.cli.handlers.status.SETTLE", 0.05)
+    world = World()
+    for kind in (Kind.NODES, Kind.PODS, Kind.STATEFULSETS, Kind.BUDGETS):
+        world.store.apply((Reset(kind, (), world.clock.now()),))
+    with pytest.raises(NoEnsemble, match="zktui status --explain"):
+        await status(session_of(world, tmp_path), explain=True)
+    assert "deployment/broker: image apache/kafka:3.6 runs" in capsys.readouterr().out
+
+
+async def test_what_may_not_be_read_is_not_explained(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    world = World()
+    world.ensemble()
+    await status(session_of(world, tmp_path, refused=True), explain=True)
+    assert "can't be explained: pods can't be read: pods is forbidden" in capsys.readouterr().out
+    await status(session_of(world, tmp_path, refused=True), "json", explain=True)
+    assert json.loads(capsys.readouterr().out)["workloads"] is None

@@ -1,0 +1,71 @@
+"""A password file may come from any editor or from a pipe, and is never read without a limit."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.deadline import DEADLINE
+from zktui.cli.handlers.znode.auth import access_of
+from zktui.util.errors import UsageError
+
+PASSWORD = " pä55 wörd "
+
+
+def read_password(path: Path | str) -> str:
+    login = access_of("digest:ann", str(path), tls=False, ca="", cert="", key="", port=None).login
+    assert login is not None
+    return login.password
+
+
+@pytest.mark.parametrize("ending", ["", "\n", "\r\n", "\r", "\r\nsecond line\r\n"])
+@pytest.mark.parametrize(
+    ("mark", "encoding"), [("", "utf-8"), ("\ufeff", "utf-8"), ("\ufeff", "utf-16-le"), ("\ufeff", "utf-16-be")]
+)
+def test_the_first_line_is_the_password(tmp_path: Path, mark: str, encoding: str, ending: str) -> None:
+    (tmp_path / "password").write_bytes((mark + PASSWORD + ending).encode(encoding))
+    assert read_password(tmp_path / "password") == PASSWORD
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+@pytest.mark.parametrize("padding", ["", "x"])
+def test_the_limit_may_split_a_character_after_the_first_line(tmp_path: Path, encoding: str, padding: str) -> None:
+    (tmp_path / "password").write_bytes(f"{PASSWORD}\n{padding}{'🔑' * 100_000}".encode(encoding))
+    assert read_password(tmp_path / "password") == PASSWORD
+
+
+def test_a_pipe_is_accepted() -> None:
+    reader, writer = os.pipe()
+    with os.fdopen(reader, "rb"):
+        with os.fdopen(writer, "wb") as stream:
+            stream.write(f"{PASSWORD}\r\n".encode("utf-16"))
+        assert read_password(f"/dev/fd/{reader}") == PASSWORD
+
+
+@pytest.mark.parametrize("encoding", ["latin-1", "utf-16-le", "utf-32"])
+def test_another_encoding_is_refused_without_showing_the_password(tmp_path: Path, encoding: str) -> None:
+    (tmp_path / "password").write_bytes(PASSWORD.encode(encoding))
+    with pytest.raises(UsageError, match="Save it as UTF-8") as refusal:
+        read_password(tmp_path / "password")
+    assert "wörd" not in str(refusal.value)
+
+
+def test_a_missing_file_is_named(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match="missing: No such file"):
+        read_password(tmp_path / "missing")
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux enforces RLIMIT_AS")
+def test_an_endless_file_is_refused() -> None:
+    """The memory limit keeps an unbounded read from harming the machine."""
+    code = (
+        "import resource; resource.setrlimit(resource.RLIMIT_AS, (1 << 29, 1 << 29));"
+        "from zktui.cli.handlers.znode.auth import access_of;"
+        "access_of('digest:ann', '/dev/zero', False, '', '', '', None)"
+    )
+    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=DEADLINE, check=False)
+    assert "UsageError" in result.stderr and "first line is longer than 64 KiB" in result.stderr

@@ -1,0 +1,33 @@
+"""The program ends with its own exit code, whatever its threads are doing."""
+
+import subprocess
+import sys
+
+BUSY = """
+import atexit, ssl, sys, threading, time
+from zktui import __main__
+from zktui.cli import main as cli
+
+def shake_hands(context):
+    while True:
+        try:
+            context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname="a").do_handshake()
+        except ssl.SSLWantReadError:
+            ssl.create_default_context()
+
+def command():
+    for _ in range(8):
+        threading.Thread(target=shake_hands, args=(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT),), daemon=True).start()
+    time.sleep(0.05)
+    atexit.register(print, "tidied")
+    return 3
+
+cli.main = command
+sys.exit(__main__.main())
+"""
+
+
+def test_threads_within_openssl_do_not_crash_the_exit():
+    for _ in range(5):
+        ended = subprocess.run([sys.executable, "-c", BUSY], capture_output=True, text=True, check=False)
+        assert (ended.returncode, ended.stdout, ended.stderr) == (3, "tidied\n", "")

@@ -1,0 +1,24 @@
+"""A bug report says where zktui failed, and nothing of the user's."""
+
+from __future__ import annotations
+
+from zktui import __version__
+from zktui.cli import main
+from zktui.util.crash_report import Faults
+
+
+def test_it_has_types_and_places_and_no_message(tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    try:
+        try:
+            {}["hunter2"]
+        except KeyError as cause:
+            raise ValueError("of prod.example.com\nhunter2") from cause
+    except ValueError as error:
+        Faults(tmp_path / "zktui").add(error)
+    assert main.main(["report-fault"]) == 0
+    said = capsys.readouterr().out
+    for wanted in (f"zktui {__version__}\nPython 3.", "textual 8", "\nKeyError\n", "\nValueError\n", "  cli/test_rep"):
+        assert wanted in said
+    for private in ("hunter2", "example.com", str(tmp_path), __file__):
+        assert private not in said

@@ -1,0 +1,49 @@
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.deadline import DEADLINE
+from tests.unit.clients.kube.apiserver import ApiServer, always
+from zktui.clients.kube.api.heartbeat import Beat
+from zktui.clients.kube.api.watch import Rhythm
+from zktui.clients.kube.connect import Connection, connect
+from zktui.clients.kube.rest.transport import Timeouts
+from zktui.demo.certificates import Certificate
+
+QUICK = Rhythm(
+    beat=Beat(0.05, DEADLINE), silence=10 * DEADLINE, first_pause=0.01, longest_pause=0.05, denied_pause=0.05
+)
+
+
+SECURE = pytest.mark.parametrize("server", ["tls"], indirect=True)
+"""For a test of who asks: the server speaks TLS."""
+
+
+@pytest.fixture
+def server(request: pytest.FixtureRequest) -> Iterator[ApiServer]:
+    api = ApiServer(Certificate.self_signed("127.0.0.1") if getattr(request, "param", "") == "tls" else None)
+    api.start()
+    api.on("GET", "/livez", always("ok"))
+    api.on("GET", "/version", always({"gitVersion": "v1.37.2"}))
+    yield api
+    api.stop()
+
+
+@pytest.fixture
+def open_to(server: ApiServer, tmp_path: Path) -> Iterator[Callable[..., Connection]]:
+    """A connection to the server, with quick retries and generous timeouts, which a test can replace."""
+    made: list[Connection] = []
+
+    def make(**changes: Any) -> Connection:
+        arguments: dict[str, Any] = {"timeouts": Timeouts(DEADLINE, DEADLINE, DEADLINE), "rhythm": QUICK, **changes}
+        connection = connect(server.kubeconfig(tmp_path), **arguments)
+        made.append(connection)
+        return connection
+
+    yield make
+    for connection in made:
+        connection.close()

@@ -1,0 +1,168 @@
+"""Exec and port-forward handshakes against a server that is scripted byte by byte."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import random
+import re
+import socket
+import struct
+import threading
+import time
+
+import pytest
+
+from tests.deadline import DEADLINE
+from tests.unit.clients.kube.streaming.test_portforward import KEY
+from zktui.clients.kube.connect import connect
+from zktui.clients.kube.streaming.websocket import accept_of
+from zktui.core.interfaces import DialError
+from zktui.demo.certificates import Certificate
+
+PORT_ANNOUNCEMENTS = b"\x82\x03\x00\x85\x08" + b"\x82\x03\x01\x85\x08"
+
+
+@pytest.fixture
+def dialer_for(tmp_path):
+    """Start a server that calls `script(sock)` for each connection, and return a dialer for it."""
+
+    def serve(listener, script):
+        with contextlib.suppress(OSError):
+            while True:
+                sock = listener.accept()[0]
+                with sock, contextlib.suppress(OSError):
+                    sock.settimeout(DEADLINE)
+                    script(sock)
+
+    def start(script, certificate=None):
+        listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        thread = threading.Thread(target=serve, args=(listener, script), daemon=True)
+        thread.start()
+        stack.callback(thread.join, DEADLINE)
+        stack.callback(listener.shutdown, socket.SHUT_RDWR)
+        cluster = {"server": f"{'https' if certificate else 'http'}://127.0.0.1:{listener.getsockname()[1]}"}
+        if certificate:
+            cluster["certificate-authority-data"] = certificate.base64()
+        config = {
+            "current-context": "test",
+            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+            "users": [{"name": "test", "user": {"token": "secret"}}],
+            "clusters": [{"name": "test", "cluster": cluster}],
+        }
+        (tmp_path / "kubeconfig").write_text(json.dumps(config))
+        return stack.enter_context(contextlib.closing(connect(str(tmp_path / "kubeconfig")))).dialer
+
+    with contextlib.ExitStack() as stack:
+        yield start
+
+
+def read_request(sock):
+    request = b""
+    while not request.endswith(b"\r\n\r\n"):
+        if not (more := sock.recv(65536)):
+            raise ConnectionResetError
+        request += more
+    return request.decode()
+
+
+def switching_protocols(request, connection="Upgrade"):
+    accept = accept_of(re.search(r"Sec-WebSocket-Key: (\S+)", request)[1])
+    return f"HTTP/1.1 101 OK\r\nConnection: {connection}\r\nSec-WebSocket-Accept: {accept}\r\n\r\n".encode()
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        b"HTTP/1.1 404 ",
+        b"HTTP/1.1 404 No\r\nServer: ",
+        b"HTTP/1.1 404 No\r\nContent-Length: 60000\r\n\r\n",
+        b"HTTP/1.1 404 No\r\nTransfer-Encoding: chunked\r\n\r\n1;",
+    ],
+    ids=["status line", "header", "body", "chunk size"],
+)
+def test_a_response_that_arrives_byte_by_byte_does_not_extend_the_timeout(dialer_for, start):
+    """Each byte arrives well within the timeout, so a timeout for each read would never expire."""
+    client_waited = threading.Event()
+
+    def drip(sock):
+        read_request(sock)
+        sock.sendall(start)
+        end = time.monotonic() + DEADLINE
+        while time.monotonic() < end:
+            sock.sendall(b"x")
+            time.sleep(0.02)
+        client_waited.set()
+
+    with pytest.raises(DialError, match="did not answer in time"):
+        dialer_for(drip).dial(KEY, 2181, 0.3)
+    assert not client_waited.is_set()
+
+
+@pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
+@pytest.mark.parametrize("connection", ["Upgrade", "Upgrade, close"])
+@pytest.mark.parametrize("size", [5, 60_000])
+def test_data_that_arrives_with_the_headers_is_kept(dialer_for, tls, connection, size):
+    certificate = Certificate.self_signed("127.0.0.1") if tls else None
+    early = random.Random(size).randbytes(size)
+
+    def accept(plain):
+        with certificate.server_context().wrap_socket(plain, server_side=True) if tls else plain as sock:
+            message = b"\x82\x7e" + (size + 1).to_bytes(2, "big") + b"\x00" + early
+            sock.sendall(switching_protocols(read_request(sock), connection) + PORT_ANNOUNCEMENTS + message)
+            sock.recv(100)
+            sock.sendall(b"\x82\x05\x00imok")
+            while sock.recv(100):
+                pass
+
+    with dialer_for(accept, certificate).dial(KEY, 2181, DEADLINE) as sock, sock.makefile("rb") as reader:
+        sock.settimeout(DEADLINE)
+        assert reader.read(size) == early
+        sock.sendall(b"ruok")
+        assert reader.read(4) == b"imok"
+
+
+def test_a_refused_connection_is_not_reused(dialer_for):
+    after_refusal = []
+
+    def refuse(sock):
+        read_request(sock)
+        sock.sendall(b"HTTP/1.1 400 No\r\nContent-Length: 2\r\n\r\nno")
+        after_refusal.append(sock.recv(100))
+
+    with pytest.raises(DialError, match="refuses WebSocket and SPDY: no"):
+        dialer_for(refuse).dial(KEY, 2181, DEADLINE)
+    assert after_refusal[:2] == [b"", b""]
+
+
+def test_a_reset_during_the_tls_handshake_is_not_a_refusal_of_the_protocol(dialer_for):
+    """A load balancer does this while the API server behind it is down."""
+    connections = []
+
+    def reset(sock):
+        connections.append(sock.recv(65536))
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+
+    with pytest.raises(DialError, match="was cut"):
+        dialer_for(reset, Certificate.self_signed("127.0.0.1")).dial(KEY, 2181, DEADLINE)
+    assert len(connections) == 1
+
+
+def test_any_malformed_response_is_a_dial_error(dialer_for):
+    rng = random.Random(28)
+    starts = [b"", b"SSH-2.0\r\n", b"HTTP/9 200\r\n", *(b"HTTP/1.1 %d X\r\n" % code for code in (100, 101, 302, 404))]
+    headers = [b"Transfer-Encoding: chunked", b"Content-Length: -1", b"Content-Length: 1, 2", b"Content-Length: 9"]
+    headers += [b"Content-Encoding: gzip", b"Connection: close", b"Location: http://[", b"\xff\x1b", b"A" * 70_000]
+    body = [b"\r\n", b"\r\n", b"1", b"f" * 20, b"-", b";", b"0", b"\x1b[2J", b'{"status":']
+
+    def garble(sock):
+        read_request(sock)
+        lines = [rng.choice(starts), *(header + b"\r\n" for header in rng.sample(headers, rng.randrange(3))), b"\r\n"]
+        sock.sendall(b"".join([*lines, *rng.choices(body, k=rng.randrange(8))]))
+
+    dialer = dialer_for(garble)
+    for _ in range(500):
+        with pytest.raises(DialError) as error:
+            dialer.dial(KEY, 2181, DEADLINE)
+        assert "in time" not in str(error.value)
+        assert str(error.value).isprintable()

@@ -1,0 +1,60 @@
+"""One answer that zktui itself fails to read: that member is unknown, and the others are asked as before."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+import pytest
+
+from tests.unit.clients.zookeeper.status.test_watcher import watching
+from zktui.core.deltas import Configured, Polled
+from zktui.core.zookeeper.types import Mode
+from zktui.util.concurrency import CONTAINED
+
+WHY = "zktui failed to read it (LookupError)"
+
+
+@pytest.fixture
+async def told() -> list[dict[str, Any]]:
+    """What the loop's exception handler heard."""
+    heard: list[dict[str, Any]] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: heard.append(context))
+    return heard
+
+
+async def test_an_answer_that_cannot_be_read_is_one_members(
+    told: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with watching() as watched:
+        real = watched.members.look
+
+        async def look(ensemble: Any, pod: Any, timeout: float = 1.5, *, detail: bool = True) -> Any:
+            if pod.name == "zk-1":
+                raise LookupError("an answer like no other")
+            return await real(ensemble, pod, timeout, detail=detail)
+
+        monkeypatch.setattr(watched.members, "look", look)
+        await watched.clock.run(3.2)
+        reports = [r for delta in watched.of(Polled) if isinstance(delta, Polled) for r in delta.reports]
+    assert {(r.mode, r.error) for r in reports if r.pod.name == "zk-1"} == {(Mode.UNKNOWN, WHY)}
+    assert len([r for r in reports if r.pod.name == "zk-1"]) >= 3, "it is asked again"
+    assert {r.mode for r in reports if r.pod.name == "zk-2"} == {Mode.LEADER}
+    assert all(context[CONTAINED] for context in told)
+    assert told
+
+
+async def test_a_configuration_that_cannot_be_read_is_said_to_be_unknown(
+    told: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with watching() as watched:
+
+        async def config(*_: object) -> Any:
+            raise LookupError("a configuration like no other")
+
+        monkeypatch.setattr(watched.members, "config", config)
+        await watched.clock.run(1.0)
+        (configured,) = watched.of(Configured)
+    assert isinstance(configured, Configured)
+    assert (configured.config, configured.why) == (None, WHY)
+    assert len(told) == 1

@@ -1,0 +1,218 @@
+"""Links to real servers: many reads at once, changes as transactions, whoever serves."""
+
+from __future__ import annotations
+
+import socket
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pytest
+
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+from tests.unit.clients.zookeeper.servers import LoopbackDialer, Scripted, ZooKeepers, make_ensemble, make_pod
+from zktui.clients.zookeeper.znode_connect import NotAnAddress, PodLinks, addresses, connect
+from zktui.core.interfaces import DialError
+from zktui.core.interfaces.znodes import (
+    Access,
+    Acl,
+    Check,
+    Create,
+    Delete,
+    Happening,
+    Link,
+    LinkLost,
+    Login,
+    Mode,
+    Value,
+    Why,
+    Write,
+    ZnodeError,
+)
+from zktui.core.zookeeper.types import Stat
+from zktui.znodes.acl import OPEN
+
+
+@pytest.fixture(scope="module")
+def place(zookeepers: ZooKeepers) -> str:
+    """Once they serve."""
+    text = ",".join(f"{host}:{port}" for host, port in zookeepers.addresses.values())
+    deadline = time.monotonic() + CLUSTER_DEADLINE
+    while True:
+        try:
+            link = connect(text, Access(writable=True))
+        except LinkLost:
+            assert time.monotonic() < deadline
+            time.sleep(0.2)
+            continue
+        link.commit([Create("/links", None, OPEN)])
+        link.close()
+        return text
+
+
+@pytest.fixture
+def link(place: str) -> Iterator[Link]:
+    link = connect(f"{place}/links", Access(Login("digest", "alice", "pass:word"), writable=True))
+    yield link
+    link.close()
+
+
+@pytest.mark.smoke
+def test_many_znodes_are_read_in_one_request(link: Link) -> None:
+    link.commit([Create("/a", None, OPEN), *(Create(f"/a/{n}", bytes([n]), OPEN) for n in range(50))])
+    values, lists = link.read(["/a", *(f"/a/{n}" for n in range(50)), "/b"], ["/a", "/b"])
+    assert isinstance(values[0], Value)
+    assert (values[0].data, values[0].stat.children) == (None, 50)
+    assert [each.data for each in values[1:51] if isinstance(each, Value)] == [bytes([n]) for n in range(50)]
+    assert isinstance(values[51], ZnodeError) and values[51].why is Why.GONE
+    assert isinstance(lists[0], list) and sorted(lists[0], key=int) == [str(n) for n in range(50)]
+    assert isinstance(lists[1], ZnodeError)
+    stats = link.stats([f"/a/{n}" for n in range(60)])
+    assert [isinstance(each, Stat) for each in stats] == [True] * 50 + [False] * 10
+    acls = link.acls(["/a", "/b"])
+    assert getattr(acls[0], "entries", None) == OPEN
+    assert isinstance(acls[1], ZnodeError)
+
+
+@pytest.mark.smoke
+def test_changes_are_made_all_or_none(link: Link) -> None:
+    link.commit([Create("/t", b"1", OPEN)])
+    with pytest.raises(ZnodeError, match="/t: it was changed in the meantime") as refused:
+        link.commit([Create("/t/new", b"", OPEN), Write("/t", b"2", 5)])
+    assert refused.value.why is Why.CHANGED
+    first, second, third = link.commit(
+        [Write("/t", b"2", 0), Check("/t", 1), Create("/t/s-", b"", OPEN, Mode.SEQUENTIAL)]
+    )
+    assert first.stat is not None and first.stat.version == 1
+    assert (second.stat, third.path) == (None, "/t/s-0000000000")
+    with pytest.raises(ZnodeError, match="it has children"):
+        link.commit([Delete("/t", 1)])
+    (own,) = link.commit([Create("/t/e", b"", OPEN, Mode.EPHEMERAL)])
+    assert own.stat is not None and own.stat.ephemeral_owner == link.session
+
+
+@pytest.mark.smoke
+def test_acls_are_those_of_who_is_logged_in(place: str, link: Link) -> None:
+    link.commit([Create("/mine", b"secret", OPEN)])
+    assert link.set_acl("/mine", [Acl(31, "auth", "")], 0).aversion == 1
+    with pytest.raises(ZnodeError, match="it was changed in the meantime"):
+        link.set_acl("/mine", OPEN, 0)
+    stranger = connect(f"{place}/links", Access())
+    assert not hasattr(stranger, "commit") and not hasattr(stranger, "set_acl")
+    (value,), _ = stranger.read(["/mine"])
+    assert isinstance(value, ZnodeError) and value.why is Why.DENIED
+    stranger.close()
+    (value,), _ = link.read(["/mine"])
+    assert isinstance(value, Value)
+
+
+@pytest.mark.smoke
+def test_a_watch_tells_of_everything_below_and_of_the_end(place: str, link: Link) -> None:
+    link.commit([Create("/w", b"", OPEN)])
+    told: list[tuple[Happening, str]] = []
+    other = connect(f"{place}/links/w", Access())
+    other.watch("/", lambda what, path: told.append((what, path)))
+    link.commit([Create("/w/a", b"", OPEN)])
+    link.commit([Write("/w/a", b"1", 0)])
+    link.commit([Delete("/w/a", 1)])
+    wanted = [(Happening.CREATED, "/a"), (Happening.CHANGED, "/a"), (Happening.DELETED, "/a")]
+    _until(lambda: told == wanted, told)
+    other.close()
+    _until(lambda: told[3:4] == [(Happening.LOST, "/")], told)
+    with pytest.raises(LinkLost):
+        other.read(["/"])
+
+
+def test_the_next_pod_is_asked_where_one_is_down(zookeepers: ZooKeepers, place: str) -> None:
+    dialer = LoopbackDialer(zookeepers.addresses)
+    dialer.refuse["zk-0"] = DialError(111, "connection refused")
+    links = PodLinks(dialer, dialer, "https://here")
+    link = links.open(make_ensemble(), [make_pod("zk-0"), make_pod("zk-1")])
+    assert (link.through, link.place, link.read_only) == ("zk-1", "default/zk at https://here", False)
+    link.close()
+    with pytest.raises(LinkLost, match=r"no member serves \(zk-0: connection refused\)"):
+        links.open(make_ensemble(), [make_pod("zk-0")])
+
+
+class Old:
+    """In front of a server, as one before 3.6: whoever sends it a multiRead loses the connection."""
+
+    def __init__(self, behind: tuple[str, int]) -> None:
+        self._behind = behind
+        self._listener = socket.create_server(("127.0.0.1", 0))
+        self.address = "{}:{}".format(*self._listener.getsockname()[:2])
+        self.refused = 0
+        threading.Thread(target=self._serve, daemon=True).start()
+
+    def _serve(self) -> None:
+        with suppress(OSError):
+            while True:
+                client = self._listener.accept()[0]
+                server = socket.create_connection(self._behind)
+                threading.Thread(target=self._pass_on, args=(client, server, True), daemon=True).start()
+                threading.Thread(target=self._pass_on, args=(server, client, False), daemon=True).start()
+
+    def _pass_on(self, one: socket.socket, other: socket.socket, asking: bool) -> None:
+        with suppress(OSError), one, other:
+            while data := one.recv(1 << 20):
+                if asking and data[8:12] == b"\0\0\0\x16":
+                    self.refused += 1
+                    break
+                other.sendall(data)
+            for each in (one, other):
+                each.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        with suppress(OSError):
+            self._listener.shutdown(socket.SHUT_RDWR)
+        self._listener.close()
+
+
+def test_a_server_that_knows_no_multi_read_is_asked_one_by_one(zookeepers: ZooKeepers, place: str) -> None:
+    old = Old(zookeepers.addresses["zk-0"])
+    link = connect(f"{old.address}/links", Access(writable=True))
+    try:
+        done = link.commit([Create("/old", None, OPEN), *(Create(f"/old/{n}", b"x", OPEN) for n in range(500))])
+        assert [one.stat is not None and one.stat.czxid > 0 for one in done] == [True] * 501
+        values, lists = link.read([f"/old/{n}" for n in range(501)], ["/old"])
+        assert [isinstance(value, Value) for value in values] == [True] * 500 + [False]
+        assert isinstance(lists[0], list) and len(lists[0]) == 500
+        assert old.refused == 1
+    finally:
+        link.close()
+        old.close()
+
+
+def test_connect_strings_are_those_of_every_client() -> None:
+    assert addresses("a:1,b,[::1]:3/x/y/") == ([("a", 1), ("b", 2181), ("[::1]", 3)], "/x/y")
+    for wrong in ("", "a:1,", "a:99999", "http://a"):
+        with pytest.raises(NotAnAddress):
+            addresses(wrong)
+
+
+def test_what_is_no_zookeeper_is_said_to_take_no_sessions() -> None:
+    server = Scripted(lambda _word, _sock: None)
+    try:
+        with pytest.raises(LinkLost, match="no member serves"):
+            connect("{}:{}".format(*server.address), Access())
+    finally:
+        server.close()
+
+
+def _until(true: object, shown: object) -> None:
+    deadline = time.monotonic() + DEADLINE
+    while not true():  # type: ignore[operator]
+        assert time.monotonic() < deadline, shown
+        time.sleep(0.01)
+
+
+def test_threads_that_share_a_link_each_get_their_own_answers(link):
+    link.commit([Create(f"/shared-{size}", b"x" * size, OPEN) for size in (1, 2, 3)])
+
+    def sizes(size):
+        return {stat.data_length for _ in range(30) for stat in link.stats([f"/shared-{size}"] * size)}
+
+    with ThreadPoolExecutor(3) as threads:
+        assert list(threads.map(sizes, (1, 2, 3))) == [{1}, {2}, {3}]

@@ -1,0 +1,57 @@
+"""A member without a quorum, whose server lets clients read all the same."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.deadline import CLUSTER_DEADLINE
+from tests.unit.clients.zookeeper.servers import ZooKeepers
+from tests.unit.znodes.editing import AgreeingUser
+from zktui.clients.zookeeper.znode_connect import connect
+from zktui.core.interfaces.znodes import Access, Create, LinkLost, Why, ZnodeError
+from zktui.demo.kubelet import zk_distribution
+from zktui.znodes.acl import OPEN
+from zktui.znodes.edit.delete import delete
+from zktui.znodes.edit.execute import WriteAccess, execute
+from zktui.znodes.errors import ChangeRefused
+
+SETTINGS = "srvr\nlocalSessionsEnabled=true"
+"""Without local sessions a server that can't write opens none, whatever `readonlymode.enabled` says."""
+
+
+class Lone(ZooKeepers):
+    """One of three: the others never come."""
+
+    def start(self, name: str) -> None:
+        if name == "zk-0":
+            super().start(name)
+
+
+def test_it_is_read_and_not_changed(
+    distribution: zk_distribution.Distribution, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("JAVA_TOOL_OPTIONS", "-Dreadonlymode.enabled=true")
+    servers = Lone(distribution, tmp_path, 3, SETTINGS)
+    hosts = ",".join(f"{host}:{port}" for host, port in servers.addresses.values())
+    deadline, link = time.monotonic() + CLUSTER_DEADLINE, None
+    try:
+        while link is None:
+            try:
+                link = connect(hosts, Access(writable=True))
+            except LinkLost:
+                assert time.monotonic() < deadline
+                time.sleep(0.2)
+        assert link.read_only
+        (value,), _ = link.read(["/zookeeper"])
+        assert not isinstance(value, ZnodeError)
+        with pytest.raises(ZnodeError) as refused:
+            link.commit([Create("/b", b"", OPEN)])
+        assert refused.value.why is Why.READ_ONLY
+        with pytest.raises(ChangeRefused, match="has no quorum and is read-only"):
+            execute(delete("/b"), link, AgreeingUser(), WriteAccess(lambda: link, tmp_path))
+        assert not link.alive
+    finally:
+        servers.stop()

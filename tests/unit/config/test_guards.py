@@ -1,0 +1,229 @@
+"""An error in config.toml that may hide a guard makes the contexts that it may cover read-only."""
+
+from __future__ import annotations
+
+import errno
+import os
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from zktui.cli import main, registry
+from zktui.config.loader import LARGEST, read_config
+from zktui.config.settings import READ_ONLY_REASON_VARIABLE, Config, Settings
+
+GUARD = '[[context]]\nname = "prod-*"\nread_only = true\n'
+PROD = '[[context]]\nname = "prod-*"\n'
+
+
+@pytest.fixture
+def path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    (tmp_path / "zktui").mkdir()
+    return tmp_path / "zktui" / "config.toml"
+
+
+def load(path: Path, content: str | bytes) -> Config:
+    path.write_bytes(content.encode() if isinstance(content, str) else content)
+    return read_config(path)
+
+
+def capture_settings(monkeypatch: pytest.MonkeyPatch, *flags: str) -> Settings:
+    """Return the settings that a znode command with --connect receives, without running it."""
+    received: list[Settings] = []
+    monkeypatch.setattr(registry.load("znode"), "run", lambda _, settings: received.append(settings) or 0)
+    assert main.main(["znode", "create", "/a", "--connect", "unused", *flags]) == 0
+    return received[0]
+
+
+def assert_refuses(config: Config, context: str, *fragments: str) -> None:
+    reason = config.read_only_reason(context)
+    assert config.care(context).read_only
+    assert config.warnings
+    assert "config.toml" in reason and reason.endswith(" to make changes.")
+    assert "--read-only" not in reason
+    for fragment in fragments:
+        assert fragment in reason
+
+
+@pytest.mark.parametrize(
+    ("text", "line"),
+    [
+        (PROD + "read-only = true", 3),
+        (PROD + "locked = true", 3),
+        (PROD + 'read_only = "yes"', 3),
+        (PROD + "read_only = 0", 3),
+        (PROD + "read_only = True", 3),
+        (PROD + "read_only: true", 3),
+        (PROD + "read_only", 3),
+        (PROD + "read_only = false\nread_only = true", 4),
+        (PROD + "confrim = true", 3),
+        (PROD + 'confirm = "always"', 3),
+        (PROD + 'banner = "crimson"', 3),
+        (PROD + 'banner = """red\nread_only = true', 3),
+        pytest.param(PROD + "read_only = " + "1" * 5000, 3, id="overlong integer"),
+        (GUARD.replace("[[context]]", "[context]"), 1),
+        (GUARD.replace("[[context]]", "[[contexts]]"), 1),
+        (GUARD.replace("[[context]]", "[[Context]]"), 1),
+        (GUARD.replace("[[context]]", "[[contxt]]"), 1),
+        (GUARD.replace("[[context]]", "[[context]"), 1),
+    ],
+)
+def test_a_broken_section_blocks_only_the_contexts_that_it_names(path: Path, text: str, line: int) -> None:
+    config = load(path, text)
+    assert_refuses(config, "prod-eu", f"config.toml line {line}: ")
+    assert config.read_only_reason("staging") == config.global_error_reason() == ""
+
+
+@pytest.mark.parametrize(
+    ("text", "line"),
+    [
+        ("[[context]]\nread_only = true", 1),
+        ("[[context]]\nname = prod\nread_only = true", 2),
+        ('[[context]]\nname = ""\nread_only = true', 2),
+        ('[[context]]\nname = ["prod"]\nread_only = true', 2),
+        ('[[context]]\nnmae = "prod"\nread_only = true', 2),
+        ('[[context]]\nname = "dev"\nnames = "prod"\nread_only = true', 3),
+        ('[[context]]\nname = "dev"\n#' + GUARD, 4),
+        ('[[context]]\nname = "dev"\n\ufeff' + GUARD, 3),
+        ("[context.prod]\nread_only = true", 1),
+        ('context = "prod"', 1),
+        ("\nread_only = true", 2),
+        ("read-only = true", 1),
+        ("confirm = true", 1),
+        ("[screen]\nread_only = true", 2),
+        ("[screen]\nread_only = yes", 2),
+        ("[screen]\n#" + GUARD, 4),
+        ("[keys]\nreadonly = true", 2),
+        ('[[workload]]\nname = "zk"\nread_only = true', 3),
+        ('[[cluster]]\nname = "prod"\nread_only = true', 3),
+        ("[defaults]\nsafety = { read_only = true }", 1),
+        ("contexts:\n  - name: prod\n", 1),
+        ("[[]]\nname = 'prod'", 1),
+        (("[screen]\n" + GUARD).replace("\n", "\r"), 1),
+    ],
+)
+def test_an_error_without_a_clear_scope_blocks_every_context(path: Path, text: str, line: int) -> None:
+    config = load(path, text)
+    assert_refuses(config, "staging", f"config.toml line {line}: ")
+    assert config.global_error_reason()
+
+
+@pytest.mark.parametrize(
+    ("content", "problem"),
+    [
+        (b"\n# f\xfcr Kunden\n" + GUARD.encode(), "line 2 is not UTF-8 text; save the file as UTF-8"),
+        (b"\xef\xbb\xbf\n\n\xfc", "line 3 is not UTF-8"),
+        (GUARD.encode("utf-16"), "line 1 is not UTF-8"),
+        (GUARD.encode("utf-16-le"), "line 1 is not UTF-8"),
+        pytest.param(b"#" * (LARGEST + 1), "larger than 64 KiB", id="too large"),
+    ],
+)
+def test_an_undecodable_file_blocks_every_context(path: Path, content: bytes, problem: str) -> None:
+    assert_refuses(load(path, content), "staging", problem)
+
+
+@pytest.mark.parametrize("kind", ["directory", "dangling link", "dangling parent", "link loop", "permissions"])
+def test_an_unreadable_file_blocks_every_command(path: Path, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+    match kind:
+        case "directory":
+            path.mkdir()
+        case "dangling link":
+            path.symlink_to("missing")
+        case "dangling parent":
+            path.parent.rmdir()
+            path.parent.symlink_to("missing")
+        case "link loop":
+            path.symlink_to(path)
+        case _:  # File modes do not stop root, so the denial is simulated.
+            for method in ("open", "stat"):
+                deny_access(monkeypatch, path, method)
+    assert_refuses(read_config(path), "staging", "cannot be read")
+    settings = capture_settings(monkeypatch)
+    assert settings.read_only and "config.toml cannot be read" in settings.read_only_reason
+
+
+def deny_access(monkeypatch: pytest.MonkeyPatch, path: Path, method: str) -> None:
+    original = getattr(Path, method)
+
+    def call(self: Path, *args: object, **kwargs: object) -> object:
+        if self == path:
+            raise PermissionError(errno.EACCES, os.strerror(errno.EACCES))
+        return original(self, *args, **kwargs)
+
+    monkeypatch.setattr(Path, method, call)
+
+
+@pytest.mark.parametrize("directory", ["{}", "{}/missing", os.devnull])
+def test_a_missing_file_blocks_nothing(path: Path, monkeypatch: pytest.MonkeyPatch, directory: str) -> None:
+    monkeypatch.setenv("XDG_CONFIG_HOME", directory.format(path.parent.parent))
+    settings = capture_settings(monkeypatch)
+    assert (settings.read_only, settings.read_only_reason) == (False, "")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        'theme = "dark"',
+        "[screen]\ntheme = dark\n# read_only = true",
+        '[keys]\nf2 = "maintain"',
+        '[[workload]]\nname = zk\ncontext = "prod"\ncontainer = "server"',
+        '[[workloads]]\nname = "zk"\ncontext = "prod"',
+    ],
+)
+def test_an_unrelated_error_only_warns(path: Path, text: str) -> None:
+    config = load(path, f"{text}\n{GUARD}")
+    assert config.warnings and not config.guard_errors
+    assert config.care("prod-eu").read_only and not config.care("staging").read_only
+
+
+@pytest.mark.parametrize(
+    ("content", "line"),
+    [
+        (GUARD, 3),
+        ("\ufeff" + GUARD.replace("\n", "\r\n"), 3),
+        ('context = [{ name = "prod-*", read_only = true }]', 1),
+    ],
+)
+def test_a_valid_section_is_named_as_the_reason(path: Path, content: str, line: int) -> None:
+    config = load(path, content)
+    assert config.warnings == ()
+    assert f'line {line} sets read_only for the contexts that match "prod-*"' in config.read_only_reason("prod-eu")
+    assert config.read_only_reason("staging") == ""
+
+
+def test_damaging_one_character_of_a_header_or_key_never_removes_the_guard(path: Path) -> None:
+    value = range(GUARD.index("prod-*"), GUARD.index("*") + 1)  # A different name is a valid section.
+    for before in ("", '[screen]\ntheme = "nord"\n', '[[context]]\nname = "dev"\n', '[[workload]]\nname = "zk"\n'):
+        for index in set(range(len(GUARD))) - set(value):
+            for replacement in ("", "x", " ", "\n", '"', "[", "=", "."):
+                text = before + GUARD[:index] + replacement + GUARD[index + 1 :]
+                assert load(path, text).care("prod-eu").read_only, text
+
+
+def test_a_reason_repeats_no_secret_and_no_escape_sequence(path: Path) -> None:
+    config = load(path, PROD + '"\\u001b[2J" = 1\npassword = "hunter2"\ntoken = hunter2')
+    reasons = "".join(error.reason for error in config.guard_errors)
+    assert len(config.guard_errors) == 3 and "hunter2" not in reasons and "\x1b" not in reasons
+
+
+@pytest.mark.parametrize(
+    ("text", "is_read_only"),
+    [('[[context]]\nname = "*"\nread_only = true', False), (PROD + "read-only = true", False), ("read_only = 1", True)],
+)
+def test_only_a_global_error_applies_without_a_context(
+    path: Path, monkeypatch: pytest.MonkeyPatch, text: str, is_read_only: bool
+) -> None:
+    path.write_text(text)
+    assert capture_settings(monkeypatch).read_only is is_read_only
+
+
+def test_the_reason_follows_the_read_only_setting(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    flagged = capture_settings(monkeypatch, "--read-only")
+    assert "--read-only" in flagged.read_only_reason
+    assert flagged.restrict("Another reason.") == flagged
+    assert replace(flagged, read_only=False).read_only_reason == ""
+    monkeypatch.setenv(READ_ONLY_REASON_VARIABLE, "The parent's reason.")
+    assert capture_settings(monkeypatch, "--read-only").read_only_reason == "The parent's reason."
+    assert not capture_settings(monkeypatch).read_only

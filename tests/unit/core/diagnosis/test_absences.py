@@ -1,0 +1,161 @@
+"""The cause of a member's absence is looked up in Events, its node and its logs."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from msgspec.structs import replace
+
+from tests.ui.fakes import FakeLogs
+from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
+from tests.unit.maintenance.sim.fakes import bench
+from zktui.core.diagnosis import absences
+from zktui.core.diagnosis.absences import Absence, CauseFinder, CauseMonitor, find_absences
+from zktui.core.interfaces import Answer, Refused
+from zktui.core.kube.objects import Node, Owner, Pod
+from zktui.core.log_buffer import LogLine
+from zktui.core.zookeeper.types import Member, MemberReport, Mode
+from zktui.maintenance.model.run import Hold, HoldKind, Options, RunStatus
+from zktui.maintenance.service import Desk
+
+ENSEMBLE = make_ensemble()
+PENDING = make_pod("zk-1", phase="Pending")
+REFUSED = 'create Pod zk-1 in StatefulSet zk failed error: pods "zk-1" is forbidden: exceeded quota'
+DAMAGED = ("ERROR Unable to load database on disk", "java.io.IOException: bad magic number 7")
+
+
+class Events:
+    def __init__(self, *events: tuple[str, int, str, str]) -> None:
+        """An event is given as the UID of its object, its second, its reason and its message."""
+        self.events = events
+        self.requests = 0
+        self.is_forbidden = self.is_hung = False
+
+    async def list(self, where, namespace: str, *, fields: str):
+        self.requests += 1
+        if self.is_hung:
+            await asyncio.Event().wait()
+        if self.is_forbidden:
+            return Refused(403, "Forbidden", "events is forbidden", 0.0)
+        documents = [
+            {"lastTimestamp": f"2026-01-01T00:00:{second:02}Z", "reason": reason, "message": message}
+            for uid, second, reason, message in self.events
+            if fields == f"involvedObject.uid={uid}"
+        ]
+        return Answer(tuple(documents), 0.0)
+
+
+async def explain(pod: Pod | None, events: Events | None = None, logs: FakeLogs | None = None, ready=True) -> str:
+    async def read_node(name: str):
+        return Answer(Node(name, name, ready=ready), 0.0)
+
+    finder = CauseFinder(logs or FakeLogs(), events or Events(), SimpleNamespace(node=read_node))
+    explained = await finder.explain(Absence(ENSEMBLE, "zk-1", pod))
+    return explained.cause if explained else ""
+
+
+@pytest.mark.parametrize(
+    ("other", "is_quoted"),
+    [
+        ((4, "SuccessfulCreate", "create Pod zk-1 in StatefulSet zk successful"), True),
+        ((6, "SuccessfulCreate", "Create Pod zk-1 in StatefulSet zk successful"), False),
+        ((6, "SuccessfulCreate", "create Pod zk-10 in StatefulSet zk successful"), True),
+        ((5, "SuccessfulCreate", "create Claim data-zk-1 Pod zk-1 in StatefulSet zk success"), True),
+        ((6, "FailedCreate", "create Pod zk-2 in StatefulSet zk failed error: other"), True),
+    ],
+)
+async def test_failed_create_is_quoted_until_that_pod_is_created(other, is_quoted: bool) -> None:
+    events = Events(("uid-zk", 5, "FailedCreate", REFUSED), ("uid-zk", *other))
+    assert await explain(None, events) == (f"FailedCreate: {REFUSED}" if is_quoted else "")
+
+
+async def test_a_failed_mount_is_quoted_only_for_this_pod_and_until_it_succeeds() -> None:
+    failed = ("FailedMount", 'secret "tls" not found')
+    summary = (PENDING.uid, 8, "FailedMount", "Unable to attach or mount volumes: timed out waiting for the condition")
+    assert await explain(PENDING, Events((PENDING.uid, 5, *failed), summary)) == ": ".join(failed)
+    assert await explain(PENDING, Events(("earlier-pod", 5, *failed))) == ""
+    assert await explain(PENDING, Events((PENDING.uid, 5, *failed), (PENDING.uid, 6, "Pulling", ""))) == ""
+
+
+async def test_scheduling_and_the_node_need_no_events() -> None:
+    unschedulable = replace(PENDING, node="", reason="Unschedulable", message="0/4 nodes are available.")
+    assert await explain(unschedulable) == "FailedScheduling: 0/4 nodes are available"
+    assert await explain(PENDING, ready=None) == "node node-1 is NotReady"
+    assert await explain(replace(make_pod("zk-1"), deleting_since=1.0), ready=False) == "node node-1 is NotReady"
+
+
+async def test_a_cause_is_one_short_printable_line() -> None:
+    cause = await explain(PENDING, Events((PENDING.uid, 5, "FailedMount", "a\n\x1b[2J" + "b" * 5000)))
+    assert cause.isprintable() and len(cause) == absences.MAX_LENGTH
+
+
+@pytest.mark.parametrize(
+    ("current", "started", "is_quoted"),
+    [("Starting quorum peer", 1.0, True), ("", None, True), ("LOOKING", 1.0, False)],
+)
+async def test_the_previous_log_counts_until_the_server_has_started(current: str, started, is_quoted: bool) -> None:
+    pod, logs = replace(make_pod("zk-1", started=started), restarts=2), FakeLogs()
+    logs.write(pod.key, current)
+    logs.end(pod.key, "over")
+    logs.past[pod.uid] = [LogLine(pod.name, pod.uid, "1", line) for line in DAMAGED]
+    quoted = "Unable to load database on disk: java.io.IOException: bad magic number 7"
+    assert await explain(pod, logs=logs) == (quoted if is_quoted else "")
+    assert all(past.previous for _, past in logs.read_as)
+
+
+async def test_forbidden_events_are_requested_once_and_hung_ones_time_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    events, missing = Events(), Absence(ENSEMBLE, "zk-1")
+    events.is_forbidden = True
+    finder = CauseFinder(FakeLogs(), events)
+    assert [await finder.explain(missing), await finder.explain(missing), events.requests] == [None, None, 1]
+    monkeypatch.setattr(absences, "TIMEOUT", 0.01)
+    events.is_hung = True
+    assert await explain(None, events) == ""
+
+
+def test_members_that_are_down_and_missing_pods_are_absent() -> None:
+    ensemble = replace(ENSEMBLE, statefulset=replace(ENSEMBLE.statefulset, replicas=3, first_ordinal=1))
+    modes = {"zk-1": Mode.LEADER, "zk-2": Mode.LOOKING}
+    members = [Member(pod := make_pod(name), MemberReport(pod.key, 0.0, mode)) for name, mode in modes.items()]
+    assert [(a.name, a.pod is None) for a in find_absences(ensemble, members, None)] == [
+        ("zk-2", False),
+        ("zk-3", True),
+    ]
+    deployment = replace(ensemble, maker=Owner("Deployment", "zk", "uid-zk"))
+    assert [absence.name for absence in find_absences(deployment, members, None)] == ["zk-2", "deployment/zk"]
+
+
+async def test_the_monitor_is_rate_limited_and_drops_a_cause_that_is_over() -> None:
+    clock, events = SimpleNamespace(now=lambda: now), Events(("uid-zk", 5, "FailedCreate", REFUSED))
+    monitor, missing = CauseMonitor(CauseFinder(FakeLogs(), events), clock), [Absence(ENSEMBLE, "zk-1")]
+    for tenth in range(200):
+        now = tenth / 10
+        causes = monitor.update(missing)
+        await asyncio.sleep(0)
+    assert len(causes) == 1 and events.requests == 4
+    assert monitor.update([Absence(ENSEMBLE, "zk-1", PENDING)]) == ()
+    await monitor.close()
+
+
+@pytest.mark.parametrize("is_hung", [False, True])
+async def test_a_run_quotes_why_the_pod_is_not_recreated(tmp_path: Path, is_hung: bool) -> None:
+    table, events = bench(tmp_path, ordered=False), Events(("sts-zk", 5, "FailedCreate", REFUSED))
+    events.is_hung = is_hung
+    table.world.control = lambda: None
+    ports = (table.cluster, table.members, table.clock, table.view)
+    desk = Desk(*ports, state_folder=tmp_path, holder="ann", read_only=False, logs=FakeLogs(), objects=events)
+    options = Options(ignore_daemonsets=True, timeout=30.0, hold=Hold(HoldKind.SECONDS, 0.0))
+    before = asyncio.all_tasks()
+    engine = desk.begin(await table.finish(desk.review(["node-2"], options)))
+    if not is_hung:
+        await table.clock.until(lambda: "FailedCreate" in engine.run.message)
+        assert engine.run.status is RunStatus.RUNNING
+    run = await table.finish(desk.task)
+    assert run.status is RunStatus.FAILED and "--timeout" in run.message
+    assert run.message.count(REFUSED) == (0 if is_hung else 1)
+    notes = [event.text for event in engine.journal.events if event.kind == "note" and REFUSED in event.text]
+    assert notes == ([] if is_hung else [f"zk-1 cannot be recreated: FailedCreate: {REFUSED}"])
+    assert events.requests and not [task for task in asyncio.all_tasks() - before if "_look_up" in repr(task)]

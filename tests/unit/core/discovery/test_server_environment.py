@@ -1,0 +1,70 @@
+"""ZOO_SERVERS marks a server, and a flag's value may follow after a space."""
+
+from __future__ import annotations
+
+import pytest
+
+from zktui.core.discovery.client_ports import listening, listening_in
+from zktui.core.discovery.detect import server_in
+from zktui.core.kube.objects import Container
+from zktui.core.zookeeper.timing import declared
+
+OFFICIAL = "server.1=zk-0.zk:2888:3888;2181 server.2=zk-1.zk:2888:3888;2181"
+CLIENTS = "zk-0.zk:2181,zk-1.zk:2181"
+
+
+@pytest.mark.parametrize(
+    ("image", "env", "is_server"),
+    [
+        ("acme/coordination:4", {"ZOO_SERVERS": OFFICIAL}, True),
+        ("acme/coordination:4", {"ZOO_SERVERS": "zk-0.zk:2888:3888::1 zk-1.zk:2888:3888::2"}, True),
+        ("acme/coordination:4", {"ZOO_SERVERS": "server.1=[fd00::1]:2888:3888"}, True),
+        ("acme/kafka:3", {"ZOO_SERVERS": "$(PEERS)", "ZOO_MY_ID": "1"}, True),
+        ("acme/billing:4", {"ZOO_SERVERS": CLIENTS}, False),
+        ("acme/billing:4", {"ZOO_SERVERS": "[fd00::1:2]:2181"}, False),
+        ("acme/billing:4", {"ZOO_SERVERS": "10.0.0.1:2181,10.0.0.2:2181/chroot"}, False),
+        ("acme/kafka:3", {"ZOO_SERVERS": OFFICIAL}, False),
+        ("acme/zookeeper-exporter", {"ZOO_SERVERS": OFFICIAL, "ZOO_MY_ID": "1"}, False),
+    ],
+)
+def test_zoo_servers(image: str, env: dict[str, str], is_server: bool) -> None:
+    server = server_in([Container("main", image, env=tuple(env.items()))], {})
+    assert (server is not None) is is_server
+    assert server is None or "variable ZOO_SERVERS" in server.evidence
+
+
+def test_a_list_without_quorum_ports_needs_a_second_sign() -> None:
+    env = (("ZOO_SERVERS", "zk-0,zk-1,zk-2"),)
+    assert server_in([Container("main", "acme/coordination", ports=(("client", 2181),), env=env)], {}) is not None
+
+
+def test_a_client_that_is_labelled_like_its_servers_is_no_server() -> None:
+    container = Container("main", "acme/billing", env=(("ZOO_SERVERS", CLIENTS),))
+    assert server_in([container], {"app": "zookeeper"}) is None
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        ("start-zookeeper", "--client_port", "12181", "--tick_time", "500"),
+        ("sh", "-c", "start-zookeeper --client_port 12181 --tick_time 500"),
+        ("sh", "-c", 'start-zookeeper --client_port \\\n  "12181" --tick_time "500"'),
+    ],
+)
+def test_a_flag_with_a_space(command: tuple[str, ...]) -> None:
+    assert listening(Container("zk", command=command)).client == 12181
+    assert declared(command, ()).tick_time == 500
+
+
+@pytest.mark.parametrize(
+    ("line", "address"),
+    [
+        ("clientPortAddress=10.1.2.3", "10.1.2.3"),
+        ("secureClientPortAddress = zk-0.zk", "zk-0.zk"),
+        ("clientPortAddress=0.0.0.0", ""),
+        ("clientPortAddress=127.0.0.1", ""),
+        ("# clientPortAddress=10.1.2.3", ""),
+    ],
+)
+def test_an_address_that_excludes_localhost(line: str, address: str) -> None:
+    assert listening_in(f"clientPort=2181\n{line}\n").address == address

@@ -1,0 +1,74 @@
+"""Ticks as charts, images and servers tell them."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from zktui.core.zookeeper.timing import UNTOLD, Timing, declared, slowest, timing_in
+
+WHOLE = Timing(3000, 20, 10)
+ADMIN = '{\n  "client_port" : 2181,\n  "tick_time" : 3000,\n  "min_session_timeout" : 6000,\n  "error" : null\n}'
+
+
+@pytest.mark.parametrize(
+    ("image", "env"),
+    [
+        ("official, bitnami", {"ZOO_TICK_TIME": "3000", "ZOO_INIT_LIMIT": "20", "ZOO_SYNC_LIMIT": "10"}),
+        (
+            "confluent",
+            {"ZOOKEEPER_TICK_TIME": "3000", "ZOOKEEPER_INIT_LIMIT": "20", "ZOOKEEPER_SYNC_LIMIT": "10"},
+        ),
+        ("strimzi", {"ZOOKEEPER_CONFIGURATION": "initLimit=20\nsyncLimit=10\ntickTime=3000\n"}),
+        ("pulsar", {"PULSAR_PREFIX_tickTime": "3000", "initLimit": "20", "PULSAR_PREFIX_syncLimit": "10"}),
+        ("official, further lines", {"ZOO_CFG_EXTRA": "tickTime=3000 initLimit=20 syncLimit=10", "ZOO_TICK_TIME": "1"}),
+    ],
+)
+def test_variables_of_the_charts(image: str, env: dict[str, str]) -> None:
+    assert declared((), env.items()) == WHOLE, image
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "exec start-zookeeper --servers=3 --tick_time=3000 --init_limit=20 --sync_limit=10 --max_session_timeout=40000",
+        "{ echo 'tickTime=3000'; echo 'initLimit=20'\necho \"syncLimit=10\"; } > /conf/zoo.cfg",
+    ],
+)
+def test_commands(command: str) -> None:
+    assert declared(("sh", "-c", command), [("ZOO_TICK_TIME", "1000")]) == WHOLE
+
+
+def test_what_is_no_setting() -> None:
+    env = {"KAFKA_ZOOKEEPER_SESSION_TIMEOUT": "6000", "ZOO_TICK_TIME": "$(TICK)", "ZOO_SYNC_LIMIT": "0"}
+    assert declared(("sh", "-c", "echo tickTime=${TICK_TIME}"), env.items()) == UNTOLD
+    assert timing_in("# tickTime=9\nmaxSessionTimeout=40000\nminSessionTimeout=-1\nsyncLimit=\ninitLimit=10") == Timing(
+        init_limit=10
+    )
+
+
+def test_adminservers_configuration() -> None:
+    assert timing_in(ADMIN) == Timing(3000, min_session_timeout=6000)
+
+
+def test_a_file_without_ticktime_has_zookeepers_default() -> None:
+    assert timing_in("initLimit=5\nsyncLimit=2\n").whole().dwell == 6.0
+
+
+def test_the_slowest_counts_and_silence_does_not() -> None:
+    assert slowest([Timing(2000, 10, 5), Timing(3000, 5, 4), UNTOLD]) == Timing(3000, 5, 4)
+    assert slowest([UNTOLD, Timing(1000)]) == Timing(1000)
+    assert slowest([UNTOLD]) is None
+
+
+def test_any_order_and_spelling() -> None:
+    rng = random.Random(16)
+    for _ in range(200):
+        values = {key: rng.randint(1, 99_999) for key in ("tickTime", "initLimit", "syncLimit", "minSessionTimeout")}
+        lines = [f"{' ' * rng.randint(0, 2)}{k}{rng.choice(('=', ' = ', '= '))}{v}" for k, v in values.items()]
+        lines += rng.sample(
+            ["dataDir=/data", "clientPort=2181", "#syncLimit=1", "server.1=a:2888:3888"], rng.randint(0, 4)
+        )
+        rng.shuffle(lines)
+        assert timing_in(rng.choice(("\n", "\r\n")).join(lines)) == Timing(*values.values())

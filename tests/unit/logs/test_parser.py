@@ -1,0 +1,180 @@
+from __future__ import annotations
+
+import random
+import time
+
+import pytest
+
+from zktui.core.zookeeper import own_sessions
+from zktui.logs.filter import is_poll
+from zktui.logs.parser import Event, Level, begins, gravity, read
+
+
+@pytest.mark.parametrize(
+    ("text", "event"),
+    [
+        (
+            "2026-09-21 14:13:20,123 [myid:1] - INFO  [main:o.a.z.s.q.QuorumPeerConfig@177] - Reading configuration",
+            Event(Level.INFO, "Reading configuration", "main:o.a.z.s.q.QuorumPeerConfig@177"),
+        ),
+        (
+            # A thread's name holds brackets, and the message may look like the end of a source.
+            "2026-09-21 14:13:20,123 [myid:2] - WARN  [Peer[myid=2](plain=[::]:2181):o.a.z.s.q.Learner@5] - a] - b",
+            Event(Level.WARN, "a] - b", "Peer[myid=2](plain=[::]:2181):o.a.z.s.q.Learner@5"),
+        ),
+        (
+            "2026-09-21 14:13:20,123 [myid:] - ERROR [main:Main@1] - ",
+            Event(Level.ERROR, "", "main:Main@1"),
+        ),
+        (
+            # Confluent: [%d] %p %m (%c)%n
+            "[2026-09-21 14:13:20,123] WARN Cannot open channel to 2 at election address zk-1:3888 "
+            "(org.apache.zookeeper.server.quorum.QuorumCnxManager)",
+            Event(
+                Level.WARN,
+                "Cannot open channel to 2 at election address zk-1:3888",
+                "org.apache.zookeeper.server.quorum.QuorumCnxManager",
+            ),
+        ),
+        (
+            # Strimzi: %d{ISO8601} %p %m (%c) [%t]%n
+            "2026-09-21 14:13:20,123 INFO Peer state changed: leading (org.apache.zookeeper.server.quorum.QuorumPeer) "
+            "[QuorumPeer[myid=1](plain=127.0.0.1:12181)(secure=disabled)]",
+            Event(
+                Level.INFO,
+                "Peer state changed: leading",
+                "QuorumPeer[myid=1](plain=127.0.0.1:12181)(secure=disabled):"
+                "org.apache.zookeeper.server.quorum.QuorumPeer",
+            ),
+        ),
+        (
+            # Bitnami's scripts, with their colours.
+            "\x1b[38;5;6mzookeeper \x1b[38;5;5m14:13:20.12 \x1b[0m\x1b[38;5;3mWARN \x1b[0m ==> Anyone may log in",
+            Event(Level.WARN, "Anyone may log in", "zookeeper"),
+        ),
+        (
+            # log4j 1 with its class in front: %d{ISO8601} %-5p [%t] %c{2}: %m%n
+            "2026-09-21 14:13:20,123 ERROR [main] quorum.QuorumPeer: Unexpected exception",
+            Event(Level.ERROR, "Unexpected exception", "main:quorum.QuorumPeer"),
+        ),
+        (
+            # logback without a configuration
+            "14:13:20.123 [main] DEBUG org.apache.zookeeper.ZooKeeper -- Client environment",
+            Event(Level.DEBUG, "Client environment", "main:org.apache.zookeeper.ZooKeeper"),
+        ),
+        (
+            "2026-09-21 14:13:20,123 INFO Snapshotting (took 12 ms)",
+            Event(Level.INFO, "Snapshotting (took 12 ms)"),
+        ),
+        (
+            '{"@timestamp":"2026-09-21T14:13:20Z","message":"fsync took 1210ms","logger_name":"o.a.z.FileTxnLog",'
+            '"thread_name":"SyncThread:1","level":"WARN","level_value":30000}',
+            Event(Level.WARN, "fsync took 1210ms", "SyncThread:1:o.a.z.FileTxnLog"),
+        ),
+        (
+            '{"message":"gone","log":{"level":"error","logger":"Learner"},'
+            '"error":{"stack_trace":"java.io.EOFException\\n\\tat x"}}',
+            Event(Level.ERROR, "gone: java.io.EOFException", "Learner"),
+        ),
+        ('{"data":{"Severity":"critical"},"msg":"bad"}', Event(Level.FATAL, "bad", "json")),
+        ('{"neither": 1}', Event(Level.NONE, '{"neither": 1}')),
+        ('{"message": "cut of', Event(Level.NONE, '{"message": "cut of')),
+        ("{" * 20_000, Event(Level.NONE, "{" * 20_000)),
+        ('{"a":' * 20_000, Event(Level.NONE, '{"a":' * 20_000)),
+        ("\tat org.apache.zookeeper.Foo(Foo.java:1)", Event(Level.NONE, "\tat org.apache.zookeeper.Foo(Foo.java:1)")),
+        ("[14:13:20] WARNING: deprecated", Event(Level.WARN, "[14:13:20] WARNING: deprecated")),
+        ("x" * 80 + " ERROR", Event(Level.NONE, "x" * 80 + " ERROR")),
+        ("INFORMATION is not a level", Event(Level.NONE, "INFORMATION is not a level")),
+        ("", Event(Level.NONE, "")),
+    ],
+)
+def test_a_line_is_read_for_what_it_says(text: str, event: Event) -> None:
+    assert read(text) == event
+
+
+OURS, THEIRS = 0x20000A1B2C0001, 0x300000000010002
+
+
+@pytest.mark.parametrize(
+    ("message", "poll"),
+    [
+        ("Processing srvr command from /127.0.0.1:51788", True),
+        # ZooKeeper 3.4: three lines for each question.
+        ("Accepted socket connection from /127.0.0.1:51788", True),
+        ("Closed socket connection for client /127.0.0.1:51788 (no session established for client)", True),
+        (
+            "Unable to read additional data from client, it probably closed the socket: "
+            "address = /127.0.0.1:51788, session = 0x0",
+            True,
+        ),
+        (f"Committing global session {OURS:#x}", True),
+        (f"Established session {OURS:#x} with negotiated timeout 15000 for client /127.0.0.1:5", True),
+        (f"Closed socket connection for client /127.0.0.1:5 which had sessionid {OURS:#x}", True),
+        (f"Processed session termination for sessionid: {OURS:#x}", True),
+        (f"Committing global session {THEIRS:#x}", False),
+        (f"Closed socket connection for client /10.0.0.7:5 which had sessionid {THEIRS:#x}", False),
+        ("Exception causing close of session 0x0: ZooKeeperServer not running", False),
+        (f"Notification: n.zxid:{OURS:#x}, no session", False),
+        ("Processing stopped", False),
+    ],
+)
+def test_what_questions_and_our_own_sessions_leave_in_a_log(message: str, poll: bool) -> None:
+    own_sessions.opened(OURS)
+    line = f"2026-09-21 14:13:20,123 [myid:1] - INFO  [NIOWorkerThread-1:o.a.z.s.NIOServerCnxn@532] - {message}"
+    assert is_poll(line) is poll
+
+
+@pytest.mark.parametrize(
+    ("text", "level"),
+    [
+        ("java.lang.OutOfMemoryError: Java heap space", Level.ERROR),
+        ("Terminating due to java.lang.OutOfMemoryError: Java heap space", Level.ERROR),
+        ('Exception in thread "main" java.lang.NoClassDefFoundError: x', Level.ERROR),
+        ("# A fatal error has been detected by the Java Runtime Environment:", Level.ERROR),
+        ("2026-09-21 14:13:20,123 INFO No Exception here", Level.INFO),
+        ("Using config: /conf/zoo.cfg", Level.NONE),
+    ],
+)
+def test_what_is_written_past_the_logger_still_counts_as_an_error(text: str, level: Level) -> None:
+    assert gravity(text) is level
+
+
+FORMS = {
+    "log4j": "2026-09-21 14:13:20,{n:03d} [myid:1] - {level:<5} [main:Main@{n}] - {words}",
+    "confluent": "[2026-09-21 14:13:20,{n:03d}] {level} {words} (org.apache.zookeeper.Main)",
+    "strimzi": "2026-09-21 14:13:20,{n:03d} {level} {words} (org.apache.zookeeper.Main) [main]",
+    "bitnami": "zookeeper 14:13:20.{n:02d} {level:<5} ==> {words}",
+    "json": '{{"n":{n},"x":{{"level":"{level}"}},"message":"{words}"}}',
+}
+WORDS = ("fsync", "took", "[x]", "(y)", "a.b", "-", "INFO", "ERROR", "==>", "0x1f", "终わり", "é", "at", "{", "]")
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_every_form_gives_back_the_level_and_the_words_that_were_written(form: str) -> None:
+    chance = random.Random(form)
+    for n in range(100):
+        level = chance.choice([*Level][1:])
+        words = " ".join(chance.choices(WORDS, k=chance.randrange(1, 9)))
+        text = FORMS[form].format(n=n, level=level, words=words)
+        event = read(text)
+        assert (event.level, event.message) == (level, words), text
+        assert begins(text)
+
+
+PIECES = (
+    *("2026-09-21 14:13:20,123 ", "[", "] ", " ", "INFO", " - ", "(", ")", ") [", "a.", "\x1b[", "m", "==>", "{", '"'),
+    *("Unable to read additional data from client, ", "ession 0x", "Exception", "\t", "Processing ", " command from /"),
+)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_no_line_keeps_the_program_busy(seed: int) -> None:
+    """A megabyte of whatever makes expressions go back: time that grew with its square would be minutes."""
+    chance = random.Random(seed)
+    for _ in range(8):
+        start = "".join(chance.choices(PIECES, k=chance.randrange(4)))
+        unit = "".join(chance.choices(PIECES, k=chance.randrange(1, 4)))
+        text = start + unit * (1_000_000 // len(unit))
+        began = time.thread_time()
+        read(text), begins(text), gravity(text), is_poll(text)
+        assert time.thread_time() - began < 2, (start, unit)

@@ -1,0 +1,153 @@
+"""What the journals of this machine tell of runs whose leases can't: they may be of any cluster."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.unit.maintenance.resume.test_from_leases import killed, table_of
+from tests.unit.maintenance.sim.cluster import NAMESPACE
+from tests.unit.maintenance.sim.fakes import Bench
+from zktui.core.command_hints import Reach, lead_to
+from zktui.core.interfaces import Place, Refused, Reply
+from zktui.core.kube.objects import Lease, Node
+from zktui.maintenance.model.run import Event
+from zktui.maintenance.report.model import report
+from zktui.maintenance.resume.from_journals import remembered
+from zktui.maintenance.resume.from_leases import Lookout, Sight
+from zktui.maintenance.state.journal import FileJournal, journals, path_for, read
+from zktui.maintenance.state.journal_header import place_of, to_json
+
+PROD = Place("prod", "c1", "https://prod.example:6443", "ann", NAMESPACE, "/home/ann/.kube/prod")
+STAGING = Place("staging", "c2", "https://staging.example:6443", "ann", NAMESPACE, "/home/ann/.kube/staging")
+STORED = Path(__file__).parents[1] / "stored"
+"""Journals as zktui 0.1 has written them, which name no cluster."""
+
+
+async def cut_off(folder: Path, place: Place | None = PROD) -> Bench:
+    """A run in `place` that was killed while it drained, with its journal below `folder`."""
+    table = table_of(folder / "written")
+    engine = await killed(table)
+    journal = FileJournal(path_for(folder, engine.run.id), place)
+    for event in read(path_for(folder / "written", engine.run.id)):
+        journal.append(event)
+    journal.close()
+    return table
+
+
+def another_cluster(folder: Path) -> Bench:
+    table = table_of(folder)
+    for node in table.world.nodes.values():
+        node.uid = f"another-{node.uid}"
+    return table
+
+
+async def seen(table: Bench, folder: Path, place: Place | None = PROD) -> Sight:
+    lookout = Lookout(table.cluster, table.clock, folder, "ann@laptop/2", place)
+    return await table.finish(lookout.sight({NAMESPACE}))
+
+
+async def test_a_lease_that_may_not_be_read_is_no_sign_of_an_end(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    table = await cut_off(tmp_path)
+
+    async def refused(namespace: str, name: str) -> Reply[Lease]:
+        return Refused(403, "Forbidden", 'cannot get resource "leases"', table.clock.now())
+
+    monkeypatch.setattr(table.cluster, "lease", refused)
+    sight = await seen(table, tmp_path)
+    assert sight.found == ()
+    (unread,) = sight.unread
+    assert (unread.denied, unread.what) == (True, "the lease default/zktui-maintenance")
+    assert "cannot get" in str(unread)
+    (run,) = sight.remembered
+    assert run.here and run.cordoned == ("node-2",)
+    nowhere = await seen(table, tmp_path / "empty")
+    assert nowhere.remembered == () and nowhere.unread, "without a journal it is not known, and that is said"
+
+
+async def test_nodes_that_may_not_be_read_are_not_none(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    table = await cut_off(tmp_path)
+
+    async def refused() -> Reply[tuple[Node, ...]]:
+        return Refused(403, "Forbidden", "nodes is forbidden", table.clock.now())
+
+    monkeypatch.setattr(table.cluster, "nodes", refused)
+    sight = await seen(table, tmp_path)
+    assert sight.nodes is None and [each.what for each in sight.unread] == ["nodes"]
+    assert len(sight.found) == 1
+
+
+async def test_a_run_of_another_context_is_named_with_the_way_there(tmp_path: Path) -> None:
+    await cut_off(tmp_path)
+    sight = await seen(another_cluster(tmp_path / "other"), tmp_path, STAGING)
+    assert (sight.found, sight.unread) == ((), ())
+    (run,) = sight.remembered
+    assert (run.here, run.under_way, run.place and run.place.server) == (False, False, PROD.server)
+    assert run.reach.zktui("where", namespace=run.namespace) == (
+        "zktui --kubeconfig /home/ann/.kube/prod --context prod -n default where"
+    )
+
+
+async def test_a_rehearsal_cluster_ends_with_its_program(tmp_path: Path) -> None:
+    demo = Place("zktui-demo", "c", "https://127.0.0.1:1", "ann", NAMESPACE, demo=True)
+    await cut_off(tmp_path, demo)
+    sight = await seen(another_cluster(tmp_path / "other"), tmp_path, STAGING)
+    assert sight.remembered == ()
+
+
+async def test_what_was_seen_to_be_over_is_not_brought_up_again(tmp_path: Path) -> None:
+    """It was gone on with on another machine: the journal here never hears of its end."""
+    table = await cut_off(tmp_path)
+    other = another_cluster(tmp_path / "other")
+    assert len((await seen(other, tmp_path, STAGING)).remembered) == 1
+    assert len((await seen(table, tmp_path)).found) == 1, "its lease tells of it, and it is not over"
+    assert len((await seen(other, tmp_path, STAGING)).remembered) == 1
+    for node in table.world.nodes.values():
+        node.unschedulable = False
+    table.world.leases.clear()
+    for node in table.world.nodes.values():
+        node.uid = f"replaced-{node.uid}"
+    sight = await seen(table, tmp_path)
+    assert (sight.found, sight.remembered) == ((), ())
+    assert (await seen(other, tmp_path, STAGING)).remembered == ()
+
+
+@pytest.mark.parametrize("server", ["https://prod.example:6443", "https://ann:secret@prod.example:6443?token=secret"])
+async def test_a_journal_names_its_cluster_and_no_secret(tmp_path: Path, server: str) -> None:
+    place = Place("prod", "c1", server, "ann", "zoo", "/home/ann/.kube/prod")
+    assert to_json(place) == {
+        "context": "prod",
+        "server": "https://prod.example:6443",
+        "namespace": "zoo",
+        "kubeconfig": "/home/ann/.kube/prod",
+    }
+    await cut_off(tmp_path, place)
+    (path,) = journals(tmp_path)
+    found = place_of(read(path))
+    assert found is not None and (found.context, found.namespace) == ("prod", "zoo")
+    assert b"secret" not in path.read_bytes()
+
+
+def test_every_journal_that_is_begun_names_the_cluster_at_hand(tmp_path: Path) -> None:
+    with lead_to(Reach("prod"), PROD):
+        journal = FileJournal(tmp_path / "act.jsonl")
+    journal.append(Event(0, 1.0, "taint", "take node-1 out of service"))
+    journal.append(Event(0, 2.0, "reply", "done"))
+    first, second = read(journal.path)
+    found = place_of([first])
+    assert found is not None and found.context == "prod" and place_of([second]) is None
+
+
+async def test_journals_of_0_1_open_and_name_no_cluster(tmp_path: Path) -> None:
+    shutil.copytree(STORED, tmp_path / "runs")
+    assert [report(read(path)).status for path in journals(tmp_path)] == ["done", "unattended"]
+    (run,) = remembered(tmp_path)
+    assert (run.run_id, run.place, run.cordoned) == ("20261217-213859-b5c0", None, ("node-2",))
+    (still,) = (await seen(another_cluster(tmp_path / "other"), tmp_path, STAGING)).remembered
+    assert still.reach.zktui("where").startswith("zktui --context CONTEXT")
+    still.over.touch()
+    assert remembered(tmp_path) == ()

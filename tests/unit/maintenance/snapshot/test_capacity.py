@@ -1,0 +1,105 @@
+"""Which pods are read to tell where a member can land: few where there is room, all before a review finds none."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import cast
+
+import pytest
+from msgspec.structs import replace
+
+from tests.unit.maintenance.snapshot.test_placement import DRIVER, SELECTOR, ZONE, node, pod
+from zktui.core.interfaces import Answer, Cluster, Refused, Reply
+from zktui.core.kube.labels import Selector
+from zktui.core.kube.objects import AffinityTerm, AttachLimits, Claim, Pod, PodSpec, Volume
+from zktui.maintenance.snapshot.capacity import AT_ONCE, BATCHES, Rooms, look_for_room
+from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
+from zktui.maintenance.snapshot.placement import landing
+from zktui.maintenance.snapshot.scheduling_state import terrain_of
+
+NODES = 200
+ME = pod("zk-0", "a", PodSpec(cpu=600))
+
+
+@dataclass
+class Counting:
+    """Two hundred nodes that are full but for some, and what was asked."""
+
+    free: frozenset[int]
+    denied: bool = False
+    asked: Counter[str] = field(default_factory=Counter[str])
+
+    def _on(self, number: int) -> tuple[Pod, ...]:
+        return () if number in self.free else (pod(f"w{number}", f"n{number}", PodSpec(cpu=500)),)
+
+    async def pods_on(self, name: str) -> Reply[tuple[Pod, ...]]:
+        self.asked["node"] += 1
+        return Answer(self._on(int(name[1:])), 0.0)
+
+    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
+        self.asked[f"pods {namespace or 'everywhere'} {selector}".strip()] += 1
+        if self.denied:
+            return Refused(403, "Forbidden", "not allowed", 0.0)
+        return Answer(tuple(p for n in range(NODES) for p in self._on(n)), 0.0)
+
+    async def attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
+        self.asked["limits"] += 1
+        return Answer((), 0.0)
+
+
+def look(cluster: Counting, me: Pod = ME, *, hopeful: tuple[str, ...] = (), everywhere: bool = False) -> Facts:
+    facts = Facts(
+        0,
+        0,
+        nodes=Reading(0, (node("a"), *(node(f"n{n}") for n in range(NODES))), ""),
+        on_node={"a": Reading(0, (me,), "")},
+        claims={"default": Reading(0, (Claim("default", "data-zk-0", "c", volume="pv-0"),), "")},
+        volumes=Reading(0, (Volume("pv-0", "v", driver=DRIVER),), ""),
+        labelled={("default", SELECTOR): Reading(0, (me,), "")},
+    )
+    rooms = Rooms(cast("Cluster", cluster), {"a": (me,)}, {}, hopeful, everywhere=everywhere)
+    return asyncio.run(look_for_room(rooms, facts))
+
+
+def lands(facts: Facts, me: Pod = ME) -> tuple[str, ...]:
+    return landing(me, terrain_of(facts, drained="a")).nodes
+
+
+@pytest.mark.parametrize("everywhere", [False, True])
+def test_where_there_is_room_few_nodes_are_looked_at(everywhere: bool) -> None:
+    cluster = Counting(frozenset({3}))
+    assert lands(look(cluster, everywhere=everywhere)) == ("n3",)
+    assert cluster.asked == {"node": AT_ONCE}
+
+
+def test_a_review_finds_the_one_free_node_by_one_list() -> None:
+    cluster = Counting(frozenset({NODES - 1}))
+    assert lands(look(cluster, everywhere=True)) == (f"n{NODES - 1}",)
+    assert cluster.asked == {"node": AT_ONCE, "pods everywhere": 1}
+
+
+def test_a_review_says_what_it_may_not_read() -> None:
+    found = landing(ME, terrain_of(look(Counting(frozenset(), denied=True), everywhere=True), drained="a"))
+    assert found.waits and "not allowed" in dict(found.why)[f"n{NODES - 1}"]
+
+
+def test_a_gate_looks_where_the_plan_found_room_and_does_not_look_for_ever() -> None:
+    cluster = Counting(frozenset({NODES - 1}))
+    assert lands(look(cluster, hopeful=(f"n{NODES - 1}",))) == (f"n{NODES - 1}",)
+    assert cluster.asked == {"node": AT_ONCE}
+    cluster = Counting(frozenset({NODES - 1}))
+    assert lands(look(cluster)) == ()
+    assert cluster.asked == {"node": AT_ONCE * BATCHES}
+
+
+def test_what_only_some_rules_need_is_asked_for_them_alone() -> None:
+    other = Selector.of_labels({"app": "web"})
+    by_zone = replace(ME, spec=PodSpec(anti_affinity=(AffinityTerm(ZONE, SELECTOR), AffinityTerm(ZONE, other))))
+    cluster = Counting(frozenset(range(NODES)))
+    look(cluster, by_zone)
+    assert cluster.asked == {"node": AT_ONCE, "pods default app=web": 1}, "the ensemble's own pods are known"
+    cluster = Counting(frozenset(range(NODES)))
+    look(cluster, replace(ME, spec=PodSpec(claims=("data-zk-0",))))
+    assert cluster.asked == {"node": AT_ONCE, "limits": 1}

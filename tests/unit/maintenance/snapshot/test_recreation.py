@@ -1,0 +1,89 @@
+"""Members whose pods no StatefulSet makes: whose successor a pod is, and what the gate "return" and budgets say."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from tests.unit.core.builders import budget, pod
+from tests.unit.core.discovery.test_membership import ZOOS, crews, deployed, told
+from tests.unit.core.discovery.test_membership import pod as made
+from zktui.core.discovery.membership import join
+from zktui.core.discovery.owner_groups import crews_in
+from zktui.core.kube.objects import Owner, Pod
+from zktui.core.kube.pdb import Allowance, judge_eviction
+from zktui.maintenance.gates.remediations import limit_in_words
+from zktui.maintenance.model.run import Standing
+from zktui.maintenance.snapshot.recreation import learned, line_of, made_again, remaking_findings, successors, updating
+
+PODSET = Owner("StrimziPodSet", "zk", "ps", "core.strimzi.io/v1beta2")
+
+
+def again(old: Pod, name: str) -> Pod:
+    return replace(old, name=name, uid=f"uid-{name}-again")
+
+
+def test_a_numbered_set_makes_the_next_pod_under_the_same_name() -> None:
+    pods = [made(f"zk-{n}", PODSET) for n in range(3)]
+    assert line_of(pods[0]) is None
+    assert successors(pods[0].key, None, pods[1:]) == []
+    heir = again(pods[0], "zk-0")
+    assert successors(pods[0].key, None, [*pods[1:], heir]) == [heir]
+
+
+def test_the_next_pod_of_a_deployment_has_another_name() -> None:
+    old, other = deployed("zoo1"), deployed("zoo2")
+    line = line_of(old)
+    assert line is not None
+    heir = again(old, "zoo1-5d9-y")
+    assert successors(old.key, line, [old, other, heir]) == [heir]
+
+
+def test_pods_that_were_there_before_are_nobodys_successors() -> None:
+    """A ReplicaSet with several replicas."""
+    old, beside = deployed("zoo1"), again(deployed("zoo1"), "zoo1-5d9-b")
+    line = line_of(old)
+    assert line is not None
+    line = learned(line, old.key, [old, beside, deployed("zoo2")])
+    heir = again(old, "zoo1-5d9-y")
+    assert successors(old.key, line, [beside, heir]) == [heir]
+
+
+def test_a_bare_pod_goes_by_its_typed_word_alone() -> None:
+    bare = made("zk", None)
+    ((crew, _),) = crews_in([bare])
+    gate = made_again(crew, bare, 0.0)
+    assert (gate.standing, gate.action is not None) == (Standing.BLOCKED, True)
+    assert "it will not be recreated" in gate.evidence
+    ((crew, _),) = crews_in([made("zk-0", PODSET)])
+    assert made_again(crew, made("zk-0", PODSET), 0.0).open
+
+
+def test_a_deployment_with_pods_of_two_revisions_is_being_updated() -> None:
+    old, new = deployed("zoo1"), deployed("zoo1", "7ff")
+    ((crew, _),) = crews_in([old])
+    assert updating(crew, [old, deployed("zoo2")]) == ""
+    assert updating(crew, [old, new]) == "deployment/zoo1 is being updated: its pods are of 2 revisions"
+
+
+def test_strimzis_own_way_is_told() -> None:
+    ((crew, _),) = crews_in([made("zk-0", PODSET)])
+    (finding,) = remaking_findings(crew)
+    assert "strimzi.io/manual-rolling-update=true" in finding.text
+    ((crew, _),) = crews_in(ZOOS[:1])
+    assert remaking_findings(crew) == []
+
+
+@pytest.mark.parametrize(("owner", "limit"), [(PODSET, "minAvailable: 2"), (None, "maxUnavailable: 1")])
+def test_a_budget_counts_pods_where_their_owner_has_no_scale(owner: Owner | None, limit: str) -> None:
+    lines = told("zoo1", "zoo2", "zoo3")
+    pods = [made(f"zk-{n}", owner) for n in range(3)] if owner is not None else ZOOS
+    (found,) = join(crews(pods, *[lines] * (1 if owner else 3)))
+    assert limit_in_words(found.ensemble) == limit
+
+
+def test_a_budget_that_can_not_be_counted_allows_nothing() -> None:
+    failed = budget(allowed=1, error="strimzipodsets.core.strimzi.io does not implement the scale subresource")
+    verdict = judge_eviction(pod(), [failed])
+    assert verdict.allowance is Allowance.NO
+    assert "scale subresource" in verdict.why

@@ -1,0 +1,223 @@
+"""One lease for whatever moves members: whose it is, in words, and when it may be taken."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from tests.unit.maintenance.sim.cluster import NAMESPACE, World
+from tests.unit.maintenance.sim.fakes import FakeCluster, VirtualClock, bench
+from zktui.core.interfaces import Refused, Reply, Unanswered
+from zktui.core.kube.objects import Lease, Node
+from zktui.maintenance.gates.remediations import out_of_service_offer
+from zktui.maintenance.model.errors import CannotBegin, LeaseDenied, SomebodyElse
+from zktui.maintenance.model.run import HOME_ANNOTATION, LEASE_NAME, POWERED_OFF, RUN_ANNOTATION
+from zktui.maintenance.state.lease import Work, holds, signed
+from zktui.maintenance.state.lease_lock import Holder, anybody_else
+
+ANN = signed("ann@laptop/1", Work.ROLLOUT, "20260101-1")
+BOB = signed("bob@desk/7", Work.DRILL, "20260101-2")
+
+
+@dataclass
+class Leases(FakeCluster):
+    """`renews` is who writes the lease anew before each look; `on_write` may answer in the server's place."""
+
+    renews: str = ""
+    on_write: list[tuple[bool, Refused | Unanswered]] = field(default_factory=list[tuple[bool, "Refused | Unanswered"]])
+    """Each with whether it was carried out."""
+    on_read: Callable[[], Reply[Lease] | None] = lambda: None
+
+    async def lease(self, namespace: str, name: str) -> Reply[Lease]:
+        held = self.world.leases.get(namespace)
+        if held is not None and held.holder == self.renews:
+            self.world.put_lease(held, create=False)
+        return self.on_read() or await super().lease(namespace, name)
+
+    async def update_lease(self, lease: Lease) -> Reply[Lease]:
+        if not self.on_write:
+            return await super().update_lease(lease)
+        done, reply = self.on_write.pop(0)
+        if done:
+            await super().update_lease(lease)
+        return reply
+
+
+class Table:
+    def __init__(self, holder: str = "", **fields: Any) -> None:
+        self.world = World(random.Random(1))
+        self.clock = VirtualClock(self.world)
+        self.cluster = Leases(self.world, self.clock)
+        self.told: list[str] = []
+        if holder:
+            self.world.put_lease(Lease(NAMESPACE, LEASE_NAME, holder=holder, duration=40, **fields), create=True)
+
+    @property
+    def lease(self) -> Lease:
+        return self.world.leases[NAMESPACE]
+
+    def holder(self, name: str = ANN) -> Holder:
+        return Holder(self.cluster, self.clock, NAMESPACE, name, self.told.append)
+
+    async def finish(self, work: Any) -> Any:
+        import asyncio
+
+        task = asyncio.ensure_future(work)
+        await self.clock.until(task.done)
+        return task.result()
+
+
+@pytest.mark.parametrize(
+    ("holder", "words"),
+    [
+        (ANN, "ann@laptop/1 is rolling out an update and holds the lease default/zktui-maintenance"),
+        (BOB, "bob@desk/7 is running a drill and holds the lease default/zktui-maintenance"),
+        ("bob@desk/7 (20260101-1.2)", "bob@desk/7 (20260101-1.2) holds the lease default/zktui-maintenance"),
+        ("", ""),
+    ],
+)
+def test_who_is_at_work_in_words(holder: str, words: str) -> None:
+    assert holds(Lease(NAMESPACE, LEASE_NAME, holder=holder)) == words
+    assert holds(Lease(NAMESPACE, LEASE_NAME, holder=holder), holder) == "", "that is us"
+
+
+async def test_who_renews_it_is_at_work_and_named_within_seconds() -> None:
+    table = Table(BOB, renewed_at=0.0)
+    table.cluster.renews = BOB
+    assert "bob@desk/7 is running a drill" in await table.finish(
+        anybody_else(table.cluster, table.clock, NAMESPACE, table.told.append)
+    )
+    assert table.clock.now() < 11
+    assert "looking whether they are still at it" in table.told[0]
+    with pytest.raises(SomebodyElse, match="bob@desk/7 is running a drill"):
+        await table.finish(table.holder().take())
+    assert table.lease.holder == BOB
+
+
+@pytest.mark.parametrize("skew", [-900.0, 900.0])
+async def test_who_does_not_renew_it_is_gone_after_its_whole_duration_by_our_own_clock(skew: float) -> None:
+    table = Table(BOB)
+    table.world.put_lease(replace(table.lease, renewed_at=table.world.wall + skew), create=False)
+    assert await table.finish(anybody_else(table.cluster, table.clock, NAMESPACE)) == ""
+    assert 40 <= table.clock.now() < 44
+    await table.finish(table.holder().take())
+    assert (table.lease.holder, table.lease.transitions) == (ANN, 1)
+
+
+async def test_an_unfinished_run_is_taken_by_nobody() -> None:
+    elsewhere = {RUN_ANNOTATION: "20260101-9", HOME_ANNOTATION: "other"}
+    table = Table("ann@laptop/1 (20260101-9)", annotations=elsewhere)
+    with pytest.raises(SomebodyElse, match="unfinished run 20260101-9"):
+        await table.finish(table.holder().take())
+    assert table.clock.now() < 1
+
+
+async def test_it_is_renewed_when_it_is_time_and_given_up_in_the_end() -> None:
+    table = Table()
+    holder = table.holder()
+    await table.finish(holder.take())
+    first = table.lease
+    assert await table.finish(holder.keep())
+    assert table.lease == first
+    await table.finish(table.clock.sleep(6))
+    assert await table.finish(holder.keep())
+    assert table.lease.resource_version != first.resource_version
+    await table.finish(holder.release())
+    assert table.lease.holder == ""
+
+
+@pytest.mark.parametrize("done", [True, False])
+async def test_an_answer_that_was_lost_is_settled_by_reading(done: bool) -> None:
+    table = Table("", annotations={})
+    table.world.put_lease(Lease(NAMESPACE, LEASE_NAME), create=True)
+    table.cluster.on_write = [(done, Unanswered("cut", 0.0))]
+    holder = table.holder()
+    await table.finish(holder.take())
+    assert (table.lease.holder, holder.lease) == (ANN, table.lease)
+    await table.finish(table.clock.sleep(6))
+    table.cluster.on_write = [(done, Unanswered("cut", 0.0))]
+    assert await table.finish(holder.keep())
+    assert holder.lease == table.lease
+
+
+async def test_whose_lease_was_taken_over_is_told_by_whom() -> None:
+    table = Table()
+    holder = table.holder()
+    await table.finish(holder.take())
+    table.world.put_lease(replace(table.lease, holder=BOB), create=False)
+    await table.finish(table.clock.sleep(6))
+    with pytest.raises(SomebodyElse, match="was lost: bob@desk/7 is running a drill"):
+        await table.finish(holder.keep())
+    await table.finish(holder.release())
+    assert table.lease.holder == BOB, "what is theirs is not given up"
+
+
+async def test_while_it_can_not_be_renewed_nothing_may_be_changed_and_in_the_end_it_is_lost() -> None:
+    table = Table()
+    holder = table.holder()
+    await table.finish(holder.take())
+    down = Unanswered("connection refused", 0.0)
+    table.cluster.on_read = lambda: down
+    for _ in range(6):
+        table.cluster.on_write = [(False, down)]
+        await table.finish(table.clock.sleep(6))
+        assert await table.finish(holder.keep()) is False
+    table.cluster.on_write = [(False, down)]
+    await table.finish(table.clock.sleep(6))
+    with pytest.raises(CannotBegin, match="has expired"):
+        await table.finish(holder.keep())
+
+
+async def test_a_repair_that_lets_members_go_holds_the_lease_and_gives_it_up(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    table = bench(tmp_path)
+    table.world.nodes["node-2"].ready = False
+    held: list[str] = []
+    taint = table.cluster.taint_node
+
+    async def watched(*given: Any, **how: Any) -> Reply[Node]:
+        held.append(table.world.leases[NAMESPACE].holder)
+        return await taint(*given, **how)
+
+    monkeypatch.setattr(table.cluster, "taint_node", watched)
+    await table.finish(table.desk.act(out_of_service_offer("node-2"), POWERED_OFF))
+    assert held[0].startswith("ann@laptop (repair ")
+    assert table.world.leases[NAMESPACE].holder == ""
+
+
+async def test_a_repair_is_not_begun_beside_somebody_who_moves_members(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    table = bench(tmp_path)
+    table.world.nodes["node-2"].ready = False
+    table.world.put_lease(Lease(NAMESPACE, LEASE_NAME, holder=BOB, duration=40), create=True)
+    read = table.cluster.lease
+
+    async def renewed(namespace: str, name: str) -> Reply[Lease]:
+        table.world.put_lease(table.world.leases[NAMESPACE], create=False)
+        return await read(namespace, name)
+
+    monkeypatch.setattr(table.cluster, "lease", renewed)
+    with pytest.raises(SomebodyElse, match="bob@desk/7 is running a drill"):
+        await table.finish(table.desk.act(out_of_service_offer("node-2"), POWERED_OFF))
+    assert table.cluster.calls == []
+
+
+async def test_a_user_without_the_right_gets_a_plain_sentence() -> None:
+    table = Table()
+    table.world.put_lease(Lease(NAMESPACE, LEASE_NAME), create=True)
+    table.cluster.on_write = [(False, Refused(403, "Forbidden", "no update for eve", 0.0))]
+    with pytest.raises(
+        LeaseDenied, match=r"You may not update leases.coordination.k8s.io in default.*no update for eve"
+    ):
+        await table.finish(table.holder().take())
+    refused = Refused(403, "Forbidden", "no get for eve", 0.0)
+    table.cluster.on_read = lambda: refused
+    assert "You may not get leases" in await table.finish(anybody_else(table.cluster, table.clock, NAMESPACE))

@@ -1,0 +1,103 @@
+"""HBase's own ZooKeeper servers: hbase-site.xml in place of zoo.cfg, and log4j 2."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.unit.operations.checks.inventories import ensemble
+from zktui.core.kube.objects import Container, PodSpec
+from zktui.operations.checks.inventory.hbase import zoo_cfg
+from zktui.operations.checks.inventory.log_config import is_log4j2, log4j2
+from zktui.operations.checks.inventory.member_paths import places
+from zktui.operations.checks.inventory.safe_xml import parse
+
+SITE = """<?xml version="1.0"?>
+<configuration>
+  <property><name>hbase.tmp.dir</name><value>/hbase/tmp</value></property>
+  <property><name>hbase.zookeeper.quorum</name><value>hz-0.hz, hz-1.hz:2182</value></property>
+  <property><name>hbase.zookeeper.peerport</name><value>2889</value></property>
+  <property><name>hbase.zookeeper.property.dataDir</name><value>${hbase.tmp.dir}/zk</value></property>
+  <property><name>hbase.zookeeper.property.clientPort</name><value>2182</value></property>
+</configuration>"""
+
+
+def test_the_zoo_cfg_that_a_site_stands_for() -> None:
+    assert zoo_cfg(SITE).splitlines() == [
+        "clientPort=2182",
+        "dataDir=/hbase/tmp/zk",
+        "server.0=hz-0.hz:2889:3888",
+        "server.1=hz-1.hz:2889:3888",
+    ]
+
+
+@pytest.mark.parametrize("text", ["", "dataDir=/data", "<a>", '<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>'])
+def test_what_is_not_read_as_xml(text: str) -> None:
+    assert parse(text) is None
+    assert zoo_cfg(text) == ""
+
+
+@pytest.mark.parametrize(
+    ("env", "command", "file"),
+    [
+        ((("HBASE_CONF_DIR", "/etc/hbase"),), "hbase zookeeper start", "/etc/hbase/hbase-site.xml"),
+        ((), "hbase --config /srv/conf zookeeper start", "/srv/conf/hbase-site.xml"),
+        ((), "hbase zookeeper start", "/opt/hbase/conf/hbase-site.xml"),
+    ],
+)
+def test_where_it_is(env: tuple[tuple[str, str], ...], command: str, file: str) -> None:
+    container = Container("zookeeper", "hbase", tuple(command.split()), env=env)
+    process = "java -Dhbase.home.dir=/opt/hbase org.apache.hadoop.hbase.zookeeper.HQuorumPeer start"
+    line = f"hbase 7 1 1 20:00 ? 00:00:09 {process}\n"
+    found = places(ensemble(template=PodSpec(containers=(container,))), processes=line, config_file=zoo_cfg(SITE))
+    assert (found.config_file, found.data, found.dynamic) == (file, "/hbase/tmp/zk", "")
+
+
+XML = """<Configuration status="warn">
+  <Properties><Property name="level">info</Property></Properties>
+  <Appenders>
+    <Console name="out" target="SYSTEM_OUT"/>
+    <RollingFile name="file" fileName="/logs/zk.log" filePattern="x">
+      <Policies><SizeBasedTriggeringPolicy size="10 MB"/></Policies><DefaultRolloverStrategy max="4"/>
+    </RollingFile>
+    <Async name="later"><AppenderRef ref="file"/></Async>
+  </Appenders>
+  <Loggers>
+    <Logger name="org.apache.zookeeper" level="debug"/>
+    <Root level="${level}"><AppenderRef ref="out" level="warn"/><AppenderRef ref="later"/></Root>
+  </Loggers>
+</Configuration>"""
+PROPERTIES = """property.level = INFO
+appender.console.type = Console
+appender.console.name = out
+appender.f.type = RollingFile
+appender.f.name = file
+appender.f.fileName = /logs/zk.log
+appender.f.policies.size.size = 10 MB
+appender.f.strategy.max = 4
+logger.zk.name = org.apache.zookeeper
+logger.zk.level = debug
+"""
+SHORT = "rootLogger = ${sys:no:-INFO}, out, file\n"
+LONG = "rootLogger.level = ${level}\nrootLogger.appenderRef.a.ref = out\nrootLogger.appenderRef.b.ref = file\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "thresholds"),
+    [
+        (XML, ("WARN", "")),
+        (PROPERTIES + LONG, ("", "")),
+        (PROPERTIES + SHORT, ("", "")),
+    ],
+)
+def test_log4j_2_in_all_its_spellings(text: str, thresholds: tuple[str, str]) -> None:
+    assert is_log4j2(text)
+    found = log4j2(text, {})
+    assert (found.level, found.appenders) == ("INFO", ("ConsoleAppender", "RollingFileAppender"))
+    assert found.loggers == {"org.apache.zookeeper": "DEBUG"}
+    assert found.kept == ("", "/logs/zk.log, size 10 MB, max 4")
+    assert found.thresholds == thresholds
+
+
+def test_other_frameworks_files() -> None:
+    assert not is_log4j2("log4j.rootLogger=INFO, CONSOLE\nzookeeper.root.logger=INFO\n")
+    assert not is_log4j2('<configuration><logger name="a"/><root level="INFO"/></configuration>')

@@ -1,0 +1,102 @@
+"""What is printed reaches terminals and files of every encoding, and nothing that fails there stops a change."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import subprocess
+import sys
+from operator import itemgetter
+from pathlib import Path
+
+import pytest
+
+from zktui.cli.handlers.output import TextColumn, say_json, table
+from zktui.core.kube.unstructured import as_json
+from zktui.util.terminal import SCREEN, TEXT
+
+
+@pytest.mark.parametrize(
+    ("encoding", "text", "written"),
+    [
+        ("ascii", "zk-0 → node-4…", "zk-0 -> node-4..."),
+        ("ascii", "✔ ✓ ✗ ▸ “a” ‘b’ · –", "ok ok x > \"a\" 'b' - -"),
+        ("ascii", "/home/jürgen", "/home/j\\xfcrgen"),
+        ("latin-1", "/home/jürgen → ★", "/home/jürgen -> *"),
+        ("ascii", "␛[31m", "^[[31m"),
+        ("utf-8", "j\udcfcrgen → 日本", "j\\xfcrgen → 日本"),
+        ("ascii", "日", "\\u65e5"),
+    ],
+)
+def test_what_stands_for_signs_that_an_encoding_lacks(encoding: str, text: str, written: str) -> None:
+    assert text.encode(encoding, TEXT).decode(encoding) == written
+
+
+@pytest.mark.parametrize("text", ["→…⚠✓", "┏━┓┃▁▔▊", "jürgen", "a日本b", "e\u0301"])
+def test_on_a_screen_every_sign_keeps_its_width(text: str) -> None:
+    columns = sum(2 if c in "日本" else 0 if c == "\u0301" else 1 for c in text)
+    assert len(text.encode("ascii", SCREEN)) == columns
+
+
+def test_columns_are_as_wide_as_what_is_written(monkeypatch: pytest.MonkeyPatch) -> None:
+    out = io.TextIOWrapper(io.BytesIO(), encoding="ascii", errors=TEXT)
+    monkeypatch.setattr(sys, "stdout", out)
+    columns = TextColumn("A", itemgetter(0)), TextColumn("B", itemgetter(1))
+    shown = table([("✓", "x"), ("abc…", "y")], *columns).encode("ascii", TEXT).decode()
+    assert shown.splitlines() == ["A        B", "ok       x", "abc...   y"]
+
+
+@pytest.mark.parametrize("encoding", ["ascii", "latin-1", "utf-8"])
+def test_json_is_valid_in_every_locale(encoding: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    raw = io.BytesIO()
+    monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(raw, encoding=encoding, errors=TEXT))
+    document = {"name": "küche → \udcfc"}
+    say_json(document)
+    assert json.loads(raw.getvalue().decode()) == document
+
+
+def test_json_says_text_as_it_is_where_that_can_be_written() -> None:
+    assert as_json({"a": "ü"}) == '{"a": "ü"}'
+
+
+PROGRAM = """
+import sys
+from zktui.util import terminal
+terminal.set_up()
+for number in range(3):
+    terminal.put(f"line {number}\\n")
+open(sys.argv[1], "w").write(f"went on, {terminal.is_lost()}")
+"""
+
+
+@pytest.mark.parametrize(
+    ("lost", "told", "is_lost"),
+    [
+        (">&-", "", False),
+        ("2>&- >&-", "", False),
+        (">/dev/full", "zktui: standard output can't be written: No space left on device.\n", True),
+        (">/dev/full 2>&1", "", True),
+        ("| true", "", True),
+    ],
+)
+def test_what_is_under_way_goes_on_without_its_output(lost: str, told: str, is_lost: bool, tmp_path: Path) -> None:
+    file = tmp_path / "told"
+    # `| true` must have ended before anything is written.
+    wait = "sleep 0.2; " if lost == "| true" else ""
+    line = f'({wait}exec "$0" -c "$1" "$2") {lost}'
+    ended = subprocess.run(
+        ["bash", "-c", line, sys.executable, PROGRAM, str(file)], capture_output=True, text=True, check=False
+    )
+    assert ended.stderr == told
+    assert file.read_text() == f"went on, {is_lost}"
+
+
+def test_an_output_that_somebody_made_non_blocking_is_written_whole() -> None:
+    reading, writing = os.pipe()
+    os.set_blocking(writing, False)
+    program = "from zktui.util import terminal; terminal.set_up(); terminal.put('x' * 1_000_000)"
+    with subprocess.Popen([sys.executable, "-c", program], stdout=writing) as process, os.fdopen(reading, "rb") as end:
+        os.close(writing)
+        assert len(end.read()) == 1_000_000
+    assert process.returncode == 0

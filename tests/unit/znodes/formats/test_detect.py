@@ -1,0 +1,133 @@
+"""Values in layers: what is taken off, what is inside, and that nothing of it is obeyed or fills the memory."""
+
+from __future__ import annotations
+
+import base64
+import bz2
+import gzip
+import json
+import lzma
+import random
+import tracemalloc
+import unicodedata
+import zlib
+
+import pytest
+
+from zktui.util.text import printable
+from zktui.znodes.formats import detect
+from zktui.znodes.formats.detect import peel
+from zktui.znodes.formats.known_apps import known
+from zktui.znodes.formats.render import Form, document
+
+JAVA = (
+    b"\xac\xed\x00\x05sr\x00\x07a.b.Foo" + b"\0" * 8 + b"\x02\x00\x02"
+    b"I\x00\x03ageL\x00\x04namet\x00\x12Ljava/lang/String;xp"
+    b"\x00\x00\x00\x07t\x00\x05Alice"
+)
+HBASE = b"\xff\x00\x00\x00\x05ab:12PBUF\n\x10\n\x04host\x10\xea}\x18\x91\xa2\xb4\xc5\xd0.\x18\x01"
+
+
+@pytest.mark.parametrize(
+    ("data", "said", "first"),
+    [
+        (base64.b64encode(gzip.compress(b'{"a":1}', mtime=0)), "base64 › gzip › json", "{"),
+        (zlib.compress(b"x=1\ny=2"), "zlib › properties", "x=1"),
+        (bz2.compress(b"hi"), "bzip2 › text", "hi"),
+        (lzma.compress(b"hi"), "xz › text", "hi"),
+        (gzip.compress(b"\x00\x01", mtime=0), "gzip › hex", "000000  0001"),
+        ("grüß".encode("utf-16"), "utf-16 › text", "grüß"),
+        ("hello there".encode("utf-16-le"), "utf-16-le › text", "hello there"),
+        ("grüß gott alle".encode("latin-1"), "latin-1 › text", "grüß gott alle"),
+        (b"\xef\xbb\xbfhi", "utf-8 with BOM › text", "hi"),
+        (b"a: 1\nb:\n  - x\n", "yaml", "a: 1"),
+        (b"<a><b x='1'>t</b><c/></a>", "xml", "<a>"),
+        (JAVA, "java", "Java serialization, version 5"),
+        (HBASE, "HBase protobuf", "1 {"),
+        (b"\x0a\x04host\x10\x05", "protobuf", '1: "host"'),
+        (b"\x28\xb5\x2f\xfd\x00\x01", "zstd, not unpacked › hex", "000000  28b52ffd 0001"),
+        # What only looks like it:
+        (b"abcdefghijklmnopqrstuvwx", "text", "abcdefghijklmnopqrstuvwx"),
+        (b"0123456789012345", "text", "0123456789012345"),
+        (b"kafka-0.kafka:9092", "text", "kafka-0.kafka:9092"),
+        (b"x\x9c cut", "latin-1 › text", "x"),
+        (b"\x08\x96\x01", "hex", "000000  089601"),
+    ],
+)
+def test_layers_are_taken_off_and_told(data: bytes, said: str, first: str) -> None:
+    shown = document(data)
+    if data == b"x\x9c cut":
+        assert shown.form is Form.HEX, "a zlib stream that is cut is none, and 0x9c is no letter"
+        return
+    assert (shown.said, shown.rows[0].split("   ")[0]) == (said, first)
+
+
+def test_xml_of_one_line_has_a_row_for_each_element() -> None:
+    text = b"<?xml version='1.0'?><a><b x='1'>t</b><c/><d><e></e></d></a>"
+    assert document(text).rows == [
+        "<?xml version='1.0'?>",
+        "<a>",
+        "  <b x='1'>t</b>",
+        "  <c/>",
+        "  <d>",
+        "    <e></e>",
+        "  </d>",
+        "</a>",
+    ]
+
+
+def test_the_fields_of_a_java_object_are_named() -> None:
+    rows = list(document(JAVA).rows)
+    assert rows[1:4] == ["an object of a.b.Foo", "  int age", "  java.lang.String name"]
+    assert any("Alice" in row for row in rows)
+
+
+def test_a_small_value_does_not_fill_the_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(detect, "MOST", 100_000)
+    bomb = gzip.compress(gzip.compress(b"0" * (50 << 20)))
+    tracemalloc.start()
+    try:
+        shown = document(bomb)
+        assert tracemalloc.get_traced_memory()[1] < 10 << 20
+    finally:
+        tracemalloc.stop()
+    assert shown.said.startswith("gzip › gzip › text, cut at ")
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_whatever_a_value_is_wrapped_in_comes_off_again(seed: int) -> None:
+    chance = random.Random(seed)
+    wraps = {"gzip": gzip.compress, "bzip2": bz2.compress, "xz": lzma.compress, "zlib": zlib.compress}
+    for _ in range(20):
+        inner = json.dumps({"n": [chance.randrange(99) for _ in range(9)]}).encode()
+        data, names = inner, ["json"]
+        for _ in range(chance.randrange(3)):
+            name = chance.choice(list(wraps))
+            data, names = base64.b64encode(wraps[name](data)), ["base64", name, *names]
+        found = peel(data)
+        assert (list(found.layers), found.data) == (names, inner)
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_bytes_that_begin_like_a_known_format_are_shown_whatever_follows(seed: int) -> None:
+    chance = random.Random(seed)
+    starts = (
+        b"\x1f\x8b\x08",
+        b"x\x9c",
+        b"BZh9",
+        b"\xfd7zXZ\x00",
+        b"\xac\xed\x00\x05sr",
+        b"\xffPBUF",
+        b"PBUF",
+        b"\n",
+        JAVA,
+    )
+    for _ in range(100):
+        start = chance.choice(starts)
+        data = start[: chance.randrange(1, len(start) + 1)] + chance.randbytes(chance.randrange(40))
+        for row in document(data).rows:
+            assert not {unicodedata.category(char) for char in printable(row, 8)} & {"Cc", "Cf", "Cs"}, (seed, data)
+
+
+def test_a_topic_whose_partitions_are_not_lists_is_not_described() -> None:
+    assert known("/brokers/topics/orders", '{"partitions": {"0": 1}}') == ""

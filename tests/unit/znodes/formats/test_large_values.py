@@ -1,0 +1,87 @@
+"""Format detection takes linear time. Quadratic code cannot finish these inputs within the test timeout."""
+
+from __future__ import annotations
+
+import gzip
+
+import pytest
+
+from zktui.znodes.formats import render
+from zktui.znodes.formats.detect import kind_of, peel
+from zktui.znodes.formats.known_apps import known, number_of
+from zktui.znodes.formats.render import document, indented, pretty
+
+SIZE = 1 << 20
+
+
+def repeat(unit: str) -> str:
+    return unit * (SIZE // len(unit))
+
+
+@pytest.mark.parametrize(
+    ("prefix", "unit", "suffix", "kind"),
+    [
+        ("a: 1\nb: 2\n \t", " ", "!", "text"),
+        ("a: 1\nb: 2\n\f", " ", "c: 3", "yaml"),
+        ("a: 1\nb: 2\nc", " ", "!", "text"),
+        ("a: 1\nb: 2\n", "-", "!", "yaml"),
+        ("a: 1\nb: 2\n", ":", "", "text"),
+        ("a=1\n", " ", "?", "text"),
+        ("a=1\nb", " ", "?", "text"),
+        ("", "\n", "!", "text"),
+        ("", "\r\n", "!", "text"),
+        ("", "<a ", "", "text"),
+        ("<a>", "<a ", ">", "xml"),
+        ('["', "\\\\", '"]', "json"),
+        ("", "[", "", "text"),
+    ],
+)
+def test_a_long_run_is_detected(prefix: str, unit: str, suffix: str, kind: str) -> None:
+    assert document((prefix + repeat(unit) + suffix).encode()).layers == kind
+
+
+@pytest.mark.parametrize(("line", "kind"), [(" : x", "yaml"), (": x", "text"), ("\f: x", "text"), ("c d: x", "yaml")])
+def test_a_yaml_key_may_hold_blanks(line: str, kind: str) -> None:
+    assert kind_of(f"a: 1\nb: 2\n{line}") == kind
+
+
+def test_base64_may_end_in_many_line_breaks() -> None:
+    assert peel(("aGVsbG8sIHdvcmxkIQ" + repeat("\n") + " ").encode()).text == "hello, world!"
+
+
+def test_xml_with_one_long_row_of_many_parts() -> None:
+    """A compressed value can unpack to more than a znode holds."""
+    value = gzip.compress(f"<a>{'x' * 2 * SIZE}{repeat('<>')}</a>".encode())
+    rows = document(value).rows
+    assert rows[0].startswith("<a>xxx") and "".join(rows).endswith("></a>")
+
+
+def test_xml_with_unclosed_tags_is_not_indented() -> None:
+    assert indented("<a>" + repeat("<")) is None
+
+
+def test_folded_indents_count_towards_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(render, "FOLD", 100)
+    assert pretty("[" * 500 + "1," * 10_000 + "1" + "]" * 500) is None
+
+
+@pytest.mark.parametrize("unit", [".", ".-", "_."])
+def test_the_hbase_master_is_found_after_a_long_run(unit: str) -> None:
+    value = f"a{repeat(unit)} _master-1.example.com. 16000"
+    assert known("/hbase/master", value) == "The active HBase master, master-1.example.com"
+
+
+@pytest.mark.parametrize(
+    "unit", ["/tables", "/tables/t/replicas/r/x", "/hbase", "/brokers/topics", "/live_nodes/_solr"]
+)
+def test_a_long_path_of_no_known_shape(unit: str) -> None:
+    assert known(repeat(unit) + "/a/b", "") == ""
+
+
+def test_a_clickhouse_table_is_named_from_the_first_tables_segment() -> None:
+    assert known("/ch/tables/01/tables/t/replicas/r1", "") == "ClickHouse replica r1 of 01/tables/t"
+
+
+@pytest.mark.parametrize("unit", ["1", "-", "_-1"])
+def test_a_long_name_without_a_sequence_number(unit: str) -> None:
+    assert number_of(repeat(unit) + "x") is None

@@ -1,0 +1,193 @@
+"""Export files: what is accepted, what is refused, and that files of released versions still open."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import os
+import shutil
+import threading
+from pathlib import Path
+
+import pytest
+
+from tests.unit.znodes.editing import apply, undo_last
+from tests.unit.znodes.memory_client import Memory
+from zktui.core.interfaces.znodes import LinkLost
+from zktui.znodes.acl import OPEN, InvalidAcl, parse_acl, parse_entry
+from zktui.znodes.edit.backup import BackupEntry, list_backups, read_entries
+from zktui.znodes.edit.undo import undo
+from zktui.znodes.errors import InvalidExport
+from zktui.znodes.progress import Pace
+from zktui.znodes.transfer.diff import Differs, compare
+from zktui.znodes.transfer.export_file import Export, load_export, save_export
+from zktui.znodes.transfer.export_format import export
+
+RELEASED = Path(__file__).parents[1] / "released"
+HEADER, ROOT, END = b'{"format": "zktui/znodes/v1"}\n', b'{"path": "/", "text": "v"}\n', b'{"end": 1}\n'
+VALID = HEADER + ROOT + END
+SAMPLE = {"/": b'{"colour":"green"}', "/binary": b"\0\xff\x1f binary", "/empty": b"", "/null": None}
+
+
+def load(file: Path, content: bytes | None = None) -> dict[str, bytes | None]:
+    if content is not None:
+        file.write_bytes(content)
+    with load_export(str(file)) as store:
+        return {record.path: record.data for record in store}
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        VALID,
+        VALID.rstrip(),
+        b"\n" + VALID.replace(b"\n", b"\n \n"),
+        b"\xef\xbb\xbf" + VALID.replace(b"\n", b"\r\n"),
+        gzip.compress(VALID),
+    ],
+    ids=["plain", "no last line end", "blank lines", "saved on Windows", "gzip"],
+)
+@pytest.mark.parametrize("through_pipe", [False, True])
+def test_harmless_variations_are_accepted(tmp_path, content, through_pipe):
+    file = tmp_path / "export"
+    if through_pipe:
+        os.mkfifo(file)
+        threading.Thread(target=file.write_bytes, args=(content,), daemon=True).start()
+    assert load(file, None if through_pipe else content) == {"/": b"v"}
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        (b'{"path": "/", "text": 5}', '"text": it must be a string'),
+        (b'{"path": "/", "text": {"a": 1}}', '"text": it must be a string'),
+        (b'{"path": "/", "base64": []}', '"base64": it must be a string'),
+        (b'{"path": "/", "base64": "?"}', 'invalid "base64"'),
+        (b'{"path": "/", "text": "\\ud800"}', 'invalid "text"'),
+        (b'{"path": "/", "text": "", "base64": ""}', "both"),
+        (b'{"path": "/", "acl": "world:anyone:r"}', '"acl": it must be a list of strings'),
+        (b'{"path": "/", "acl": {}}', '"acl": it must be a list of strings'),
+        (b'{"path": "/", "acl": [1]}', '"acl": it must be a list of strings'),
+        (b'{"path": "/", "acl": ["anyone"]}', 'invalid "acl"'),
+        (b'{"path": "/", "ephemeral": false}', '"ephemeral": it must be a string'),
+        (b'{"path": "/", "data": "v"}', 'data belongs in "text"'),
+        (b'{"path": 1}', '"path": it must be a string'),
+        (b'{"path": "a"}', 'invalid "path"'),
+        (b"{}", 'no "path"'),
+        (b'{"end": true}', '"end": it must be a whole number'),
+        (b'{"end": 3}', "count of 3 znodes, but the export has 0"),
+        (b'{"path": "/", "text": "\xfc"}', "not valid UTF-8"),
+        (b"[]", "not a JSON object"),
+        (b"[" * 100_000, "nested too deeply"),
+        (b'{"path": "/", "x": [' + b"[]," * 100_000 + b"0]}", "limit of 200,000 bytes"),
+        (HEADER.strip(), "second export"),
+    ],
+    ids=lambda value: value[:40] if isinstance(value, bytes) else "",
+)
+def test_a_bad_line_is_refused_with_its_number_and_cause(tmp_path, line, message):
+    with pytest.raises(InvalidExport, match=f"^Line 2 .*{message}"):
+        load(tmp_path / "export", HEADER + line + b"\n" + END)
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (b"", "empty.*zktui/znodes/v1"),
+        (b'{\n  "/app": {"content": "dg=="}\n}\n', "Line 1 .*zktui/znodes/v1"),
+        (b'{"/app": {"content": "dg=="}}\n', "Line 1 .*zktui/znodes/v1"),
+        (VALID.decode().encode("utf-16"), "Line 1 is UTF-16"),
+        (VALID + b"\n" + VALID, "Line 5 starts a second export"),
+        (gzip.compress(VALID) * 2, "Line 4 starts a second export"),
+        (VALID + ROOT, "Line 4 comes after the end"),
+        (HEADER + ROOT + ROOT + b'{"end": 2}', "Line 3 repeats the path /"),
+        (HEADER + ROOT, "truncated after 1 znodes"),
+        (gzip.compress(VALID)[:-4], "cannot be decompressed"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_a_bad_file_is_refused(tmp_path, content, message):
+    with pytest.raises(InvalidExport, match=message):
+        load(tmp_path / "export", content)
+
+
+def test_an_endless_line_is_refused():
+    with pytest.raises(InvalidExport, match="Line 1 is longer than the limit of 64 MiB"):
+        load(Path("/dev/zero"))
+
+
+def test_a_large_value_that_looks_like_json_structure_is_accepted(tmp_path):
+    memory = Memory().make(a=b'[{"a\\": "\\"}],' * 50_000)
+    assert load(tmp_path / "export", b"".join(Export(memory, "/a", Pace()))) == {"/": memory.nodes["/a"].data}
+
+
+def test_a_failed_export_leaves_the_previous_file(tmp_path):
+    memory, file = Memory().make(a=b"1"), tmp_path / "export.gz"
+    assert not save_export(file, Export(memory, "/", Pace())).replaced
+    assert save_export(file, Export(memory, "/", Pace())).replaced
+    before = file.read_bytes()
+    memory.close()
+    with pytest.raises(LinkLost):
+        save_export(file, Export(memory, "/", Pace()))
+    assert [(path, path.read_bytes()) for path in tmp_path.iterdir()] == [(file, before)]
+
+
+@pytest.mark.parametrize(
+    "acl", [["world:anyone:w"], ["world:anyone:r", "digest:ann:x:cdrwa"]], ids=["unread", "masked"]
+)
+def test_an_incomplete_export_replaces_only_an_incomplete_one(tmp_path, acl):
+    memory, file = Memory().make(a=b"1"), tmp_path / "export.jsonl"
+    save_export(file, Export(memory, "/", Pace()))
+    before = file.read_bytes()
+    memory.nodes["/a"].acl = parse_acl(acl)
+    incomplete = save_export(file, Export(memory, "/", Pace())).file
+    assert (file.read_bytes(), incomplete.name) == (before, "export.incomplete.jsonl")
+    assert {"unread", "aclMasked"} & set(json.loads(incomplete.read_text().splitlines()[2]))
+    assert save_export(incomplete, Export(memory, "/", Pace())) == (incomplete, True)
+
+
+def test_an_export_follows_a_symbolic_link(tmp_path):
+    (tmp_path / "latest").symlink_to("monday")
+    save_export(tmp_path / "latest", Export(Memory(), "/", Pace()))
+    assert (tmp_path / "latest").is_symlink()
+    assert load(tmp_path / "monday") == {"/": b""}
+
+
+def test_differences_name_what_differs_and_ignore_masked_hashes():
+    left, right = Memory().make(a=b"1", b__c=b"2", d=b"3"), Memory().make(a=b"1", b=None, d=b"4", e=b"5")
+    right.nodes["/a"].acl = parse_acl(["world:anyone:r"])
+    left.nodes["/b"].acl, right.nodes["/b"].acl = parse_acl(["digest:a:x:r"]), parse_acl(["digest:a:hash=:r"])
+    assert [(difference.path, difference.what) for difference in compare(export(left), export(right))] == [
+        ("/a", (Differs.ACL,)),
+        ("/b/c", (Differs.LEFT,)),
+        ("/d", (Differs.DATA,)),
+        ("/e", (Differs.RIGHT,)),
+    ]
+
+
+@pytest.mark.parametrize("text", ["a:b", "a:b:x", "world:anyone", ":b:r"])
+def test_invalid_acl_entries_are_refused(text):
+    with pytest.raises(InvalidAcl):
+        parse_entry(text)
+
+
+@pytest.mark.parametrize("name", ["sample.jsonl", "sample.jsonl.gz", "sample-no-acl.jsonl"])
+def test_exports_of_version_0_1_open(name):
+    assert load(RELEASED / "exports" / name) == SAMPLE
+
+
+def test_backups_of_version_0_1_can_be_undone(tmp_path):
+    shutil.copytree(RELEASED / "znodes", tmp_path / "znodes")
+    backups = {backup.description: backup for backup in list_backups(tmp_path)}
+    assert len(backups) == 10
+    assert all(isinstance(entry, BackupEntry) for backup in backups.values() for entry in read_entries(backup))
+    memory = Memory(backups["rm -r /copy"].place).make(sample=SAMPLE["/"])
+
+    assert apply(memory, tmp_path, undo(backups["rm -r /copy"])).made == 4
+    assert memory.nodes["/copy/empty"].acl == parse_acl(["world:anyone:r"])
+    for _ in ("mv", "acl"):
+        assert undo_last(memory, tmp_path) == {}
+    restored = {record.path: (record.data, record.acl) for record in export(memory.reopen(), "/copy")}
+    assert restored == {path: (data, OPEN) for path, data in SAMPLE.items()}
+    for _ in ("cp", "set"):
+        assert undo_last(memory, tmp_path) == {}
+    assert memory.tree() == Memory().make(sample=b'{"colour":"blue"}').tree()

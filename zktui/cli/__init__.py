@@ -1,0 +1,1 @@
+"""The command line: argument parsing, the commands, their output, and the composition root."""

@@ -1,0 +1,417 @@
+"""The composition root: the one module that sees every layer. It connects, starts the streams, and closes all again."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import getpass
+import os
+import signal
+import socket
+import threading
+from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Coroutine, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+from zktui.config.settings import UNCONFIGURED, Config, Settings, is_absent
+from zktui.core import command_hints
+from zktui.core.cache.store import Store
+from zktui.core.deltas import Kind, Lost
+from zktui.core.interfaces import Breaker, Clock, Place, Source
+from zktui.core.interfaces.clock import SystemClock
+from zktui.session import Session
+from zktui.util import gc_tuning, terminal
+from zktui.util.concurrency import begin, cancel_leftover_tasks, contained
+from zktui.util.crash_report import Faults
+from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, UsageError, ZktuiError
+from zktui.util.redact import without_secrets
+from zktui.util.text import printable
+
+if TYPE_CHECKING:
+    from zktui.clients.kube.connect import Connection
+    from zktui.clients.zookeeper.client_probe import SessionProbe
+    from zktui.clients.zookeeper.znode_connect import PodLinks
+    from zktui.core.interfaces.znodes import Access, Link
+    from zktui.maintenance.service import Desk
+    from zktui.operations.checks.service import Inspector
+    from zktui.operations.drills.service import Drills
+
+
+REOPEN = 2.0
+"""Seconds before a source is opened again that ended by a fault of zktui's own."""
+GOODBYE = 0.5
+"""Seconds for ZooKeeper sessions to close: one that is just dropped stays on its server until it expires."""
+
+
+def with_session(settings: Settings, command: Callable[[Session], Awaitable[int]], *, poll: bool = True) -> int:
+    """Carry out a command on a cluster. Returns its exit code; raises ZktuiError."""
+    config = _configured(settings)
+    connection = _connected(settings, config)
+
+    async def carry_out(_: Faults) -> int:
+        async with open_session(settings, connection, config, poll=poll) as session, cancel_leftover_tasks():
+            session.begin()
+            gc_tuning.started()
+            return await command(session)
+
+    return _run(settings, carry_out)
+
+
+def with_servers(
+    settings: Settings, address: str, command: Callable[[Callable[[str, Access], Link]], Awaitable[int]]
+) -> int:
+    """Carry out a command on the servers of a connect string, without a cluster. As `with_session` otherwise.
+
+    The command gets what opens a session through the member of that name, or through any.
+    """
+    from zktui.clients.zookeeper.znode_connect import NotAnAddress, addresses, connect
+
+    try:
+        addresses(address)
+    except NotAnAddress as error:
+        raise UsageError(str(error), "--connect takes HOST:PORT,…/chroot.") from None
+
+    def way(member: str, access: Access) -> Link:
+        try:
+            return connect(address, access, member)
+        except NotAnAddress as error:
+            raise UsageError(str(error)) from None
+
+    gc_tuning.started()
+    return _run(settings, lambda _: _awaited(command(way)))
+
+
+async def _awaited(work: Awaitable[int]) -> int:
+    return await work
+
+
+def run_interactive(settings: Settings, breaker: Breaker | None = None) -> int:
+    """The interactive program. Returns its exit code; raises ZktuiError for what is wrong before the screen.
+
+    On a rehearsal cluster a `breaker` breaks what the operator wants to see broken.
+    """
+    gc_tuning.use_one_heap()
+    if settings.plain:
+        from zktui.cli.handlers.plain import Dialogue
+
+        return with_session(settings, lambda session: Dialogue(session).hold())
+    config = _configured(settings)
+    connection, shown = _connected(settings, config), config
+    while True:
+        code, wanted = _on_screen(settings, connection, shown, breaker)
+        if wanted is None:
+            return code
+        # Between two screens a login plugin has the terminal, as at the start.
+        terminal.put("Connecting ...\n")
+        wanted = replace(wanted, read_only=settings.read_only, read_only_reason=settings.read_only_reason)
+        try:
+            connection, settings, shown = _connected(wanted, config), wanted, replace(config, warnings=())
+        except ZktuiError as error:
+            if connection.place.contexts:  # the kubeconfig's current one may be another by now
+                settings = replace(settings, context=connection.place.context)
+            connection = _connected(settings, config)
+            shown = replace(config, warnings=(printable(without_secrets(f"Not switched. {error}")),))
+
+
+def _on_screen(
+    settings: Settings, connection: Connection, config: Config, breaker: Breaker | None
+) -> tuple[int, Settings | None]:
+    """One screen on one connection: its exit code, and where the user wants to go on."""
+    wanted: Settings | None = None
+
+    async def interact(faults: Faults) -> int:
+        nonlocal wanted
+        later = (Kind.SERVERS,)
+        from zktui.cli.handlers.console import interrupts
+
+        async with open_session(settings, connection, config, later=later) as session, cancel_leftover_tasks():
+            # The cluster answers while the interface is loaded, which takes longer than that.
+            session.begin()
+            await asyncio.to_thread(import_module, "zktui.tui.app")
+            from zktui.tui.app import ZktuiApp
+
+            gc_tuning.started()
+            app = ZktuiApp(session, faults.add, breaker)
+            # What went wrong unseen leaves a screen that can't be trusted.
+            faults.listen(app.exit)
+            told = list[signal.Signals]()
+
+            def end(number: signal.Signals) -> None:
+                told.append(number)
+                app.exit()
+
+            try:
+                with interrupts(end), terminal.screen():
+                    await app.run_async()
+            except Exception as error:  # noqa: BLE001  # whatever it was, a run that goes on is not left alone
+                faults.add(error)
+            # What was begun on the screen is not cut off in the middle of a change.
+            await app.works.finish()
+            faults.tell()
+            wanted = None if told else app.switches_to
+            # Anyone who ends the program or closes its terminal does not wait for the end of a run.
+            code = await _see_out(session, unattended=app.leaves_unattended or bool(told) or settings.served)
+            return code or (EXIT_INTERRUPTED if told else app.return_code or 0)
+
+    return _run(settings, interact), wanted
+
+
+def _run(settings: Settings, work: Callable[[Faults], Coroutine[Any, Any, int]]) -> int:
+    """In an event loop. Returns the work's exit code, and EXIT_FAILED for 0 if there was a fault; those are told."""
+    faults = Faults(settings.state)
+    before = threading.excepthook
+
+    async def heard() -> int:
+        faults.listen()
+        return await work(faults)
+
+    try:
+        code = asyncio.run(heard())
+    finally:
+        threading.excepthook = before
+        faults.tell()
+    return code or (EXIT_FAILED if faults.any else code)
+
+
+async def _see_out(session: Session, *, unattended: bool) -> int:
+    """A run does not end with the screen, whether that was closed or crashed: it goes on in the terminal to its end.
+
+    But where it is to be left unattended.
+    """
+    engine = session.engine
+    if engine is None or engine.run.status.ended:
+        return 0
+    from zktui.cli.handlers.maintain import attend, leave
+
+    if unattended:
+        return await leave(session.desk, engine.run)
+    return await attend(engine)
+
+
+def _configured(settings: Settings) -> Config:
+    """What the user's configuration file says. What can't be followed is told in the terminal."""
+    if settings.config is None or is_absent(settings.config):
+        return UNCONFIGURED
+    from zktui.config.loader import read_config
+
+    config = read_config(settings.config)
+    for words in config.warnings:
+        terminal.put_error(f"zktui: {words}\n")
+    return config
+
+
+def place_of(settings: Settings) -> Place:
+    """Where the settings lead, once that cluster has answered. Raises ZktuiError."""
+    with contextlib.closing(_connected(settings, _configured(settings))) as connection:
+        return connection.place
+
+
+def _connected(settings: Settings, config: Config) -> Connection:
+    """Connect before any event loop or screen: a wrong context is told in the terminal, and Ctrl-C ends a long wait."""
+    from zktui.clients.kube.connect import connect
+
+    connection = connect(settings.kubeconfig, settings.context, settings.namespace, rules=config.rules)
+    try:
+        connection.prepare()
+    except BaseException:
+        connection.close()
+        raise
+    return connection
+
+
+@asynccontextmanager
+async def open_session(
+    settings: Settings,
+    connection: Connection,
+    config: Config = UNCONFIGURED,
+    *,
+    poll: bool = True,
+    later: Collection[Kind] = (),
+) -> AsyncGenerator[Session]:
+    """A session over the connection, whose streams start with `Session.begin`. Closes both at the end.
+
+    Without `poll` the members are not asked who they are, which each of them would log. What is `later` begins once the
+    first screen has all that it shows.
+    """
+    from zktui.clients.zookeeper.status.member_client import PodMembers
+    from zktui.clients.zookeeper.status.multi_owner import CrewMembers
+    from zktui.clients.zookeeper.status.watcher import MemberWatcher
+    from zktui.znodes.tree_client import LinkTrees
+
+    settings = settings.restrict(config.read_only_reason(connection.place.context))
+    clock = SystemClock()
+    store = Store(clock, only=lambda e: any(settings.wants(e.namespace, name) for name in e.names))
+    asked = PodMembers(connection.dialer, clock, executor=connection.executor, logs=connection.logs)
+    members = CrewMembers(asked)
+    watcher = MemberWatcher(asked, clock, lambda: store.view().crews, changes=store.changes, limits=asked.limits)
+    namespace = None if settings.all_namespaces else connection.place.namespace
+    feeds = _Feeds(store, clock, (*connection.sources(namespace), *([watcher] if poll else [])), later)
+
+    def probe(writes: bool) -> SessionProbe:
+        from zktui.clients.zookeeper.client_probe import SessionProbe
+
+        return SessionProbe(asked.for_probe, clock, writes=writes, limits=asked.limits)
+
+    def desk() -> Desk:
+        from zktui.maintenance.service import Desk
+
+        return Desk(
+            connection.cluster,
+            members,
+            clock,
+            store.view,
+            state_folder=settings.state,
+            holder=holder(),
+            read_only=settings.read_only,
+            read_only_reason=settings.read_only_reason,
+            witness=probe,
+            announcer=connection.announcer,
+            store_changes=store.changes,
+            executor=connection.executor,
+            logs=connection.logs,
+            objects=connection.objects,
+        )
+
+    def inspector() -> Inspector:
+        from zktui.clients.zookeeper.write_check import MemberRounds
+        from zktui.operations.checks.inventory.collect import Ports
+        from zktui.operations.checks.service import Inspector
+
+        rounds = MemberRounds(asked.for_sessions, clock, asked.limits)
+        ports = Ports(
+            connection.cluster,
+            members,
+            members,
+            connection.objects,
+            connection.executor,
+            rounds,
+            clock,
+            connection.logs,
+        )
+        return Inspector(ports, session.desk, read_only=settings.read_only)
+
+    def drills() -> Drills:
+        from zktui.clients.zookeeper.write_check import MemberRounds
+        from zktui.operations.drills.model import DrillPorts
+        from zktui.operations.drills.service import Drills
+
+        rounds = MemberRounds(asked.for_sessions, clock, asked.limits)
+        return Drills(
+            DrillPorts(
+                connection.cluster,
+                members,
+                connection.objects,
+                connection.executor,
+                rounds,
+                clock,
+                logs=connection.logs,
+            ),
+            state_folder=settings.state,
+            holder=holder(),
+            place=connection.place,
+            read_only=settings.read_only,
+            read_only_reason=settings.read_only_reason,
+        )
+
+    def links() -> PodLinks:
+        from zktui.clients.zookeeper.znode_connect import PodLinks
+
+        return PodLinks(asked.for_sessions, asked.limiter, connection.place.server, asked.limits)
+
+    session = Session(
+        settings=settings,
+        place=connection.place,
+        clock=clock,
+        store=store,
+        cluster=connection.cluster,
+        members=members,
+        logs=connection.logs,
+        trees=LinkTrees(links),
+        make_desk=desk,
+        make_inspector=inspector,
+        objects=connection.objects,
+        executor=connection.executor,
+        make_drills=drills,
+        make_links=links,
+        probe=probe,
+        config=config,
+        begin=feeds.start,
+    )
+    try:
+        with command_hints.lead_to(connection.reach, connection.place):
+            yield session
+    finally:
+        await feeds.stop()
+        await asked.limits.stop()
+        asked.close(GOODBYE)
+        connection.close()
+
+
+class _Feeds:
+    """One task for each source, carrying its batches into the store."""
+
+    def __init__(self, store: Store, clock: Clock, sources: Sequence[Source], later: Collection[Kind] = ()) -> None:
+        self._store = store
+        self._clock = clock
+        self._sources = sources
+        self._later = later
+        self._tasks: list[asyncio.Task[None]] = []
+
+    def start(self) -> None:
+        """Start the streams; a second call does nothing."""
+        if not self._tasks:
+            self._tasks = [begin(self._feed(source), type(source).__name__) for source in self._sources]
+
+    async def stop(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    async def _feed(self, source: Source) -> None:
+        """For as long as it speaks. After an unexpected error what it said is stale, and it is opened again."""
+        if any(kind in self._later for kind in source.kinds):
+            await self._store.until(lambda view: view.loaded, None)
+        while True:
+            try:
+                await self._carry(source)
+            except Exception as error:  # noqa: BLE001  # whatever it is, the other sources still speak
+                why = contained(error, type(source).__name__)
+                self._store.apply(tuple(Lost(kind, why, self._clock.now()) for kind in source.kinds))
+                await self._clock.sleep(REOPEN)
+            else:
+                return
+
+    async def _carry(self, source: Source) -> None:
+        stream = source.open()
+        async with contextlib.aclosing(stream):  # pyright: ignore[reportArgumentType]  # sources are async generators
+            async for batch in stream:
+                self._store.apply(batch)
+
+
+def holder() -> str:
+    """Who this program is, for the Lease that keeps two operators apart: user, machine and process."""
+    try:
+        user = getpass.getuser()
+    except (KeyError, OSError):
+        user = str(os.getuid())
+    return f"{user}@{socket.gethostname()}/{os.getpid()}"
+
+
+def serve_demo(options: Sequence[str]) -> int:
+    """`zktui demo --serve`: the rehearsal cluster alone, until Ctrl-C. Returns its exit code."""
+    from zktui.demo.__main__ import main
+
+    return main(options)
+
+
+def run_demo(settings: Settings, options: Sequence[str]) -> int:
+    """`zktui demo`: a rehearsal cluster, and the interactive program on it. Returns the program's exit code."""
+    from zktui.cli.demo_launcher import Demo, running_demo
+
+    with running_demo(options) as kubeconfig:
+        its_own = replace(settings, kubeconfig=str(kubeconfig), context=None, namespace=None)
+        code = run_interactive(its_own, Demo(kubeconfig))
+        terminal.put("Stopping the demo cluster ...\n")
+        return code

@@ -1,0 +1,20 @@
+"""`zktui abort`: end an unfinished run."""
+
+from __future__ import annotations
+
+import argparse
+from typing import TYPE_CHECKING
+
+from zktui.cli.commands import resume
+
+if TYPE_CHECKING:
+    from zktui.config.settings import Settings
+
+RANK = 100
+HELP = "end an unfinished run, and name the nodes that it leaves cordoned"
+EXAMPLES = ("", "--yes")
+add_flags = resume.add_flags
+
+
+def run(given: argparse.Namespace, settings: Settings) -> int:
+    return resume.take_up(given, settings, ending=True)

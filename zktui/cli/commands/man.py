@@ -1,0 +1,29 @@
+"""`zktui man`: the manual page."""
+
+from __future__ import annotations
+
+import argparse
+from typing import TYPE_CHECKING
+
+from zktui.cli.arguments import Parser
+from zktui.util import terminal
+from zktui.util.errors import EXIT_DONE
+
+if TYPE_CHECKING:
+    from zktui.config.settings import Settings
+
+RANK = 160
+HELP = "print the manual page"
+MORE = "To read it: man -l zktui.1"
+EXAMPLES = ("> zktui.1",)
+
+
+def add_flags(target: Parser) -> None:
+    """It has none."""
+
+
+def run(given: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # as every command's
+    from zktui.cli.man import page
+
+    terminal.put(page())
+    return EXIT_DONE

@@ -1,0 +1,1 @@
+"""Runs the commands against a session, and prints the results as text or JSON."""

@@ -1,0 +1,33 @@
+"""Add to a view why its members are down and why its pods are missing."""
+
+from __future__ import annotations
+
+import asyncio
+
+from msgspec.structs import replace
+
+from zktui.core.cache.view import EnsembleView, View
+from zktui.core.deltas import Kind
+from zktui.maintenance.model.read_errors import never_listed
+from zktui.session import Session
+
+
+def _is_healthy(view: EnsembleView) -> bool:
+    expected = max(view.ensemble.statefulset.replicas, view.quorum.voters)
+    return sum(member.role.serving for member in view.members) == len(view.members) == expected
+
+
+async def add_causes(session: Session, view: View) -> View:
+    """Return the view with the causes in members' notes and in `creation_failures`. Healthy members cost no request."""
+    if never_listed(view, Kind.PODS) is not None or all(map(_is_healthy, view.ensembles)):
+        return view
+    from zktui.core.diagnosis.absences import CauseFinder, add_notes, find_absences  # noqa: PLC0415 - keeps `status` fast
+
+    finder = CauseFinder(session.logs, session.objects, session.cluster)
+
+    async def explain(ensemble: EnsembleView) -> EnsembleView:
+        causes = await finder.explain_all(find_absences(ensemble.ensemble, ensemble.members, ensemble.config))
+        failures = tuple((entry.absence.name, entry.cause) for entry in causes if entry.absence.pod is None)
+        return replace(ensemble, members=add_notes(ensemble.members, causes), creation_failures=failures)
+
+    return replace(view, ensembles=tuple(await asyncio.gather(*map(explain, view.ensembles))))

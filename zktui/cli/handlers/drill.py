@@ -1,0 +1,224 @@
+"""`zktui drill process` and `zktui drill storage`: something is broken on purpose, and followed until it is well."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from typing import Literal, TypeVar
+
+from msgspec import Struct
+
+from zktui.cli.handlers.console import interactive, interrupts, read_line
+from zktui.cli.handlers.output import say, say_json, warn
+from zktui.cli.handlers.rollout_common import check_findings
+from zktui.cli.handlers.select_ensemble import chosen
+from zktui.cli.handlers.where import left_words
+from zktui.maintenance.model.errors import CannotBegin
+from zktui.maintenance.model.run import Event, Standing
+from zktui.maintenance.state.journal import to_json
+from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
+from zktui.operations.drills.service import Drills
+from zktui.operations.drills.storage_recovery import Undo
+from zktui.session import Session
+from zktui.util.errors import EXIT_BLOCKED, EXIT_DONE, EXIT_FAILED, Blocked, UsageError, ZktuiError
+from zktui.util.text import clock, printable
+
+MARKS = {Standing.OK: "✓", Standing.WAITING: "…", Standing.BLOCKED: "✗"}
+
+Output = Literal["text", "jsonl"]
+T = TypeVar("T")
+
+
+class ProcessRequest(Struct, frozen=True):
+    member: str
+    yes: bool = False
+    output: Output = "text"
+    acknowledged: frozenset[str] = frozenset()
+
+
+async def drill_process(session: Session, request: ProcessRequest) -> int:
+    """End one member's server and follow it. 0 when it is back, 1 when it is not. Raises ZktuiError."""
+    drills = drills_of(session)
+    view = await chosen(session, member=request.member)
+    reviewed = await drills.review_process(view.ensemble, request.member)
+    if request.output == "text":
+        say(review_words(reviewed))
+    if not reviewed.go:
+        raise Blocked(f"The server of {printable(request.member)} was not ended.", _closed(reviewed))
+    check_findings(reviewed.findings, request.acknowledged)
+    question = f"\nThis ends the ZooKeeper server in {printable(request.member)}. Type its name to go on: "
+    typed = await confirmed(question, reviewed.word, yes=request.yes)
+    if typed is None:
+        return EXIT_FAILED
+    outcome = await told(
+        lambda: drills.process(reviewed, typed, teller(request.output), acknowledged=request.acknowledged)
+    )
+    if request.output == "text":
+        say(outcome_words(outcome))
+    return EXIT_DONE if outcome.well else EXIT_FAILED
+
+
+def drills_of(session: Session) -> Drills:
+    if session.drills is None:
+        raise ZktuiError("There is no way to drill here.")
+    if session.settings.read_only:
+        raise UsageError(session.settings.read_only_reason, "The drill was not started.")
+    return session.drills
+
+
+async def confirmed(question: str, word: str, *, yes: bool) -> str | None:
+    """What was typed, or the word itself for --yes; None when it is something else. Raises UsageError."""
+    if yes:
+        return word
+    if not interactive():
+        raise UsageError("There is no terminal to ask whether to begin.", "Give --yes.")
+    say(question)
+    typed = (await read_line() or "").strip()
+    if typed != word:
+        say("Nothing was changed.")
+        return None
+    return typed
+
+
+async def told(work: Callable[[], Awaitable[T]]) -> T:
+    """The drill's outcome. It can't be broken off: Ctrl-C is answered, and it goes on to its end. Raises Blocked."""
+
+    def heard(_: object) -> None:
+        warn("A drill can't be interrupted: it runs until what it broke works again.")
+
+    with interrupts(heard):
+        try:
+            return await work()
+        except CannotBegin as refused:
+            raise Blocked(printable(refused.message), printable(refused.hint)) from refused
+
+
+def teller(output: Output) -> Callable[[Event], None]:
+    """Prints each event as it happens."""
+
+    def tell(event: Event) -> None:
+        if output == "jsonl":
+            say_json(to_json(event))
+            return
+        seconds = event.data.get("seconds")
+        after = f"   +{seconds:.1f} s" if isinstance(seconds, int | float) else ""
+        say(f"{clock(event.wall)}  {printable(event.text)}{after}")
+
+    return tell
+
+
+def review_words(reviewed: ProcessReview) -> str:
+    who = f"{reviewed.ensemble.namespace}/{reviewed.ensemble.name}"
+    role = "the leader: an election follows" if reviewed.leads else "no leader"
+    lines = [f"{printable(who)}: end the server of {printable(reviewed.member)} ({role})"]
+    if reviewed.process is not None:
+        lines.append(f"  process {reviewed.process.pid}, {printable(reviewed.process.program)}, by SIGTERM")
+    lines += [f"  {MARKS[g.standing]} {g.name}: {printable(g.evidence)}" for g in reviewed.gates]
+    return "\n".join([*lines, *(f"  ✗ {printable(why)}" for why in reviewed.refusals)])
+
+
+def _closed(reviewed: ProcessReview) -> str:
+    if reviewed.refusals:
+        return f"{printable(reviewed.refusals[0])}."
+    gate = reviewed.blocked[0]
+    needs = f"; it takes: {printable(gate.unblock)}" if gate.unblock else ""
+    return f"The {gate.name} gate is closed: {printable(gate.evidence)}{needs}."
+
+
+def outcome_words(outcome: ProcessOutcome) -> str:
+    steps = (
+        ("silent", outcome.stopped),
+        ("another led", outcome.elected),
+        ("started again", outcome.restarted),
+        ("Ready", outcome.ready),
+        ("rejoined", outcome.rejoined),
+    )
+    times = ", ".join(f"{what} after {at:.1f} s" for what, at in steps if at is not None)
+    lines = ["", f"{printable(outcome.member)}: {times or 'nothing was observed'}"]
+    lines.append(f"without a quorum: {outcome.below:.1f} s; leader now: {printable(outcome.leader) or 'none'}")
+    if outcome.why:
+        lines.append(f"{printable(outcome.why)}.")
+    return "\n".join([*lines, f"journal: {printable(str(outcome.journal))}"])
+
+
+# --- the StatefulSet deleted and applied again ------------------------------------------------------------------------
+
+
+class StorageRequest(Struct, frozen=True):
+    name: str = ""
+    orphan: bool = True
+    accept_outage: bool = False
+    finish: bool = False
+    yes: bool = False
+    output: Output = "text"
+    acknowledged: frozenset[str] = frozenset()
+
+
+async def drill_storage(session: Session, request: StorageRequest) -> int:
+    """Delete, apply again, find the data. 0 when it is all there, 1 when not, 3 while an earlier one waits for its end.
+
+    Raises ZktuiError.
+    """
+    drills = drills_of(session)
+    left = drills.unfinished()
+    if request.finish:
+        return await _finish(drills, left, request)
+    if left:
+        for which in left:
+            warn(left_words(which))
+        return EXIT_BLOCKED
+    view = await chosen(session, name=request.name)
+    reviewed = await drills.review_storage(view.ensemble, orphan=request.orphan, accept_outage=request.accept_outage)
+    if request.output == "text":
+        say(_review(reviewed))
+    if not reviewed.go:
+        raise Blocked("Nothing was deleted.", f"Not now: {printable(reviewed.refusals[0])}.")
+    check_findings(reviewed.findings, request.acknowledged)
+    question = (
+        f"\nThis deletes the StatefulSet {printable(reviewed.word)} and creates it again. Type its name to go on: "
+    )
+    typed = await confirmed(question, reviewed.word, yes=request.yes)
+    if typed is None:
+        return EXIT_FAILED
+    tell = teller(request.output)
+    outcome = await told(
+        lambda: drills.storage(
+            reviewed, typed, tell, accept_outage=request.accept_outage, acknowledged=request.acknowledged
+        )
+    )
+    return _conclude(outcome, request)
+
+
+async def _finish(drills: Drills, left: tuple[Undo, ...], request: StorageRequest) -> int:
+    mine = [which for which in left if request.name in ("", which.name, f"{which.namespace}/{which.name}")]
+    if not mine:
+        say("No storage drill of this cluster waits for its end.")
+        return EXIT_DONE
+    codes = [
+        _conclude(await told(lambda which=which: drills.finish(which, teller(request.output))), request)
+        for which in mine
+    ]
+    return max(codes)
+
+
+def _review(reviewed: StorageReview) -> str:
+    ensemble = reviewed.ensemble
+    cascade = "orphan" if reviewed.orphan else "background"
+    who = f"{printable(ensemble.namespace)}/{printable(ensemble.name)}"
+    lines = [f"{who}: delete the StatefulSet (--cascade={cascade}), and create it again as it was"]
+    lines += [f"  · {printable(text)}" for text in reviewed.remarks]
+    return "\n".join([*lines, *(f"  ✗ {printable(why)}" for why in reviewed.refusals)])
+
+
+def _conclude(outcome: StorageOutcome, request: StorageRequest) -> int:
+    if request.output == "text":
+        steps = (("gone", outcome.gone), ("there again", outcome.applied), ("whole", outcome.whole))
+        times = ", ".join(f"{what} after {at:.1f} s" for what, at in steps if at is not None)
+        say(f"\n{printable(outcome.name)}: {times or 'nothing was observed'}")
+        if outcome.found and not outcome.looked:
+            say("nothing was left to find; what the drill had written is cleared up")
+        elif outcome.found:
+            say(f"the data written before is on {', '.join(map(printable, outcome.found))}")
+        for line in (*outcome.missing, *((outcome.why,) if outcome.why else ())):
+            say(f"✗ {printable(line)}")
+        say(f"kept in {printable(str(outcome.folder))}")
+    return EXIT_DONE if outcome.well else EXIT_FAILED

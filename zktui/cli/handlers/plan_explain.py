@@ -1,0 +1,93 @@
+"""What `--explain` adds to a plan: each landing with why not, each gate as of now, and the run step by step."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zktui.cli.handlers.output import TextColumn, table
+from zktui.cli.handlers.plan import no_budget
+from zktui.maintenance.model.run import Gate, NodePlan, Plan, PlanAct, PlannedMember, PlanStep, PodVerdict, Standing
+from zktui.util.text import count, printable
+
+MARKS = {Standing.OK: "✓", Standing.WAITING: "…", Standing.BLOCKED: "✗"}
+ACTS = {
+    PlanAct.CORDON_AHEAD: "cordon ahead",
+    PlanAct.CORDON: "cordon",
+    PlanAct.EVICT: "evict",
+    PlanAct.RETURN: "serves again",
+    PlanAct.HOLD: "hold",
+    PlanAct.UNCORDON: "uncordon",
+}
+
+
+def text(plan: Plan) -> str:
+    """Every node's members and pods in full, then the steps."""
+    lines: list[str] = []
+    for node in plan.nodes:
+        lines += _node(node)
+    if plan.steps:
+        lines += ["", "Step by step, as simulated:", _steps(plan.steps, no_budget(plan))]
+    return "\n".join(lines)
+
+
+def _node(node: NodePlan) -> Iterator[str]:
+    yield f"\n{printable(node.name)}"
+    if not node.members and not node.others:
+        known = node.pods_known
+        yield f"  {'nothing runs here that a drain is about' if known else 'what runs here is not known'}"
+    for member in node.members:
+        yield from _member(member)
+    for other in node.others:
+        yield _other(other)
+
+
+def _member(member: PlannedMember) -> Iterator[str]:
+    yield f"  {printable(member.pod.name)}, {member.mode}{'' if member.voter else ', no voter'}"
+    if felt := _felt(member):
+        yield f"    client impact: {felt}"
+    landing = member.landing
+    where = ", ".join(landing.nodes) or ("nowhere before the uncordon" if member.landing.known else "not known")
+    yield f"    lands on: {printable(where)}"
+    for name, why in landing.why:
+        yield f"      not on {printable(name)}: {printable(why)}"
+    yield "    gates as of now:"
+    for gate in member.gates:
+        yield f"      {MARKS[gate.standing]} {gate.name}: {printable(gate.evidence)}{_unblock(gate)}"
+
+
+def _unblock(gate: Gate) -> str:
+    return f" → {printable(gate.unblock)}" if gate.unblock and not gate.open else ""
+
+
+def _felt(member: PlannedMember) -> str:
+    """What is known of this very member's clients."""
+    figures = (
+        (member.connections, "connection", "connections"),
+        (member.watches, "watch", "watches"),
+        (member.ephemerals, "ephemeral znode", "ephemeral znodes"),
+    )
+    return ", ".join(count(number, one, many) for number, one, many in figures if number is not None)
+
+
+def _other(other: PodVerdict) -> str:
+    why = f": {printable('; '.join(finding.text for finding in other.findings))}" if other.findings else ""
+    return f"  {printable(f'{other.pod.namespace}/{other.pod.name}')}, {other.verdict}{why}"
+
+
+def _steps(steps: tuple[PlanStep, ...], budgetless: str) -> str:
+    return table(
+        range(len(steps)),
+        TextColumn("#", lambda index: str(index + 1), align_right=True),
+        TextColumn("NODE", lambda index: steps[index].node),
+        TextColumn("STEP", lambda index: ACTS[steps[index].act]),
+        TextColumn("POD", lambda index: steps[index].pod),
+        TextColumn("BUDGET ALLOWS", lambda index: _allowed(steps[index], budgetless)),
+        TextColumn("VOTERS THAT SERVE", lambda index: steps[index].standing),
+    )
+
+
+def _allowed(step: PlanStep, budgetless: str) -> str:
+    if step.allowed_before is None or step.allowed_after is None:
+        return budgetless if step.act is PlanAct.EVICT else ""
+    waits = ", waits until it allows one" if step.waits else ""
+    return f"{step.allowed_before} → {step.allowed_after}{waits}"

@@ -1,0 +1,235 @@
+"""What the commands that change a workload share at a plain terminal: gates, the question, and how it ended."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Literal, TypeVar
+
+from msgspec import Struct
+
+from zktui.cli.handlers.console import interactive, interrupts, read_line
+from zktui.cli.handlers.output import say, warn
+from zktui.cli.handlers.status import nothing_found, settle
+from zktui.core import command_hints
+from zktui.core.deltas import Kind
+from zktui.core.discovery.workloads import recognise
+from zktui.core.interfaces import Answer, Refused, Unanswered
+from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.gates.blockers import require_acknowledged
+from zktui.maintenance.model.errors import CannotBegin, LeaseDenied, Unacknowledged
+from zktui.maintenance.model.run import Finding, JsonValue
+from zktui.operations.rollout.preconditions import NO_WAIVERS, Code, Obstacle, Waivers
+from zktui.operations.rollout.preconditions import unread as unread_obstacle
+from zktui.operations.rollout.rolling_update import End, Status, Told
+from zktui.operations.rollout.service import Workloads
+from zktui.session import Session
+from zktui.util.errors import (
+    EXIT_BLOCKED,
+    EXIT_DONE,
+    EXIT_FAILED,
+    EXIT_FORBIDDEN,
+    EXIT_INTERRUPTED,
+    Blocked,
+    ConnectionFailed,
+    NoEnsemble,
+    NotPermitted,
+    UsageError,
+    ZktuiError,
+)
+from zktui.util.text import clock, listed, printable
+
+Output = Literal["text", "json"]
+T = TypeVar("T")
+ERRORS: dict[Code, type[ZktuiError]] = {
+    Code.REQUEST: UsageError,
+    Code.MISSING: NoEnsemble,
+    Code.FORBIDDEN: NotPermitted,
+    Code.UNREAD: ConnectionFailed,
+}
+"""What stands in the way, by the error that it is; anything else is Blocked."""
+
+
+class Changing(Struct, frozen=True):
+    """Options of every verb that replaces members."""
+
+    yes: bool = False
+    override: str = ""
+    """The StatefulSet's name, typed: begin although a gate is closed."""
+    timeout: float = 300.0
+    """Seconds for each member."""
+    dwell: float | None = None
+    output: Output = "text"
+    waivers: Waivers = NO_WAIVERS
+
+
+def workloads_of(session: Session) -> Workloads:
+    assert session.workloads is not None, "a session without an API server changes no workload"
+    return session.workloads
+
+
+async def the_ensemble(session: Session, name: str) -> Ensemble:
+    """The one of this name, or the only one. Raises ZktuiError."""
+    if name:
+        wanted = name.removeprefix("statefulset/").removeprefix("statefulset.apps/").removeprefix("sts/")
+        return await named(session, wanted)
+    await settle(session, ready=lambda view: view.loaded and Kind.SERVERS in view.sources)
+    found = [e.ensemble for e in session.store.view().ensembles]
+    if not found:
+        raise nothing_found(session)
+    others, found = found, [ensemble for ensemble in found if ensemble.is_statefulset]
+    if not found:
+        raise UsageError(*not_rolled(others[0]))
+    if len(found) > 1:
+        names = ", ".join(f"{e.namespace}/{e.name}" for e in found)
+        raise UsageError(f"There are several ensembles: {printable(names)}.", "Name the StatefulSet.")
+    return found[0]
+
+
+def not_rolled(ensemble: Ensemble) -> tuple[str, str]:
+    """Why zktui does not change the workload of this ensemble, and what does."""
+    text = f"{printable(ensemble.name)} is made by {printable(listed(ensemble.owners))}"
+    deployed = [owner for owner in ensemble.owners if owner.startswith(("deployment/", "statefulset/"))]
+    by_hand = [command_hints.kubectl("rollout", "restart", owner, namespace=ensemble.namespace) for owner in deployed]
+    other = by_hand[0] if by_hand else "the way of the operator that makes its pods"
+    return f"{text}: zktui updates single StatefulSets alone.", f"Nothing was changed. Use {other}"
+
+
+async def named(session: Session, name: str) -> Ensemble:
+    """The ensemble of this StatefulSet in the namespace that is looked at. Raises ZktuiError."""
+    namespace = session.place.namespace
+    found = await session.cluster.statefulset(namespace, name)
+    if not isinstance(found, Answer):
+        raise unread(found, f"StatefulSet {name} in namespace {namespace}")
+    ensemble = recognise(found.value)
+    if ensemble is None:
+        raise NoEnsemble(f"StatefulSet {printable(name)} does not run ZooKeeper.", "Name another.")
+    return ensemble
+
+
+def unread(reply: Refused | Unanswered, what: str) -> ZktuiError:
+    """Why something could not be read, as the error it is for anyone who asked."""
+    return refusal(unread_obstacle(reply, what))
+
+
+def refusal(obstacle: Obstacle) -> ZktuiError:
+    """What no typed word goes past, as an error with its exit code."""
+    text = f"{printable(obstacle.text)}. Nothing was changed."
+    return ERRORS.get(obstacle.code, Blocked)(text, printable(obstacle.hint))
+
+
+def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str]) -> None:
+    """Print the warnings and the acknowledged stops. Raises Blocked for a stop that was not acknowledged."""
+    try:
+        require_acknowledged(findings, acknowledged)
+    except Unacknowledged as stop:
+        raise Blocked(f"{printable(stop.message)} Nothing was changed.", printable(stop.hint)) from stop
+    for finding in findings:
+        warn(printable(f"{'Acknowledged' if finding.acknowledge else 'Warning'}: {finding.text.rstrip('.')}."))
+
+
+async def pass_gate(obstacles: Sequence[Obstacle], name: str, override: str, *, quiet: bool = False) -> str:
+    """The word for going on: the name that was typed where something stands in the way. Raises ZktuiError."""
+    if override and override != name:
+        raise UsageError(
+            f"--override {printable(override)} is not the StatefulSet's name.", f"Nothing was changed. It is {name}."
+        )
+    if not obstacles:
+        return ""
+    final = next((o for o in obstacles if o.final), None)
+    if final is not None:
+        raise refusal(final)
+    told = "; ".join(printable(o.text) for o in obstacles)
+    if override == name:
+        warn(f"Overridden: {told}.")
+        return name
+    if interactive() and not quiet:
+        warn(f"{printable(name)} is not ready for this: {told}.")
+        say(f"Type {printable(name)} to begin anyway: ")
+        if (await read_line() or "").strip() == name:
+            return name
+    raise Blocked(
+        f"{printable(name)} is not ready for this: {told}. Nothing was changed.",
+        f"If you accept that: --override {printable(name)}",
+    )
+
+
+async def confirmed(question: str, request: Changing) -> bool:
+    """Asked where there is a terminal. Raises UsageError where there is none and --yes was not given."""
+    if request.yes:
+        return True
+    if not interactive() or request.output == "json":
+        raise UsageError("There is no terminal to ask.", "Give --yes.")
+    say(f"{question} Type yes: ")
+    if (await read_line() or "").strip().lower() == "yes":
+        return True
+    warn("Nothing was changed.")
+    return False
+
+
+async def followed(work: Callable[[Callable[[], bool]], Awaitable[T]]) -> T:
+    """The outcome of `work`, which is given a way to see that it is to stop.
+
+    Ctrl-C ends it after what is in flight, and what is left stays held. Raises ZktuiError where it did not begin.
+    """
+    stops: list[signal.Signals] = []
+
+    def interrupted(number: signal.Signals) -> None:
+        warn(f"\n{number.name}: stopping after what is in flight.")
+        stops.append(number)
+
+    with interrupts(interrupted):
+        try:
+            # Never cancelled: a change that is on its way must be awaited and told.
+            return await asyncio.ensure_future(work(lambda: bool(stops)))
+        except CannotBegin as refused:
+            error = NotPermitted if isinstance(refused, LeaseDenied) else Blocked
+            raise error(printable(refused.message), printable(refused.hint)) from refused
+
+
+def teller(output: Output) -> Callable[[Told], None]:
+    """Prints lines as they come; for programs nothing but the document at the end is printed."""
+
+    def tell(told: Told) -> None:
+        if output == "text":
+            say(f"{clock(told.wall)}  {printable(told.text)}")
+
+    return tell
+
+
+def ended(end: End, name: str, namespace: str = "") -> str:
+    """For people: how it ended, what it cost, and what is left."""
+    words = [f"{end.message} {end.figures}."] if end.status is Status.DONE else [f"{end.status.value}: {end.message}."]
+    if end.status is not Status.DONE and end.left:
+        words.append(
+            f"On the old template still: {', '.join(end.left)}. The update is held: no other member is touched."
+        )
+        onward, back = (command_hints.zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo"))
+        words.append(f"To continue: {onward}" + ("" if end.rollback else f". To undo: {back}"))
+    return printable(" ".join(words))
+
+
+def exit_code(end: End) -> int:
+    if end.forbidden:
+        return EXIT_FORBIDDEN
+    codes = {Status.DONE: EXIT_DONE, Status.STOPPED: EXIT_INTERRUPTED, Status.BLOCKED: EXIT_BLOCKED}
+    return codes.get(end.status, EXIT_FAILED)
+
+
+def rolled(end: End) -> dict[str, JsonValue]:
+    """The end of a rolling update for programs; keys are stable."""
+    return {
+        "status": end.status.value,
+        "message": end.message,
+        "seconds": round(end.seconds, 1),
+        "replaced": [*end.replaced],
+        "left": [*end.left],
+        "elections": end.elections,
+        "lowestServing": end.lowest,
+    }
+
+
+def document(kind: str, ensemble: Ensemble, **more: JsonValue) -> dict[str, JsonValue]:
+    named: Mapping[str, JsonValue] = {"namespace": ensemble.namespace, "name": ensemble.name}
+    return {"apiVersion": "zktui/v1", "kind": kind, **named, **more}

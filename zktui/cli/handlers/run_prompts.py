@@ -1,0 +1,69 @@
+"""What a run without a screen asks its operator: to end a hold, to skip the heartbeat check, or to resume."""
+
+from __future__ import annotations
+
+import asyncio
+
+from msgspec import Struct
+
+from zktui.cli.handlers.console import interactive, read_line
+from zktui.cli.handlers.output import say, warn
+from zktui.core import command_hints
+from zktui.maintenance.engine.runner import Engine
+from zktui.maintenance.model.run import Command, CommandKind, NodeStep, Run, RunStatus
+from zktui.util.text import printable
+
+
+class Prompt(Struct, frozen=True):
+    """A question, and the command that its answer sends. If `answer` is empty, any line is accepted."""
+
+    text: str
+    command: Command
+    answer: str = ""
+
+
+def find_prompt(run: Run) -> Prompt | None:
+    """Return the question that the run's state calls for, if any."""
+    if run.status is RunStatus.PAUSED:
+        text = "The run is paused. Type resume to continue, or press Ctrl-C to abort: "
+        return Prompt(text, Command(CommandKind.RESUME), "resume")
+    if run.node is None or run.status.ended:
+        return None
+    name = run.node.name
+    if run.node.step is NodeStep.HOLD:
+        return Prompt(f"{name} is drained and yours. Press Enter to uncordon it: ", Command(CommandKind.UNCORDON))
+    if run.awaiting_node:
+        text = f"To uncordon {name} without waiting for it, type its name: "
+        return Prompt(text, Command(CommandKind.UNCORDON, typed=name, node=name), name)
+    return None
+
+
+async def prompt_operator(engine: Engine) -> None:
+    """Keep the prompt in step with the run until cancelled. A prompt that no longer applies is withdrawn."""
+    shown: Prompt | None = None
+    async with engine.changes() as changed, asyncio.TaskGroup() as group:
+        reader: asyncio.Task[None] | None = None
+        while True:
+            await asyncio.sleep(0)  # The journal's new lines are printed first.
+            if (prompt := find_prompt(engine.run)) != shown:
+                shown = prompt
+                if reader is not None:
+                    reader.cancel()
+                    await asyncio.wait({reader})
+                reader = group.create_task(_ask(engine, prompt)) if prompt is not None else None
+            await changed.wait()
+            changed.clear()
+
+
+async def _ask(engine: Engine, prompt: Prompt) -> None:
+    if not interactive():
+        if engine.run.status is RunStatus.PAUSED:
+            again = command_hints.zktui("resume") if engine.run.cordoned else "the same command again"
+            warn(f"The run is paused, and there is no terminal to resume it. Stop it (SIGTERM), then run {again}.")
+        return
+    while find_prompt(engine.run) == prompt:
+        say(f"\n{printable(prompt.text)}")
+        if (line := await read_line()) is None:
+            return
+        if prompt.answer in ("", line.strip()):
+            engine.command(prompt.command)

@@ -1,0 +1,404 @@
+"""`zktui status`: every ensemble, its quorum, members and budgets, once."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from zktui.cli.handlers.diagnosis import add_causes
+from zktui.cli.handlers.output import TextColumn, say, say_json, table, warn
+from zktui.core.cache.view import EnsembleView, SourceState, View
+from zktui.core.deltas import Kind
+from zktui.core.discovery import remote_voters
+from zktui.core.interfaces import Answer
+from zktui.core.kube.objects import Budget, Node
+from zktui.core.zookeeper.quorum import Health, count_of, heard
+from zktui.core.zookeeper.separate_data import describe_separate_data, describe_separate_servers
+from zktui.core.zookeeper.types import EnsembleConfig, Member, Mode
+from zktui.maintenance.model.read_errors import never_listed
+from zktui.session import Session
+from zktui.util.errors import (
+    EXIT_BLOCKED,
+    EXIT_DONE,
+    EXIT_FORBIDDEN,
+    ConnectionFailed,
+    NoEnsemble,
+    NotPermitted,
+    ZktuiError,
+)
+from zktui.util.text import format_age, listed, printable
+
+if TYPE_CHECKING:
+    from zktui.cli.handlers.status_explain import Evidence
+    from zktui.maintenance.model.run import JsonValue
+
+    Document = dict[str, JsonValue]
+
+SETTLE = 10.0
+"""Seconds to wait for the first answers of every member."""
+LISTED = 30.0
+"""Seconds to wait for the API server's: where it has too much to do, it asks for patience."""
+
+LEADERLESS = 3.0
+"""Seconds more while some follow and nobody says that it leads: an election, or a leader that serves no clients."""
+RENEWED = 5.0
+"""Seconds more for new answers where some have expired: on a slow line that happens while the membership is read."""
+STALLED = 1.5
+"""Seconds from which on a question that did not reach its member has timed out."""
+TLS_ATTEMPTS = 3
+"""How many timeouts a member gets that may be slow over TLS, before it is reported as not answering."""
+
+
+async def status(session: Session, output: str = "text", *, explain: bool = False) -> int:
+    """Print the status and return the exit code: 0 quorum everywhere, 3 not or not known, 4 not permitted.
+
+    Raises ZktuiError when there is no ensemble to speak of.
+    """
+    answered: set[str] = set()
+
+    def asked(view: View) -> bool:
+        answered.update(_answering(view))
+        return settled(view)
+
+    await settle(session, "what is missing is shown as unknown", asked)
+    await _retry_slow_members(session)
+    with suppress(TimeoutError):
+        await session.store.until(_led, LEADERLESS)
+    evidence = await _evidence(session) if explain else None
+    view = await add_causes(session, await current(session, answered))
+    if not view.ensembles:
+        if evidence is not None:
+            _say(view, session, output, evidence)
+        raise nothing_found(session)
+    denied = [f.why for f in view.sources.values() if f.state is SourceState.DENIED]
+    denied += [why for ensemble in view.ensembles if (why := await _no_way(session, ensemble))]
+    _say(view, session, output, evidence)
+    for why in dict.fromkeys(denied):
+        warn(f"Not permitted: {printable(why)}")
+    if denied:
+        return EXIT_FORBIDDEN
+    lost = view.stale()
+    for why in dict.fromkeys(view.sources[kind].why for kind in lost):
+        kinds = listed([kind.value for kind in lost if view.sources[kind].why == why])
+        warn(f"Information about {kinds} is old or missing: {printable(why)}. Try again.")
+    healthy = all(e.quorum.health is Health.QUORUM for e in view.ensembles)
+    return EXIT_DONE if healthy and not lost else EXIT_BLOCKED
+
+
+async def _retry_slow_members(session: Session) -> None:
+    """Wait for further attempts at members that timed out: a JVM's first TLS handshakes can take seconds."""
+    timeouts: dict[str, set[float]] = {}
+
+    def is_finished(view: View) -> bool:
+        waiting = False
+        for ensemble in view.ensembles:
+            for member in ensemble.members:
+                if _may_be_slow_tls(member, ensemble):
+                    attempts = timeouts.setdefault(member.pod.uid, set())
+                    attempts.add(member.report.at)
+                    waiting |= len(attempts) < TLS_ATTEMPTS
+                elif member.pod.uid in timeouts and member.role in (Mode.LEADER, Mode.FOLLOWER):
+                    waiting |= ensemble.config is None  # Reading the membership timed out as well, and is repeated.
+        return not waiting
+
+    with suppress(TimeoutError):
+        await session.store.until(is_finished, SETTLE)
+
+
+def _may_be_slow_tls(member: Member, ensemble: EnsembleView) -> bool:
+    """Return whether the member timed out, and no answer from its ensemble has ruled out TLS."""
+    report = member.report
+    if report.mode not in (Mode.SILENT, Mode.UNKNOWN) or report.took < STALLED or not member.pod.ready:
+        return False
+    reports = [other.report for other in ensemble.members]
+    return any(other.tls_only for other in reports) or not any(other.source for other in reports)
+
+
+async def _evidence(session: Session) -> Evidence:
+    from zktui.cli.handlers.status_explain import gather  # noqa: PLC0415  # a plain status does not pay for it
+
+    return await gather(session)
+
+
+def _say(view: View, session: Session, output: str, evidence: Evidence | None) -> None:
+    if output == "json":
+        more: Document = {"workloads": evidence.documents(view)} if evidence is not None else {}
+        say_json(document(view, session) | more, indent=2)
+    else:
+        say(_text(view, session) + (f"\n\n{evidence.text(view)}" if evidence is not None else ""))
+
+
+async def _no_way(session: Session, ensemble: EnsembleView) -> str:
+    """The server's words, where members could not be asked since this user may not reach them; else empty."""
+    refused = [member.report.error for member in ensemble.members if _refused(member)]
+    if not refused:
+        return ""
+    namespace = ensemble.ensemble.namespace
+    replies = [await session.cluster.allowed(verb, "pods", namespace, "portforward") for verb in ("get", "create")]
+    return refused[0] if any(isinstance(reply, Answer) and not reply.value for reply in replies) else ""
+
+
+def _refused(member: Member) -> bool:
+    """The question did not get as far as the member, for a reason that is not its own."""
+    return member.report.mode is Mode.UNKNOWN and bool(member.report.error)
+
+
+async def settle(session: Session, otherwise: str = "", ready: Callable[[View], bool] | None = None) -> None:
+    """Wait until everybody has spoken; anyone who has not in time is told about, and what comes of that."""
+    try:
+        await session.store.until(lambda view: view.listed(session.clock.now()), LISTED)
+        await session.store.until(ready or settled, SETTLE)
+    except TimeoutError:
+        warn(f"Not everything answered in time{'; ' if otherwise else ''}{otherwise}.")
+
+
+async def current(session: Session, answered: Iterable[str] = ()) -> View:
+    """A view with news of every member that has answered before; if none comes in time, the view as it is.
+
+    `answered`: UIDs of pods that did so earlier, and may be out of reach for a moment.
+    """
+    wanted = set(answered)
+
+    def renewed(view: View) -> bool:
+        wanted.update(_answering(view))
+        if not view.listed(session.clock.now()):
+            return False
+        if not wanted:  # the first questions may all have met one stall; a refusal comes at once
+            return not any(_refused(m) and m.report.took >= STALLED for e in view.ensembles for m in e.members)
+        return settled(view) and all(
+            heard(m.report, view.at) for e in view.ensembles for m in e.members if m.pod.uid in wanted
+        )
+
+    with suppress(TimeoutError):  # a list may have been answered, and its watch told to come back later
+        await session.store.until(lambda view: view.listed(session.clock.now()), LISTED)
+    session.store.refreshed()  # the kept view judges ages as of the last change
+    try:
+        return await session.store.until(renewed, RENEWED)
+    except TimeoutError:
+        return session.store.refreshed()
+
+
+def _answering(view: View) -> set[str]:
+    return {m.pod.uid for e in view.ensembles for m in e.members if m.report.mode not in (Mode.SILENT, Mode.UNKNOWN)}
+
+
+def settled(view: View) -> bool:
+    """Every source has spoken, and every running member has been asked once."""
+    if not view.loaded or Kind.SERVERS not in view.sources or view.unheard:
+        return False
+    return all(_asked(ensemble) for ensemble in view.ensembles)
+
+
+def _led(view: View) -> bool:
+    """No member follows without a leader."""
+    roles = ({m.role for m in e.members} for e in view.ensembles if e.quorum.health is not Health.QUORUM)
+    return not any({Mode.FOLLOWER, Mode.LOOKING} <= each for each in roles)
+
+
+def _asked(ensemble: EnsembleView) -> bool:
+    running = [m for m in ensemble.members if m.pod.phase == "Running" and not m.pod.terminating]
+    if any(m.report.mode is Mode.UNKNOWN and not m.report.error for m in running):
+        return False
+    if all(_refused(member) for member in running):
+        return True  # nobody can tell the configuration either
+    if ensemble.config is None and not ensemble.config_why:
+        return False
+    config = ensemble.config
+    serving = (m for m in running if m.role.serving)  # anyone who is down is not waited for
+    if ensemble.config_pending:  # of one of its owners' servers, where others have told
+        return not any(serving)
+    return config is None or not any(count_of(member, config).pending for member in serving)
+
+
+def nothing_found(session: Session) -> ZktuiError:
+    """Why there is no ensemble to speak of: not permitted, no answer, or nothing that runs ZooKeeper."""
+    context = session.place.context
+    for freshness in session.store.view().sources.values():
+        if freshness.state is SourceState.DENIED:
+            return NotPermitted(
+                f"{printable(freshness.why)}.", "Ask for a role that allows it, or try another --namespace."
+            )
+        if freshness.state is SourceState.STALE and freshness.heard_at == float("-inf"):
+            hint = f"Nothing was changed. Check context {context}, or choose another with --context."
+            return ConnectionFailed(f"The API server does not list the objects: {printable(freshness.why)}.", hint)
+    where = "any namespace" if session.settings.all_namespaces else f"namespace {session.place.namespace}"
+    named = f' named "{session.settings.ensemble}"' if session.settings.ensemble else ""
+    return NoEnsemble(
+        f"No ZooKeeper ensemble{named} was found in {where} of context {context}.",
+        "Look elsewhere with --namespace or --all-namespaces; zktui status --explain shows what was left out, and why.",
+    )
+
+
+def document(view: View, session: Session) -> Document:
+    """The JSON document of `zktui status -o json`; its keys are stable."""
+    return {
+        "apiVersion": "zktui/v1",
+        "kind": "Status",
+        "context": session.place.context,
+        "ensembles": [_ensemble(e, view) for e in view.ensembles],
+        "nodes": [_node(node) for node in view.nodes] if never_listed(view, Kind.NODES) is None else None,
+        "stale": [kind.value for kind in view.stale()],
+    }
+
+
+def _ensemble(view: EnsembleView, whole: View) -> Document:
+    quorum = view.quorum
+    pods, budgets = (never_listed(whole, kind) is None for kind in (Kind.PODS, Kind.BUDGETS))
+    return {
+        "namespace": view.ensemble.namespace,
+        "name": view.ensemble.name,
+        "uid": view.key.uid,
+        "quorum": {
+            "health": quorum.health.value,
+            "voters": quorum.voters,
+            "serving": quorum.serving,
+            "majority": quorum.majority,
+            "canLose": quorum.can_lose,
+            "mayGo": [*quorum.weighed.may_go] if quorum.weighed is not None else None,
+            "epoch": quorum.epoch,
+            "message": describe_separate_servers(view.members) or quorum.phrase(),
+        },
+        "warnings": [warning] if (warning := describe_separate_data(view.members)) else [],
+        "leader": quorum.leader or None,
+        "members": [_member(m, view.config) for m in view.members] if pods else None,
+        "creationFailures": [{"name": name, "message": cause} for name, cause in view.creation_failures],
+        "budgets": [_budget(b) for b in view.budgets] if pods and budgets else None,
+    }
+
+
+def _member(member: Member, config: EnsembleConfig | None) -> Document:
+    pod, report = member.pod, member.report
+    counts = count_of(member, config).voters if config is not None else None
+    return {
+        "pod": pod.name,
+        "uid": pod.uid,
+        "node": pod.node or None,
+        "role": report.mode.value,
+        "myid": member.myid,
+        "countsVoters": [*sorted(counts)] if counts else None,
+        "ready": pod.ready,
+        "status": pod.status,
+        "restarts": pod.restarts,
+        "zxid": None if report.zxid is None else f"0x{int(report.zxid):x}",
+        "lag": member.lag,
+        "connections": report.connections,
+        "latencyMs": None if report.latency is None else report.latency[1],
+        "version": report.version or None,
+        "source": report.source or None,
+        "message": report.error or None,
+        "note": report.note or None,
+    }
+
+
+def _budget(budget: Budget) -> Document:
+    return {
+        "name": budget.name,
+        "disruptionsAllowed": budget.allowed,
+        "currentHealthy": budget.current,
+        "desiredHealthy": budget.desired,
+        "expectedPods": budget.expected,
+        "minAvailable": budget.min_available or None,
+        "maxUnavailable": budget.max_unavailable or None,
+        "unhealthyPodEvictionPolicy": budget.unhealthy_policy,
+        "current": budget.is_current,
+    }
+
+
+def _node(node: Node) -> Document:
+    return {"name": node.name, "uid": node.uid, "ready": node.ready, "unschedulable": node.unschedulable}
+
+
+def _text(view: View, session: Session) -> str:
+    blocks = [_ensemble_text(e, view) for e in view.ensembles]
+    return "\n\n".join([f"context {printable(session.place.context)}", *blocks])
+
+
+def _ensemble_text(view: EnsembleView, whole: View) -> str:
+    lines = [f"{printable(view.ensemble.namespace)}/{printable(view.ensemble.name)}   {_format_headline(view)}"]
+    pods, budgets = never_listed(whole, Kind.PODS), never_listed(whole, Kind.BUDGETS)
+    lines.append(_format_members(view.members, whole) if pods is None else "? which members it has is not known")
+    if refused := next((member.report.error for member in view.members if _refused(member)), ""):
+        lines.append(f"? who serves is not known: {printable(refused)}")
+    if warning := describe_separate_data(view.members):
+        lines.append(f"! {printable(warning)}")
+    lines += notes(view.members)
+    lines += [f"! {printable(name)} cannot be created: {cause}" for name, cause in view.creation_failures]
+    lines += [f"! {printable(words)}" for words in remote_voters.in_words(view.afar)]
+    if view.differences:
+        lines.append(f"! members count different voters: {'; '.join(map(printable, view.differences))}")
+    said_wrong = dict.fromkeys(wrong for member in view.members for wrong in member.pod.override.wrong)
+    lines += [f"! {printable(wrong)}" for wrong in said_wrong]
+    for budget in view.budgets:
+        counts = f"({budget.current} healthy, {budget.desired} needed, {budget.expected} expected)"
+        lines.append(f"budget {printable(budget.name)} allows {budget.allowed} {counts}")
+    if pods is not None or budgets is not None:
+        lines.append("? which budgets cover its members is not known")
+    elif not view.budgets:
+        lines.append("no budget covers its members: the server would grant every eviction")
+    if never_listed(whole, Kind.NODES) is not None:
+        lines.append("? which of the nodes are cordoned is not known")
+    return "\n".join(lines)
+
+
+def _format_headline(view: EnsembleView) -> str:
+    """Format the health and the count of voters. A voter whose state is unknown is never counted as down."""
+    quorum = view.quorum
+    if describe_separate_servers(view.members):
+        return f"{quorum.health.value}, separate standalone servers"
+    voters = {server.myid for server in view.config.voters} if view.config is not None else set[int]()
+    members = (*view.members, *(remote.member for remote in view.afar if remote.member is not None))
+    unknown = len({member.myid for member in members if member.role is Mode.UNKNOWN} & voters)
+    if not quorum.voters:
+        counted = "voters not known"
+    elif quorum.health is Health.UNKNOWN:
+        counted = f"{quorum.voters} voters"
+    elif unknown and not quorum.serving:
+        counted = f"{quorum.voters} voters ({unknown} unknown)"
+    else:
+        counted = f"{quorum.serving}/{quorum.voters} voters serve" + (f" ({unknown} unknown)" if unknown else "")
+    leader = f", leader {quorum.leader}" if quorum.leader else ""
+    return printable(f"{quorum.health.value}, {counted}, {quorum.phrase()}{leader}")
+
+
+def notes(members: Sequence[Member]) -> list[str]:
+    """What is unusual about how members serve clients, each once, with who tells of them."""
+    found: dict[str, list[str]] = {}
+    for member in members:
+        if note := member.report.note:
+            is_usual_source = member.report.source in ("", "srvr") and not member.report.tls_only
+            text = note if is_usual_source else f"{note}, by {member.report.source}"
+            found.setdefault(text, []).append(member.pod.name)
+    everyone = len(members)
+    return [
+        f"! {'' if len(names) == everyone else f'{listed(names)}: '}{printable(note)}" for note, names in found.items()
+    ]
+
+
+def _format_members(members: Sequence[Member], view: View) -> str:
+    nodes = {node.name: node for node in view.nodes}
+
+    def format_node(member: Member) -> str:
+        node = nodes.get(member.pod.node)
+        return (member.pod.node or "-") + (" (cordoned)" if node is not None and node.unschedulable else "")
+
+    def format_pod_age(member: Member) -> str:
+        return "-" if member.pod.created_at is None else format_age(view.wall - member.pod.created_at)
+
+    return table(
+        members,
+        TextColumn("MEMBER", lambda member: member.pod.name),
+        TextColumn("ROLE", lambda member: member.report.mode.value),
+        TextColumn("ID", lambda member: _or_dash(member.myid), align_right=True),
+        TextColumn("NODE", format_node),
+        TextColumn("READY", lambda member: "yes" if member.pod.ready else member.pod.status),
+        TextColumn("ZXID", lambda member: _or_dash(member.report.zxid)),
+        TextColumn("LAG", lambda member: _or_dash(member.lag), align_right=True),
+        TextColumn("CONNS", lambda member: _or_dash(member.report.connections), align_right=True),
+        TextColumn("RST", lambda member: str(member.pod.restarts), align_right=True),
+        TextColumn("AGE", format_pod_age),
+    )
+
+
+def _or_dash(value: object | None) -> str:
+    return "-" if value is None else str(value)

@@ -1,0 +1,80 @@
+"""Everything that is unfinished, as far as it can be seen from here, and what could not be seen."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from zktui.cli.handlers.status import settle
+from zktui.core.deltas import Kind
+from zktui.core.interfaces import Place
+from zktui.core.kube.objects import Node
+from zktui.maintenance.model.read_errors import Unread, never_listed
+from zktui.maintenance.model.run import Unfinished
+from zktui.maintenance.resume.from_journals import Remembered
+from zktui.maintenance.resume.from_leases import Lookout, describe, matters
+from zktui.maintenance.state.out_of_service import OutOfService, out_of_service
+from zktui.operations.drills.storage_recovery import Undo, elsewhere, unfinished
+from zktui.session import Session
+from zktui.util.errors import EXIT_BLOCKED, EXIT_DONE, EXIT_FORBIDDEN
+
+
+class Overview(Struct, frozen=True):
+    place: Place
+    runs: tuple[Unfinished, ...] = ()
+    """By their leases in this cluster."""
+    remembered: tuple[Remembered, ...] = ()
+    """By the journals of this machine alone."""
+    drills: tuple[Undo, ...] = ()
+    """Storage drills of this machine that were cut off."""
+    drills_elsewhere: tuple[Undo, ...] = ()
+    """In other clusters."""
+    cordoned: tuple[Node, ...] | None = ()
+    """None: the nodes could not be read."""
+    out_of_service: tuple[OutOfService, ...] = ()
+    """Nodes that zktui took out of service, and that are so still."""
+    unread: tuple[Unread, ...] = ()
+
+    @property
+    def known(self) -> bool:
+        """Something unfinished is known."""
+        return bool(self.runs or self.remembered or self.drills or self.drills_elsewhere)
+
+    @property
+    def exit_code(self) -> int:
+        """3 for what is unfinished, here or elsewhere; else 4 where a right is missing; 0 only if all could be read."""
+        if self.known:
+            return EXIT_BLOCKED
+        if any(each.denied for each in self.unread):
+            return EXIT_FORBIDDEN
+        return EXIT_BLOCKED if self.unread else EXIT_DONE
+
+
+async def overview(session: Session) -> Overview:
+    """Look at everything once. Changes nothing in the cluster, and raises nothing."""
+    await ready(session)
+    view = session.store.view()
+    ensembles = never_listed(view, Kind.STATEFULSETS)
+    state = session.settings.state
+    lookout = Lookout(session.cluster, session.clock, state, "", session.place)
+    # A run may be left where no ensemble is, or none can be seen.
+    namespaces = {e.ensemble.namespace for e in view.ensembles} or {session.place.namespace}
+    seen = await lookout.sight(namespaces)
+    runs = await session.desk.unfinished()
+    known = {each.run_id for each in runs}
+    others = (each for each in seen.found if matters(each) and each.run_id not in known)
+    return Overview(
+        session.place,
+        (*runs, *(describe(each, lookout.standing(each), {}) for each in others)),
+        seen.remembered,
+        unfinished(state, session.place),
+        elsewhere(state, session.place),
+        None if seen.nodes is None else tuple(node for node in seen.nodes if node.unschedulable),
+        out_of_service(seen.nodes or ()),
+        # Anyone who does not know which ensembles there are has not looked at their leases.
+        (*((ensembles,) if ensembles is not None else ()), *seen.unread),
+    )
+
+
+async def ready(session: Session) -> None:
+    """Wait until it is known which ensembles there are. None at all is no reason to fail: a run may be left of one."""
+    await settle(session)

@@ -1,0 +1,1 @@
+"""Runs the `zktui znode` subcommands."""

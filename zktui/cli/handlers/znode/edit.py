@@ -1,0 +1,165 @@
+"""`zktui znode set|create|rm|acl|cp|mv|import|undo`: each builds an edit and says how to present it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import partial
+
+from zktui.cli.handlers.output import TextColumn, table, warn
+from zktui.cli.handlers.znode.common import Desk
+from zktui.cli.handlers.znode.confirm import (
+    Confirmation,
+    Document,
+    Presentation,
+    deletion_fields,
+    outcome_document,
+    run_edit,
+)
+from zktui.core.interfaces.znodes import Acl, Link
+from zktui.util.errors import EXIT_DONE, Blocked, UsageError
+from zktui.util.text import clock, count
+from zktui.znodes.acl import format_acl
+from zktui.znodes.edit import basic, copy_move
+from zktui.znodes.edit.backup import find_last_change, list_backups
+from zktui.znodes.edit.delete import delete
+from zktui.znodes.edit.import_tree import ImportOptions, import_tree
+from zktui.znodes.edit.merge import AclChoice, Verdict
+from zktui.znodes.edit.operations import Action, CreateZnode
+from zktui.znodes.edit.plan import Plan
+from zktui.znodes.edit.undo import undo
+from zktui.znodes.edit.writer import Outcome
+from zktui.znodes.formats.render import size
+from zktui.znodes.progress import Pace
+from zktui.znodes.transfer.export_file import load_export
+
+_CONFLICTS_SHOWN = 20
+
+
+def run_set(desk: Desk, path: str, data: bytes | None, version: int | None, confirmation: Confirmation) -> int:
+    def summarize(_: Plan, outcome: Outcome) -> str:
+        if outcome.last is None or outcome.last.stat is None:
+            return f"{path} already has this value"
+        return f"Wrote {path}: version {outcome.last.stat.version}, {size(len(data or b''))}"
+
+    presentation = Presentation(summarize, json_fields=lambda _: {"path": path})
+    return run_edit(desk, basic.set_data(path, data, version=version), confirmation, presentation)
+
+
+def run_create(desk: Desk, znode: CreateZnode, confirmation: Confirmation, *, parents: bool) -> int:
+    """Create a znode. An ephemeral one is held until Ctrl-C, because it ends with the session."""
+    held: list[Link] = []
+    presentation = Presentation(
+        lambda _, outcome: f"Created {outcome.last.path if outcome.last is not None else znode.path}",
+        json_fields=lambda _: {"path": znode.path},
+    )
+    hold = held.append if znode.mode.is_ephemeral else None
+    code = run_edit(desk, basic.create(znode, parents=parents), confirmation, presentation, hold=hold)
+    if not held:
+        return code
+    desk.out.flush()
+    warn("The znode exists until this command ends. Press Ctrl-C to end it.")
+    pace = Pace(stop=desk.stop)
+    while held[0].alive:
+        desk.stop.wait(0.2)
+        pace.check()
+    raise Blocked(f"The session through {held[0].through} was lost, so the server will delete the znode.")
+
+
+def run_remove(desk: Desk, path: str, version: int | None, confirmation: Confirmation, *, recursive: bool) -> int:
+    presentation = Presentation(
+        lambda _, outcome: f"Deleted {count(outcome.made, 'znode') if recursive else path}",
+        question=f"Type {path} to delete this:" if recursive else "",
+        answer=path,
+        json_fields=partial(deletion_fields, path),
+        json_plan_always=recursive,
+    )
+    return run_edit(desk, delete(path, recursive=recursive, version=version), confirmation, presentation)
+
+
+def run_set_acl(desk: Desk, path: str, acl: tuple[Acl, ...], confirmation: Confirmation, *, recursive: bool) -> int:
+    presentation = Presentation(
+        lambda _, outcome: f"Changed the ACL of {count(outcome.made, 'znode')}",
+        question=f"Type {path} to set {format_acl(acl)}:" if recursive else "",
+        answer=path,
+        json_fields=lambda _: {"path": path},
+    )
+    return run_edit(desk, basic.set_acl(path, acl, recursive=recursive), confirmation, presentation)
+
+
+def run_copy(
+    desk: Desk, source: str, target: str, acl: AclChoice, confirmation: Confirmation, *, move: bool, overwrite: bool
+) -> int:
+    def summarize(plan: Plan, _: Outcome) -> str:
+        if move:
+            return f"Moved {count(plan.counts[Action.DELETE], 'znode')} to {target}"
+        return f"Copied {count(plan.counts[Action.CREATE] + plan.counts[Action.WRITE], 'znode')} to {target}"
+
+    presentation = Presentation(summarize, json_fields=lambda _: {"path": source, "target": target})
+    edit = copy_move.copy(source, target, move=move, overwrite=overwrite, acl=acl)
+    return run_edit(desk, edit, confirmation, presentation)
+
+
+def run_import(desk: Desk, path: str, file: str, options: ImportOptions, confirmation: Confirmation) -> int:
+    verdicts = Counter[Verdict]()
+
+    def print_verdict(znode: str, verdict: Verdict) -> None:
+        verdicts[verdict] += 1
+        if desk.out.json:
+            desk.out.document({"path": znode, "verdict": verdict.value})
+        elif verdict is Verdict.CONFLICT and verdicts[verdict] <= _CONFLICTS_SHOWN:
+            desk.quiet()
+            desk.out.line(f"conflict: {znode}")
+
+    def json_fields(plan: Plan) -> Document | None:
+        # Scripts expect a verdict on every line, so the plan follows only if it adds something that they must see.
+        has_notes = plan.has_warnings or plan.counter_steps or plan.denials or plan.temporary_acls
+        return deletion_fields(path, plan) if options.delete or (has_notes and confirmation.plan_only) else None
+
+    presentation = Presentation(
+        lambda _, outcome: f"Made {count(outcome.made, 'change')} below {path}; {verdicts[Verdict.SAME]:,} unchanged",
+        question=f"Type {path} to import this:",
+        answer=path,
+        json_fields=json_fields,
+        json_plan_always=True,
+    )
+    with load_export(file) as records:
+        return run_edit(desk, import_tree(path, records, options, print_verdict), confirmation, presentation)
+
+
+def run_undo(desk: Desk, backup_id: str, acl: tuple[Acl, ...] | None, confirmation: Confirmation) -> int:
+    """Undo the change with this id or, without one, the last change of this ensemble that is not undone."""
+    reader, state = desk.link(), desk.request.state
+    if backup_id:
+        backup = next((backup for backup in list_backups(state) if backup.id == backup_id), None)
+    else:
+        backup = find_last_change(state, reader.place)
+    if backup is None:
+        missing = f"There is no change {backup_id}" if backup_id else f"There is no change to undo on {reader.place}"
+        raise UsageError(f"{missing}.", f"See {desk.command('undo', '--list')}")
+    presentation = Presentation(
+        lambda _, outcome: f"Undid {count(outcome.made, 'change')}",
+        question=f"Undo {backup.description} of {clock(backup.created_at)}? Type yes:",
+        answer="yes",
+        json_fields=lambda _: {**outcome_document(Outcome()), "id": backup.id},
+    )
+    return run_edit(desk, undo(backup, acl), confirmation, presentation, reader=reader)
+
+
+def list_changes(desk: Desk, backup_id: str = "") -> int:
+    """List the changes that have a backup, or only the one with this id. This needs no ensemble."""
+    backups = [backup for backup in list_backups(desk.request.state) if backup_id in ("", backup.id)]
+    if desk.out.json:
+        for backup in backups:
+            fields = {"id": backup.id, "ensemble": backup.place, "undone": backup.undone}
+            desk.out.document({**fields, "change": backup.description})
+    elif backups:
+        listing = table(
+            backups,
+            TextColumn("ID", lambda backup: backup.id),
+            TextColumn("ENSEMBLE", lambda backup: backup.place),
+            TextColumn("", lambda backup: "undone" * backup.undone),
+            TextColumn("CHANGE", lambda backup: backup.description),
+        )
+        for line in listing.split("\n"):
+            desk.out.line(line)
+    return EXIT_DONE

@@ -1,0 +1,109 @@
+"""`zktui znode export|diff`: subtrees in files, and the differences between two of them."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Generator, Iterable
+from contextlib import contextmanager
+from pathlib import Path
+
+from zktui.cli.handlers.output import warn
+from zktui.cli.handlers.znode.common import Desk
+from zktui.cli.handlers.znode.output import document
+from zktui.util.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN
+from zktui.util.text import count, printable
+from zktui.znodes.acl import format_entry
+from zktui.znodes.formats.render import size
+from zktui.znodes.progress import RATE
+from zktui.znodes.transfer.diff import Difference, Differs, compare, side_of
+from zktui.znodes.transfer.export_file import Export, load_export, save_export
+from zktui.znodes.transfer.export_format import Record, export
+
+
+def export_tree(desk: Desk, path: str, file: str, *, acls: bool = True, without: tuple[str, ...] = ()) -> int:
+    """Write an export to `file`, or to standard output if that is empty."""
+    link, pace = desk.link(), desk.pace(RATE, "exported" if file else "read")
+    lines = Export(link, path, pace, acls=acls, without=without)
+    if file:
+        saved = save_export(Path(file), lines)
+        desk.quiet()
+        replaced = ", which replaced the previous file" if saved.replaced else ""
+        warn(printable(f"Exported {count(lines.count, 'znode')} ({size(pace.size)}) to {saved.file}{replaced}."))
+        if saved.file != Path(file):
+            warn(f"{printable(file)} was not replaced: it holds a complete export, and this one is incomplete.")
+    else:
+        for line in lines:
+            desk.out.line(line.decode().removesuffix("\n"))
+    if lines.unread:
+        warn(f"ACLs forbid reading {count(lines.unread, 'znode')}. The export marks them as unread.")
+    if lines.masked:
+        warn(
+            f"The ACL of {count(lines.masked, 'znode')} is masked without the admin permission and cannot be imported."
+        )
+    if not lines.is_complete:
+        warn("For a complete export, log in with --auth SCHEME:USER.")
+    return EXIT_DONE if lines.is_complete else EXIT_FORBIDDEN
+
+
+def diff(desk: Desk, left: str, right: str, *, acls: bool = True, unified: bool = False) -> int:
+    """As diff(1): 0 where both are the same, 1 where they differ. Each side is `/path`, `MEMBER:/path` or a file."""
+    with _side(desk, left, acls) as lefts, _side(desk, right, acls) as rights:
+        differ = unread = False
+        for each in compare(lefts, rights):
+            unread = unread or Differs.UNREAD in each.what
+            differ = True
+            _tell(desk, each, unified=unified)
+        if unread:
+            warn("What could not be read for its ACL may differ or not. Log in with --auth SCHEME:USER.")
+            return EXIT_FORBIDDEN
+        return EXIT_FAILED if differ else EXIT_DONE
+
+
+@contextmanager
+def _side(desk: Desk, text: str, acls: bool) -> Generator[Iterable[Record]]:
+    if (side := side_of(text)) is not None:
+        link = desk.link(side[0])
+        if not link.read_only:
+            link.sync()
+        yield export(link, side[1], desk.pace(RATE), acls=acls)
+        return
+    with load_export(text.removeprefix("file:")) as records:
+        yield records
+
+
+def _tell(desk: Desk, found: Difference, *, unified: bool) -> None:
+    sides = (("left", found.left), ("right", found.right))
+    if desk.out.json:
+        values = {name: document(each, each.path, data=True) for name, each in sides if each is not None}
+        desk.out.document({"path": found.path, "differs": [what.value for what in found.what], **values})
+        return
+    sign = {Differs.LEFT: "-", Differs.RIGHT: "+"}.get(found.what[0], "~")
+    desk.out.line(f"{sign} {found.path}{_detail(found)}")
+    if unified and Differs.DATA in found.what:
+        one, other = (_lines(each) for _, each in sides)
+        for line in difflib.unified_diff(one, other, "left", "right", lineterm=""):
+            desk.out.line(f"    {line}")
+
+
+def _detail(found: Difference) -> str:
+    if found.left is None or found.right is None:
+        return ""
+    said = [
+        f"{what.value} ({', '.join(_facet(each, what) for each in (found.left, found.right))})" for what in found.what
+    ]
+    return f"  {'; '.join(said)}"
+
+
+def _facet(record: Record, what: Differs) -> str:
+    if what is Differs.ACL:
+        return " ".join(map(format_entry, record.acl or ()))
+    if what is Differs.OWNER:
+        return record.owner or "persistent"
+    if what is Differs.UNREAD:
+        return record.problem or "read"
+    return "null" if record.data is None else size(len(record.data))
+
+
+def _lines(record: Record | None) -> list[str]:
+    data = (record.data if record is not None else None) or b""
+    return data.decode("utf-8", "backslashreplace").split("\n")

@@ -1,0 +1,1 @@
+"""The Kubernetes client. `connect` is its entry point."""

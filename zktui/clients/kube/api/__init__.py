@@ -1,0 +1,1 @@
+"""Typed and dynamic requests, watches, Events and pod logs."""

@@ -1,0 +1,1 @@
+"""Credentials for the API server: tokens, exec plugins, OIDC and TLS."""

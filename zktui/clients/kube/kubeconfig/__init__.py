@@ -1,0 +1,1 @@
+"""Loads and merges kubeconfig files by kubectl's rules."""

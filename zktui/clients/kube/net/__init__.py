@@ -1,0 +1,1 @@
+"""Sockets, proxies and connection pools."""

@@ -1,0 +1,100 @@
+"""urllib3 connection pools that reach the server through any proxy that kubectl supports.
+
+urllib3's own proxy support needs another library for SOCKS, and through an HTTPS proxy it provides no real socket for
+the port-forward pump.
+"""
+
+from __future__ import annotations
+
+import socket
+import ssl
+import time
+from typing import Any, cast
+
+import urllib3
+from urllib3.connection import HTTPConnection, HTTPSConnection
+from urllib3.connectionpool import HTTPConnectionPool, HTTPSConnectionPool
+from urllib3.exceptions import NewConnectionError
+
+from zktui.clients.kube.net import proxy_tunnel
+from zktui.clients.kube.net.handshake import UpgradeConnection
+from zktui.clients.kube.net.http1 import left
+from zktui.clients.kube.net.proxy import Proxy, authority
+
+ConnectionClasses = tuple[type[HTTPConnection], type[HTTPSConnection]]
+
+
+class _PoolManager(urllib3.PoolManager):
+    """Ignores redirects by default. With `retries=False` alone, a malformed Location header raises ValueError."""
+
+    def urlopen(self, method: str, url: str, redirect: bool = False, **kw: Any) -> urllib3.BaseHTTPResponse:
+        return super().urlopen(method, url, redirect, **kw)
+
+
+def pool_manager(proxy: Proxy | None, options: dict[str, Any], *, upgrade: bool = False) -> urllib3.PoolManager:
+    """`options` are urllib3's. As with kubectl, their ssl_context and server_hostname also apply to an HTTPS proxy.
+
+    With `upgrade`, every connection is an `UpgradeConnection`. Every request must have a timeout.
+    """
+    classes: ConnectionClasses = HTTPConnection, HTTPSConnection
+    if proxy is not None:
+        classes = _proxy_classes(proxy, options["ssl_context"], options.get("server_hostname", ""), upgrade=upgrade)
+    plain, secure = (type(each.__name__, (UpgradeConnection, each), {}) if upgrade else each for each in classes)
+
+    class PlainPool(HTTPConnectionPool):
+        ConnectionCls: Any = plain
+
+    class SecurePool(HTTPSConnectionPool):
+        ConnectionCls: Any = secure
+
+    manager = _PoolManager(**options)
+    pool_classes: dict[str, Any] = {"http": PlainPool, "https": SecurePool}
+    manager.pool_classes_by_scheme = pool_classes
+    return manager
+
+
+def _proxy_classes(proxy: Proxy, tls: ssl.SSLContext | None, server_name: str, *, upgrade: bool) -> ConnectionClasses:
+    def open_socket(connection: HTTPConnection, *, tunnel: bool) -> socket.socket:
+        """Raises NewConnectionError, which shows that no part of the request was sent."""
+        deadline = time.monotonic() + cast("float", connection.timeout)
+        try:
+            if tunnel:
+                connection.sock = proxy_tunnel.connect(
+                    connection.host, connection.port, proxy, tls, server_name, deadline
+                )
+            else:
+                connection.sock = proxy_tunnel.reach(proxy, tls, server_name, deadline)
+            connection.sock.settimeout(left(deadline))
+        except OSError as error:
+            raise NewConnectionError(connection, str(error)) from error
+        return connection.sock
+
+    class SecureTunnel(HTTPSConnection):
+        def connect(self) -> None:
+            context = cast("ssl.SSLContext", tls)
+            self.sock = context.wrap_socket(open_socket(self, tunnel=True), server_hostname=server_name or self.host)
+            self.is_verified = context.verify_mode == ssl.CERT_REQUIRED
+
+    class PlainTunnel(HTTPConnection):
+        def connect(self) -> None:
+            open_socket(self, tunnel=True)
+
+    class Forwarded(HTTPConnection):
+        """Hands each request to an HTTP proxy, as kubectl does for a server without TLS."""
+
+        def connect(self) -> None:
+            open_socket(self, tunnel=False)
+
+        def putrequest(self, method: str, url: str, *args: Any, **kwargs: Any) -> None:
+            super().putrequest(method, f"http://{authority(self.host, self.port)}{url}", *args, **kwargs)
+            if authorization := proxy_tunnel.authorization(proxy):
+                self.putheader("Proxy-Authorization", authorization)
+
+        def getresponse(self) -> urllib3.HTTPResponse:
+            response = super().getresponse()
+            if response.status == 407:
+                target = authority(self.host, self.port)
+                raise NewConnectionError(self, "407") from proxy_tunnel.refusal(proxy, 407, "", target)
+            return response
+
+    return PlainTunnel if proxy.socks or upgrade else Forwarded, SecureTunnel

@@ -1,0 +1,81 @@
+"""The official Kubernetes client, which sends every request to the API server. No other module imports `kubernetes`.
+
+Only its `Configuration` and REST client are used. Response bodies stay bytes for msgspec, because importing the
+generated `CoreV1Api` alone takes longer than starting zktui.
+"""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Iterable
+from typing import Any, cast
+
+import urllib3
+
+from zktui.clients.kube.net import pool, proxy_tunnel
+from zktui.clients.kube.net.proxy import Proxy
+from zktui.clients.kube.rest.partial_import import preload_submodules
+
+# kubernetes/__init__.py imports every subpackage, with pydantic, requests and oauthlib: 0.25 s at each start.
+preload_submodules("kubernetes", ["client.configuration", "client.rest"])
+
+from kubernetes.client.configuration import Configuration  # noqa: E402
+from kubernetes.client.exceptions import ApiException  # noqa: E402
+from kubernetes.client.rest import RESTClientObject  # noqa: E402
+
+JSON_PATCH = "application/json-patch+json"
+POOL_SIZE = 32
+
+Timeout = tuple[float, float]
+"""Seconds to connect, and seconds to wait for each read."""
+
+
+class RestClient:
+    """Sends each request exactly once, and follows no redirect. Thread-safe.
+
+    `server_name` is the kubeconfig's tls-server-name. With `upgrade`, the client is for exec and port-forward
+    handshakes: see `handshake`.
+    """
+
+    def __init__(
+        self, server: str, tls: ssl.SSLContext | None, server_name: str, proxy: Proxy | None, *, upgrade: bool = False
+    ) -> None:
+        insecure = tls is not None and tls.verify_mode == ssl.CERT_NONE
+        if insecure:  # the kubeconfig asks for it, and the warning would be printed over the screen
+            urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
+        configuration = Configuration(
+            host=server,
+            verify_ssl=not insecure,
+            assert_hostname=False if insecure else None,
+            tls_server_name=server_name or None,
+            retries=False,
+            proxy="",  # None would read the environment, by different rules than kubectl
+            no_proxy="",
+            connection_pool_maxsize=POOL_SIZE,
+            socket_options=proxy_tunnel.options(),
+        )
+        self._client: Any = RESTClientObject(configuration)
+        # Configuration accepts client keys only as files, and cannot set verification flags to match kubectl.
+        options = {**self._client.pool_manager.connection_pool_kw, "ssl_context": tls}
+        self.pool_manager = self._client.pool_manager = pool.pool_manager(proxy, options, upgrade=upgrade)
+
+    def request(
+        self, method: str, url: str, headers: urllib3.HTTPHeaderDict, timeout: Timeout | float, body: object = None
+    ) -> urllib3.BaseHTTPResponse:
+        """Return the response, whatever its status, with its body unread. `body` is sent as JSON.
+
+        A single number as `timeout` covers connecting and waiting for the response. Raises urllib3's HTTPError or
+        OSError.
+        """
+        if headers.get("Content-Type") == JSON_PATCH:
+            body = list(cast("Iterable[object]", body))  # the client relabels any other type as a strategic merge patch
+        try:
+            return self._client.request(method, url, headers, body, _request_timeout=timeout).response
+        except ApiException as error:
+            if not isinstance(tls_error := error.__context__, urllib3.exceptions.SSLError):
+                raise
+        raise tls_error  # the client reports it as ApiException(status=0), with only its text
+
+    def close(self) -> None:
+        """Close idle connections. One that is in use is closed when its request ends."""
+        self._client.close()

@@ -1,0 +1,1 @@
+"""Exec and port-forward, over WebSocket or SPDY."""

@@ -1,0 +1,1 @@
+"""Opens connections to members, within each member's `maxClientCnxns`."""

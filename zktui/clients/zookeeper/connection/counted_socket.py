@@ -1,0 +1,144 @@
+"""A socket that gives its slot back when the server no longer counts the connection."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import socket
+import time
+from collections.abc import Callable
+from typing import Any, Self, cast
+
+from zktui.clients.zookeeper.admin.four_letter import is_reset
+from zktui.clients.zookeeper.connection.slots import MemberSlots, Slot
+from zktui.core.interfaces.zookeeper import Confirming, WayLost
+
+LINGER_ANSWERED = 0.02
+"""Seconds for which a server may still count a connection after its last answer. It closes that one by itself."""
+LINGER_CUT = 1.1
+"""Seconds for which a server may still count a connection that zktui cut: containerd closes its side a second later."""
+QUIET = 0.1
+"""Seconds of silence that end the reply to a four-letter command.
+
+The server has closed the connection by then, but a port-forward reports that a second late.
+"""
+_CONF_PREFIX = 16384
+"""Bytes of a reply to `conf` that are searched for the limit."""
+
+
+class CountedSocket:
+    """Delegates to a socket, and tracks who spoke last. A reply to `conf` updates the member's limit."""
+
+    def __init__(self, sock: socket.socket, member: MemberSlots, slot: Slot) -> None:
+        self._sock = sock
+        self._member = member
+        self._slot = slot
+        self._command: bytes | None = None
+        """The four-letter command, b"" for any other protocol, and None before the first write."""
+        self._conf = b""
+        self._has_data = False
+        self._linger = LINGER_CUT
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._sock, name)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def make_lasting(self) -> bool:
+        """Return whether the connection may stay open between requests."""
+        return self._member.make_lasting(self._slot)
+
+    def send(self, data: bytes) -> int:
+        return self._write(self._sock.send, data)
+
+    def sendall(self, data: bytes) -> None:
+        self._write(self._sock.sendall, data)
+
+    def recv(self, size: int) -> bytes:
+        try:
+            data = self._sock.recv(size)
+        except OSError as error:
+            self._note_error(error)
+            raise
+        if data:
+            self._note_data(data)
+        else:
+            self._note_end(rejected=True)
+        return data
+
+    def detach(self) -> int:
+        """Hand the descriptor to TLS, which has to call `close` here as well. Its traffic is not seen."""
+        self._linger = LINGER_ANSWERED
+        return self._sock.detach()
+
+    def shutdown(self, how: int) -> None:
+        try:
+            self._sock.shutdown(how)
+        finally:
+            self._release()
+
+    def cut(self) -> None:
+        """End the connection under its holder, who then sees it as lost."""
+        with contextlib.suppress(OSError):
+            self.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        self._sock.close()
+        self._release()
+
+    def _release(self) -> None:
+        """Give the slot back. A cut connection is waited out only if a limit is known or a probe can fail."""
+        limit = self._member.limit
+        self._slot.release(self._linger if limit.value is not None or limit.exec_probes else LINGER_ANSWERED)
+
+    def _write(self, write: Callable[[bytes], Any], data: bytes) -> Any:
+        if self._command is None:
+            self._command = bytes(data) if len(data) == 4 else b""
+            if self._command:
+                self._slot.asked_at = time.monotonic()
+        self._linger = LINGER_CUT
+        try:
+            return write(data)
+        except OSError as error:
+            self._note_error(error)
+            raise
+
+    def _note_data(self, data: bytes) -> None:
+        self._has_data, self._linger = True, LINGER_ANSWERED
+        if self._command and not self._slot.released:
+            self._slot.asked_at, self._slot.free_at = math.inf, time.monotonic() + QUIET
+        if self._command == b"conf" and len(self._conf) < _CONF_PREFIX:
+            self._conf += data
+            self._member.note_conf(self._conf.decode("utf-8", "replace"))
+
+    def _note_error(self, error: OSError) -> None:
+        if not isinstance(error, TimeoutError | BlockingIOError | WayLost):
+            self._note_end(rejected=is_reset(error))
+
+    def _note_end(self, *, rejected: bool) -> None:
+        """The pod's side has ended the connection."""
+        if self._slot.released:
+            return
+        if rejected and not self._has_data:
+            self._member.rejected_at = time.monotonic()
+        self._slot.asked_at = math.inf
+        self._slot.release(0.0)
+
+
+class _ConfirmingSocket(CountedSocket):
+    """Declares `confirmed`, because a runtime protocol check does not see delegated attributes."""
+
+    def confirmed(self) -> float | None:
+        return cast("Confirming", self._sock).confirmed()
+
+
+def count_socket(sock: socket.socket, member: MemberSlots, slot: Slot) -> CountedSocket:
+    if not isinstance(sock, Confirming):
+        return CountedSocket(sock, member, slot)
+    counted = _ConfirmingSocket(sock, member, slot)
+    slot.is_delivered = lambda: counted.confirmed() is not None
+    return counted

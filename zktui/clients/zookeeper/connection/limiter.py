@@ -1,0 +1,129 @@
+"""The one place through which zktui connects to a member's client port, by port-forward or from inside its pod."""
+
+from __future__ import annotations
+
+import socket
+import threading
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import cast
+
+from zktui.clients.zookeeper.connection.counted_socket import LINGER_CUT, CountedSocket, count_socket
+from zktui.clients.zookeeper.connection.endpoints import Approach
+from zktui.clients.zookeeper.connection.slots import MemberSlots, NoSlot, Purpose, Slot
+from zktui.core.interfaces import Dialer, Executed, Executor, Reply, Unanswered
+from zktui.core.interfaces.zookeeper import Holding
+from zktui.core.kube.objects import PodKey
+
+_FORGET_AFTER = 600.0
+"""Seconds after which an unused pod's record is dropped."""
+
+
+@dataclass(eq=False)
+class _Record:
+    slots: MemberSlots = field(default_factory=MemberSlots)
+    approach: Approach | None = None
+    used_at: float = 0.0
+
+
+class ConnectionLimiter:
+    """A Dialer that counts connections by pod. A pod whose limit was never set gets one connection at a time."""
+
+    def __init__(self, dialer: Dialer) -> None:
+        self._dialer = dialer
+        self._records: dict[str, _Record] = {}
+        self._lock = threading.Lock()
+
+    def get_slots(self, pod: PodKey) -> MemberSlots:
+        return self._get_record(pod).slots
+
+    def set_approach(self, pod: PodKey, approach: Approach) -> None:
+        """Record the pod's ports. Every port but AdminServer's is counted."""
+        self._get_record(pod).approach = approach
+
+    def get_client_port(self, pod: PodKey) -> int:
+        approach = self._get_record(pod).approach
+        return approach.port if approach is not None else 0
+
+    def is_counted(self, pod: PodKey, port: int) -> bool:
+        approach = self._get_record(pod).approach
+        return approach is None or port == approach.port or port != approach.admin
+
+    def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
+        """Wait up to `timeout` seconds for a slot, and as long again for the connection. Raises DialError."""
+        if not self.is_counted(pod, port):
+            return self._dialer.dial(pod, port, timeout)
+        return self.dial_in(Slot(port, Purpose.BRIEF), pod, timeout)
+
+    def dial_in(self, slot: Slot, pod: PodKey, timeout: float) -> socket.socket:
+        """Dial as `dial` does, in a slot that says what the connection is for."""
+        self.get_slots(pod).acquire(slot, timeout)
+        return self.connect(slot, pod, timeout)
+
+    def connect(self, slot: Slot, pod: PodKey, timeout: float) -> socket.socket:
+        """Dial in a slot that was granted. The slot is given back on failure, and when the socket is closed."""
+        try:
+            sock = self._dialer.dial(pod, slot.port, timeout)
+        except BaseException:
+            slot.release(0.0)
+            raise
+        counted = count_socket(sock, self.get_slots(pod), slot)
+        if slot.purpose is not Purpose.USER:
+            slot.evict = counted.cut
+        return cast("socket.socket", counted)
+
+    def held(self, pod: PodKey, port: int) -> int:
+        """Implement `core.interfaces.zookeeper.Holding`."""
+        return self._dialer.held(pod, port) if isinstance(self._dialer, Holding) else 0
+
+    def _get_record(self, pod: PodKey) -> _Record:
+        now = time.monotonic()
+        with self._lock:
+            if pod.uid not in self._records:
+                for uid, old in list(self._records.items()):
+                    if now - old.used_at > _FORGET_AFTER and old.slots.is_idle():
+                        del self._records[uid]
+                self._records[pod.uid] = _Record()
+            record = self._records[pod.uid]
+            record.used_at = now
+            return record
+
+
+class BackgroundDialer:
+    """A Dialer for sessions that zktui keeps for itself. It raises NoSlot where the limit has no room for one."""
+
+    def __init__(self, limiter: ConnectionLimiter) -> None:
+        self._limiter = limiter
+
+    def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
+        return self._limiter.dial_in(Slot(port, Purpose.BACKGROUND), pod, timeout)
+
+
+class CountedExecutor:
+    """An Executor for commands that connect to the client port from inside the pod. Each one takes a slot."""
+
+    def __init__(self, executor: Executor, limiter: ConnectionLimiter) -> None:
+        self._executor = executor
+        self._limiter = limiter
+
+    async def run(
+        self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
+    ) -> Reply[Executed]:
+        slot = Slot(self._limiter.get_client_port(pod), Purpose.BRIEF)
+        try:
+            await self._limiter.get_slots(pod).acquire_async(slot, timeout)
+        except NoSlot as error:
+            return Unanswered(str(error), time.monotonic(), sent=False)
+        try:
+            reply = await self._executor.run(pod, container, command, timeout=timeout, limit=limit)
+            if not isinstance(reply, Unanswered):
+                slot.release(0.0)
+            return reply
+        finally:
+            slot.release(LINGER_CUT)  # A command whose end was not seen may still be connected.
+
+
+def make_lasting(sock: object) -> bool:
+    """Return whether a connection may stay open between requests. One that is not counted always may."""
+    return not isinstance(sock, CountedSocket) or sock.make_lasting()

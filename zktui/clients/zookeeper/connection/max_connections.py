@@ -1,0 +1,78 @@
+"""A server's `maxClientCnxns`, and how many of those connections zktui may use.
+
+ZooKeeper counts connections by client address. A port-forward arrives from localhost, as the pod's exec probes do, so
+zktui shares one limit with them. If a liveness probe cannot connect, the kubelet kills the member.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+
+from msgspec import Struct
+
+from zktui.core.kube.objects import Container
+
+DEFAULT = 60
+"""ZooKeeper's limit where zoo.cfg sets none."""
+RESERVED = 2
+"""Connections that are left for a liveness and a readiness probe that coincide."""
+
+_IN_CONFIG = re.compile(r"^[ \t]*maxClientCnxns[ \t]*[=: \t][ \t]*(\d{1,9})\s", re.MULTILINE)
+_IN_JSON = re.compile(rb'"max_client_cnxns"\s*:\s*(\d{1,9})\b')
+_IN_SPEC = re.compile(r"""max[_-]?client[_-]?cnxns['"]?\s*[=:\s]\s*['"]?(\d{1,9})\b""", re.IGNORECASE)
+_COMMENT = re.compile(r"^\s*#.*$", re.MULTILINE)
+
+
+class ConnectionLimit(Struct, frozen=True):
+    """What is known about one server's limit."""
+
+    value: int | None = None
+    """The limit, or None if it is unknown. 0 means unlimited."""
+    looked_up: bool = False
+    """The server or its zoo.cfg reported the value, or every source was tried."""
+    exec_probes: bool = False
+
+    @property
+    def capacity(self) -> int:
+        """The number of connections that zktui may have open at once."""
+        if self.value is None and (self.exec_probes or not self.looked_up):
+            return 1
+        limit = DEFAULT if self.value is None else self.value
+        return max(1, min(limit // 2, limit - RESERVED)) if limit else sys.maxsize
+
+    @property
+    def reason(self) -> str:
+        """Why zktui is restricted to one connection. It is empty if it is not, and before the lookup."""
+        if self.capacity > 1:
+            return ""
+        if self.value is not None:
+            return f"maxClientCnxns is {self.value}"
+        return "maxClientCnxns is unknown and the pod has exec probes" if self.looked_up else ""
+
+    @property
+    def note(self) -> str:
+        """The reason and its consequences, short enough for the line below the members' table."""
+        if not self.reason:
+            return ""
+        cause = "maxClientCnxns unknown" if self.value is None else self.reason
+        return f"{cause}: client probe and background sessions are off"
+
+
+def parse_config_limit(text: str) -> int | None:
+    """Return the limit in a zoo.cfg or a reply to `conf`. The last setting wins, and its line must be complete."""
+    values = _IN_CONFIG.findall(text)
+    return int(values[-1]) if values else None
+
+
+def parse_admin_limit(reply: bytes) -> int | None:
+    """Return the limit in AdminServer's `configuration`."""
+    match = _IN_JSON.search(reply)
+    return int(match[1]) if match is not None else None
+
+
+def find_declared_limit(container: Container) -> int | None:
+    """Return the limit that a container's command or environment sets, or the strictest if there are several."""
+    text = "\n".join((*container.command, *(f"{name}={value}" for name, value in container.env)))
+    values = [int(value) for value in _IN_SPEC.findall(_COMMENT.sub("", text))]
+    return min(values, key=lambda value: value or sys.maxsize, default=None)

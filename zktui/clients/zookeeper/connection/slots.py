@@ -1,0 +1,190 @@
+"""The accounting of zktui's connections to one member.
+
+Invariants, for each client port: zktui never starts a connection while the server may count `capacity` of its
+connections, and sessions that stay open always leave one of them for safety reads.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import enum
+import math
+import threading
+import time
+from collections.abc import Callable, Generator
+from contextlib import closing
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from zktui.clients.zookeeper.connection.max_connections import ConnectionLimit, parse_config_limit
+from zktui.core.interfaces import DialError
+
+STALLED = 0.5
+"""Seconds without an answer to a four-letter command after which the server counts as unresponsive."""
+POLLED = 5.0
+"""Seconds after a poll for which more polls are expected."""
+_RECHECK = 0.005
+"""Seconds between two attempts of a waiter. Slots also become free by time, so there is no event to wait for."""
+
+
+class Purpose(enum.IntEnum):
+    """What a connection is for. Lower values are served first."""
+
+    BRIEF = 0
+    """One question or a short session. All safety reads are of this kind."""
+    USER = 1
+    """A session that the user asked for. It is asked to close when another connection has to wait."""
+    BACKGROUND = 2
+    """A session that zktui keeps for itself. It is refused if there is no room."""
+
+
+class NoSlot(DialError):
+    """zktui did not connect, in order to stay below the member's connection limit."""
+
+
+@dataclass(eq=False)
+class Slot:
+    """One connection, from the request for it until the server no longer counts it."""
+
+    port: int
+    purpose: Purpose
+    evict: Callable[[], None] = lambda: None
+    """Asks the holder to close the connection. It does not block, and may be called repeatedly."""
+    lasting: bool = False
+    free_at: float = math.inf
+    """When the server stops counting the connection, by `time.monotonic`."""
+    released: bool = False
+    asked_at: float = math.inf
+    """When a four-letter command was sent that has not been answered."""
+    is_delivered: Callable[[], bool] = lambda: True
+    """Returns whether the command reached the pod's node. If it did not, the silence is not the server's."""
+
+    def release(self, linger: float) -> None:
+        """Give the slot back in `linger` seconds."""
+        if not self.released:
+            self.free_at = min(self.free_at, time.monotonic() + linger)
+            self.released, self.lasting = True, False
+
+
+class MemberSlots:
+    """The connections to one pod. It is thread-safe, and waiting here never delays another pod."""
+
+    def __init__(self) -> None:
+        self.limit = ConnectionLimit()
+        self.request_lookup: Callable[[], None] = lambda: None
+        """Starts the lookup of the limit if one is due. It does not block."""
+        self.conf_reply = ""
+        """The server's last reply to `conf`, whoever in zktui asked for it."""
+        self.polled_at = -math.inf
+        self.rejected_at = -math.inf
+        """When the server last closed a connection without an answer, as it does at its limit."""
+        self.stalled_at = -math.inf
+        """When a waiter last gave up behind a command that the server did not answer."""
+        self._held: list[Slot] = []
+        self._waiting: list[Slot] = []
+        self._lock = threading.Lock()
+
+    def set_limit(self, limit: ConnectionLimit) -> None:
+        """Apply a limit, and close the lasting sessions for which it has no room."""
+        with self._lock:
+            self.limit = limit
+            lasting = [slot for slot in self._held if slot.lasting]
+        for slot in lasting[limit.capacity - 1 :]:
+            if slot.purpose is not Purpose.USER or limit.value == 1:
+                slot.evict()
+
+    def note_conf(self, reply: str) -> None:
+        self.conf_reply = reply
+        if (value := parse_config_limit(reply)) is not None:
+            self.set_limit(replace(self.limit, value=value, looked_up=True))
+
+    def acquire(self, slot: Slot, timeout: float) -> None:
+        """Block until the slot is granted. Raises NoSlot."""
+        with closing(self._wait(slot, timeout)) as pauses:
+            for pause in pauses:
+                time.sleep(pause)
+
+    async def acquire_async(self, slot: Slot, timeout: float) -> None:
+        """Wait on the event loop until the slot is granted. Raises NoSlot. A cancelled caller holds nothing."""
+        with closing(self._wait(slot, timeout)) as pauses:
+            for pause in pauses:
+                await asyncio.sleep(pause)
+
+    def has_background_room(self, port: int) -> bool:
+        with self._lock:
+            return self._has_lasting_room(port)
+
+    def make_lasting(self, slot: Slot) -> bool:
+        """Let a connection stay open, and return whether that is allowed."""
+        with self._lock:
+            # Without polls there is no safety read to keep a connection for, and the probes have the others.
+            is_spare = self.limit.value != 1 and time.monotonic() - self.polled_at > POLLED
+            if not slot.released and (self._has_lasting_room(slot.port) or (slot.purpose is Purpose.USER and is_spare)):
+                slot.lasting = True
+        if not slot.lasting:
+            self.request_lookup()
+        return slot.lasting
+
+    def is_idle(self) -> bool:
+        with self._lock:
+            return not self._waiting and all(slot.released for slot in self._held)
+
+    def _has_lasting_room(self, port: int) -> bool:
+        return sum(slot.lasting for slot in self._held if slot.port == port) < self.limit.capacity - 1
+
+    def _wait(self, slot: Slot, timeout: float) -> Generator[float]:
+        """Yield the seconds to sleep until the slot is granted."""
+        deadline = time.monotonic() + timeout
+        with self._lock:
+            self._waiting.append(slot)
+        try:
+            while not self._grant(slot):
+                if (now := time.monotonic()) >= deadline and not self._is_next(slot):
+                    if any(
+                        now - other.asked_at >= STALLED and other.is_delivered() for other in self._counted(slot.port)
+                    ):
+                        self.stalled_at = now
+                    cause = self.limit.reason or "zktui stays below maxClientCnxns"
+                    raise NoSlot(f"no connection was free in {timeout:.1f} s ({cause})")
+                self._evict_user_session(slot)
+                yield _RECHECK
+        finally:
+            with self._lock:
+                self._waiting.remove(slot)
+
+    def _is_next(self, slot: Slot) -> bool:
+        """Return whether the slot waits only for the server to notice a close. That is short, so it is not timed."""
+        with self._lock:
+            in_use = sum(not other.released for other in self._counted(slot.port))
+            return in_use + self._count_ahead(slot) < self.limit.capacity
+
+    def _count_ahead(self, slot: Slot) -> int:
+        queue = [other for other in self._waiting if other.port == slot.port and other not in self._held]
+        return sorted(queue, key=lambda other: other.purpose).index(slot)
+
+    def _grant(self, slot: Slot) -> bool:
+        with self._lock:
+            now = time.monotonic()
+            self._held = [other for other in self._held if not other.released or other.free_at > now]
+            if slot.purpose is Purpose.BACKGROUND and not self._has_lasting_room(slot.port):
+                raise NoSlot("maxClientCnxns leaves no room for a background session")
+            if len(self._counted(slot.port)) + self._count_ahead(slot) >= self.limit.capacity:
+                return False
+            slot.lasting = slot.purpose is Purpose.BACKGROUND
+            self._held.append(slot)
+            return True
+
+    def _counted(self, port: int) -> list[Slot]:
+        now = time.monotonic()
+        return [slot for slot in self._held if slot.port == port and slot.free_at > now]
+
+    def _evict_user_session(self, waiter: Slot) -> None:
+        """Ask the user's sessions to make room. A lasting one yields only if it blocks a safety read."""
+        counted = self._counted(waiter.port)
+        if len(counted) < self.limit.capacity:
+            return
+        is_starved = waiter.purpose is Purpose.BRIEF and all(slot.lasting for slot in counted)
+        for slot in counted:
+            if slot.purpose is Purpose.USER and not slot.released and (is_starved or not slot.lasting):
+                slot.evict()

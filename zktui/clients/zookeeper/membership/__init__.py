@@ -1,0 +1,1 @@
+"""Finds each server's id, voter list and other settings."""

@@ -1,0 +1,215 @@
+"""Finds each member's `maxClientCnxns`, and hands it to the limiter.
+
+The pod's spec counts at once. The server's own value replaces it: from `conf`, AdminServer or zoo.cfg, in that order.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from msgspec.structs import replace
+
+from zktui.clients.zookeeper.admin import adminserver
+from zktui.clients.zookeeper.admin.four_letter import NoAnswer, ask
+from zktui.clients.zookeeper.admin.parsers import closed
+from zktui.clients.zookeeper.admin.zoo_cfg import WrittenMembership
+from zktui.clients.zookeeper.connection.endpoints import Approach, Approaches
+from zktui.clients.zookeeper.connection.limiter import ConnectionLimiter
+from zktui.clients.zookeeper.connection.max_connections import (
+    DEFAULT,
+    ConnectionLimit,
+    find_declared_limit,
+    parse_admin_limit,
+    parse_config_limit,
+)
+from zktui.clients.zookeeper.connection.slots import MemberSlots
+from zktui.core.interfaces import Clock
+from zktui.core.kube.objects import Container, Pod
+from zktui.core.zookeeper.types import Ensemble, MemberReport
+from zktui.util.concurrency import Threads, begin
+
+TIMEOUT = 2.0
+"""Seconds for each question to a server."""
+_RETRY_UNANSWERED = 5.0
+_RETRY_UNKNOWN = 300.0
+_REMEMBERED = 4096
+"""The number of pod names whose last limit is kept."""
+
+
+@dataclass(eq=False)
+class _Target:
+    """One start of a member's container."""
+
+    ensemble: Ensemble
+    pod: Pod
+    slots: MemberSlots
+    due: float = 0.0
+    task: asyncio.Task[None] | None = None
+
+    @property
+    def is_due(self) -> bool:
+        limit = self.slots.limit
+        return (not limit.looked_up or limit.value is None) and time.monotonic() >= self.due
+
+
+class LimitLookup:
+    """Looks limits up when they are needed. `track` and `wait_for` may be called from any thread."""
+
+    def __init__(
+        self, limiter: ConnectionLimiter, approaches: Approaches, clock: Clock, files: WrittenMembership | None
+    ) -> None:
+        self.limiter = limiter
+        self.approaches = approaches
+        self._clock = clock
+        self._files = files
+        self._threads = Threads("zk-limit", 16)
+        self._targets: dict[tuple[str, str], _Target] = {}
+        """By the pod's namespace and name."""
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._closed = False
+        self._remember_loop()
+
+    def track(self, ensemble: Ensemble, pod: Pod) -> MemberSlots:
+        """Return the pod's slots. A new or restarted pod starts with what is known without asking it."""
+        return self._get_target(ensemble, pod).slots
+
+    def start(self, ensemble: Ensemble, pod: Pod) -> asyncio.Task[None] | None:
+        """Start the pod's lookup if it is due, and return the lookup that is in progress."""
+        return self._start(self._get_target(ensemble, pod))
+
+    async def look_up(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float) -> None:
+        """Wait up to `timeout` seconds for the pods' lookups. They go on afterwards."""
+        if tasks := [task for pod in pods if (task := self.start(ensemble, pod)) is not None]:
+            await asyncio.wait(tasks, timeout=timeout)
+
+    def wait_for(self, ensemble: Ensemble, pod: Pod, timeout: float) -> None:
+        """Block a worker thread as `look_up` waits."""
+        if self._loop is not None and not self._closed and not self.track(ensemble, pod).limit.looked_up:
+            lookup = asyncio.run_coroutine_threadsafe(self.look_up(ensemble, [pod], timeout), self._loop)
+            with contextlib.suppress(TimeoutError):
+                lookup.result(timeout)
+
+    def annotate(self, report: MemberReport) -> MemberReport:
+        """Return the report with a note on what is off, if the member's limit is low."""
+        note = self.limiter.get_slots(report.pod).limit.note
+        if not note or not report.source or note in report.note:
+            return report
+        return replace(report, note=f"{report.note}; {note}" if report.note else note)
+
+    def close(self) -> None:
+        """Cancel the lookups, and start no more."""
+        self._closed = True
+        self._threads.close()
+        for task in self._tasks:
+            task.cancel()
+
+    async def stop(self) -> None:
+        """Close, and wait until the lookups have ended."""
+        self.close()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def _remember_loop(self) -> None:
+        with contextlib.suppress(RuntimeError):
+            self._loop = asyncio.get_running_loop()
+
+    def _get_target(self, ensemble: Ensemble, pod: Pod) -> _Target:
+        self._remember_loop()
+        name, slots = (pod.namespace, pod.name), self.limiter.get_slots(pod.key)
+        previous = self._targets.get(name)
+        if previous is not None and previous.slots is slots and pod.restarts <= previous.pod.restarts:
+            if pod.started(ensemble.container) is not None:
+                previous.pod = pod
+            return previous
+        target = self._targets[name] = _Target(ensemble, pod, slots)
+        if len(self._targets) > _REMEMBERED:
+            self._targets.pop(next(iter(self._targets)), None)
+        containers = (*pod.spec.containers, *pod.spec.sidecars)
+        value = slots.limit.value
+        if value is None and previous is not None and _is_same_server(ensemble, previous.pod, pod):
+            value = previous.slots.limit.value
+        if value is None and (server := _find_server(ensemble, pod)) is not None:
+            value = find_declared_limit(server)
+        slots.conf_reply = ""
+        slots.request_lookup = partial(self._request, target)
+        slots.set_limit(ConnectionLimit(value, exec_probes=any(c.has_exec_probe for c in containers)))
+        return target
+
+    def _request(self, target: _Target) -> None:
+        if self._loop is not None and target.task is None and target.is_due:
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._start, target)
+
+    def _start(self, target: _Target) -> asyncio.Task[None] | None:
+        if target.task is None and target.is_due and not self._closed:
+            target.task = begin(self._look_up(target), f"connection limit of {target.pod.name}")
+            self._tasks.add(target.task)
+            target.task.add_done_callback(self._tasks.discard)
+        return target.task
+
+    async def _look_up(self, target: _Target) -> None:
+        slots = target.slots
+        approach = self.approaches.to(target.ensemble, target.pod)
+        self.limiter.set_approach(target.pod.key, approach)
+        try:
+            value = None if approach.stranger else await self._read_limit(target, approach)
+            # A server that is down or starting has not had its say: `conf` may answer once it is up.
+            is_final = bool(closed(slots.conf_reply)) or (approach.known and not slots.conf_reply)
+            if value is not None:
+                slots.set_limit(replace(slots.limit, value=value, looked_up=True))
+            elif is_final:
+                slots.set_limit(replace(slots.limit, looked_up=True))
+        finally:
+            target.due = time.monotonic() + (_RETRY_UNKNOWN if slots.limit.looked_up else _RETRY_UNANSWERED)
+            target.task = None
+
+    async def _read_limit(self, target: _Target, approach: Approach) -> int | None:
+        slots = target.slots
+        if not (approach.secured or approach.bound) and not closed(slots.conf_reply):
+            await self._threads.run(partial(self._ask_conf, target, approach))
+        if (value := parse_config_limit(slots.conf_reply)) is not None:
+            return value
+        if slots.limit.value is not None and not slots.limit.exec_probes:
+            return None  # An image may ignore the spec's value, but no probe can fail because of that.
+        value = await self._threads.run(partial(self._ask_admin, target, approach))
+        return value if value is not None else await self._read_file(target)
+
+    def _ask_conf(self, target: _Target, approach: Approach) -> None:
+        """Send `conf`. The counted socket stores the reply."""
+        with approach.first:
+            pass  # The first `srvr` shows whether the port speaks plain ZooKeeper at all.
+        if approach.stranger or approach.secured or parse_config_limit(target.slots.conf_reply) is not None:
+            return
+        with contextlib.suppress(NoAnswer, OSError):
+            ask(self.limiter, target.pod.key, approach.port, "conf", TIMEOUT)
+
+    def _ask_admin(self, target: _Target, approach: Approach) -> int | None:
+        try:
+            reply, _ = adminserver.ask(self.limiter, self._clock, target.pod.key, approach, "configuration", TIMEOUT)
+        except adminserver.Mute:
+            return None
+        return parse_admin_limit(reply)
+
+    async def _read_file(self, target: _Target) -> int | None:
+        """Return the limit in zoo.cfg, unless the file changed after the server read it."""
+        if self._files is None or not (text := await self._files.read_config_file(target.ensemble, target.pod)):
+            return None
+        value = parse_config_limit(text + "\n")
+        return DEFAULT if value is None else value
+
+
+def _find_server(ensemble: Ensemble, pod: Pod) -> Container | None:
+    return next((c for c in (*pod.spec.containers, *pod.spec.sidecars) if c.name == ensemble.container), None)
+
+
+def _is_same_server(ensemble: Ensemble, old: Pod, new: Pod) -> bool:
+    """Return whether a replacement pod runs the same image, command and environment."""
+    before, after = _find_server(ensemble, old), _find_server(ensemble, new)
+    if before is None or after is None:
+        return False
+    return (before.image, before.command, before.env) == (after.image, after.command, after.env)

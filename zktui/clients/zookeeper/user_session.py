@@ -1,0 +1,199 @@
+"""A session that the user asked for. It gives up its connection when needed, and reopens for the next request."""
+
+from __future__ import annotations
+
+import socket
+import threading
+import time
+from collections.abc import Callable, Generator
+from contextlib import contextmanager, suppress
+
+from zktui.clients.zookeeper.admin.four_letter import RETRY_PAUSE
+from zktui.clients.zookeeper.connection.slots import Purpose, Slot
+from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
+from zktui.clients.zookeeper.protocol.session import Session, SessionLost
+from zktui.core.kube.objects import Pod, PodKey
+from zktui.core.zookeeper.types import Ensemble
+
+IDLE = 0.1
+"""Seconds without a request after which a session that holds zktui's only connection is closed."""
+BURST = 0.5
+"""Seconds after which a busy session gives up a server's only connection."""
+REST_FACTOR = 4
+"""A server's only connection is then left to its probes for this many times as long as it was held."""
+_LONGEST_REST = 5.0
+_LOOKUP_AFTER = 1.0
+"""Seconds of use after which the limit is looked up. A shorter command does not pay for that."""
+_LOOKUP_TIMEOUT = 10.0
+
+
+class UserDialer:
+    """The Dialer of one UserSession."""
+
+    def __init__(self, limits: LimitLookup, ensemble: Ensemble, pod: Pod) -> None:
+        self.slots = limits.track(ensemble, pod)
+        self.on_evict: Callable[[], None] = lambda: None
+        self._limits, self._ensemble, self._pod = limits, ensemble, pod
+        self._slot: Slot | None = None
+
+    def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
+        slot = self._slot = Slot(port, Purpose.USER)
+        slot.evict = lambda: self.on_evict() if self._slot is slot else None
+        return self._limits.limiter.dial_in(slot, pod, timeout)
+
+    def wait_for_limit(self) -> None:
+        self._limits.wait_for(self._ensemble, self._pod, _LOOKUP_TIMEOUT)
+
+    def make_lasting(self) -> bool:
+        return self._slot is not None and self.slots.make_lasting(self._slot)
+
+
+class PinRefused(Exception):
+    """The member's limit has no room for a session that stays open. The message is the reason."""
+
+
+class UserSession:
+    """Thread-safe. A request in progress is never interrupted, and a session that was lost is not reopened."""
+
+    def __init__(self, open_session: Callable[[], Session], dialer: UserDialer | None = None) -> None:
+        """Open the session, and raise what `open_session` raises. Without `dialer` no limit applies."""
+        self._open = open_session
+        self._dialer = dialer
+        self._changed = threading.Condition()
+        self._opening = threading.Lock()
+        self._users = 0
+        self._parked = False
+        """The session was closed to free its connection."""
+        self._yielding = self._pinned = self._closed = False
+        self._timer: threading.Timer | None = None
+        self._rest_until = 0.0
+        self.current = self._open_with_retry()
+        """The session that was opened last."""
+        self._created_at = self._opened_at = self._used_at = time.monotonic()
+        if dialer is not None:
+            dialer.on_evict = self._evict
+
+    @property
+    def alive(self) -> bool:
+        with self._changed:
+            return not self._closed and (self._parked or self.current.alive)
+
+    @contextmanager
+    def use(self) -> Generator[Session]:
+        """Keep the session open for one request. Raises what `open_session` raises."""
+        with self._changed:
+            self._changed.wait_for(lambda: not self._yielding or self._closed)
+            self._users += 1
+        try:
+            yield self._reopen_if_parked()
+        finally:
+            self._finish_request()
+
+    def pin(self) -> None:
+        """Keep this very session from now on, for a watch or an ephemeral znode. Raises PinRefused, and as `use`."""
+        if self._dialer is None or self._pinned:
+            return
+        self._dialer.wait_for_limit()
+        with self.use():
+            if not self._dialer.make_lasting():
+                raise PinRefused(self._dialer.slots.limit.reason or "maxClientCnxns has no room for another session")
+            with self._changed:
+                self._pinned, self._yielding = True, False
+                self._changed.notify_all()
+
+    def discard(self) -> None:
+        """Close the session, so that the next request opens a new one."""
+        with self._changed:
+            self.current.close()
+            self._parked = not self._pinned
+
+    def close(self, timeout: float) -> None:
+        with self._changed:
+            self._closed = True
+            if self._timer is not None:
+                self._timer.cancel()
+            self._changed.notify_all()
+        self.current.close(timeout)
+
+    def _open_with_retry(self) -> Session:
+        """Try once more if the server was at a low limit, which a probe fills for a moment."""
+        started = time.monotonic()
+        try:
+            return self._open()
+        except SessionLost:
+            slots = self._dialer.slots if self._dialer is not None else None
+            if slots is None or not slots.limit.reason or slots.rejected_at < started:
+                raise
+        time.sleep(RETRY_PAUSE)
+        return self._open()
+
+    def _reopen_if_parked(self) -> Session:
+        with self._opening:
+            with self._changed:
+                if not self._parked or self._changed.wait_for(
+                    lambda: self._closed, self._rest_until - time.monotonic()
+                ):
+                    return self.current
+            try:
+                session = self._open_with_retry()
+            except BaseException:
+                self._parked = False  # It is lost now, so that its holder moves on to another member.
+                raise
+            with self._changed:
+                self.current, self._parked, self._opened_at = session, False, time.monotonic()
+                if self._closed:
+                    session.close()
+            return session
+
+    def _finish_request(self) -> None:
+        with self._changed:
+            self._users -= 1
+            now = self._used_at = time.monotonic()
+            if self._dialer is None or self._pinned:
+                return
+            slots = self._dialer.slots
+            self._yielding |= slots.limit.value == 1 and now - self._opened_at >= BURST
+            if self._yielding and not self._users:
+                self._park()
+            elif slots.limit.capacity == 1 and self._timer is None:
+                self._start_timer()
+        if now - self._created_at >= _LOOKUP_AFTER:
+            slots.request_lookup()
+
+    def _start_timer(self) -> None:
+        if self._closed:
+            return
+        timer = threading.Timer(IDLE, self._park_if_idle)
+        timer.daemon = True
+        with suppress(RuntimeError):  # Without a thread, the session still yields when it is asked to.
+            timer.start()
+            self._timer = timer
+
+    def _park_if_idle(self) -> None:
+        with self._changed:
+            self._timer = None
+            if self._users or self._pinned:
+                return
+            if time.monotonic() - self._used_at >= IDLE:
+                self._park()
+            else:
+                self._start_timer()
+
+    def _evict(self) -> None:
+        with self._changed:
+            if self._pinned:
+                self.current.close()
+            elif self._users:
+                self._yielding = True
+            else:
+                self._park()
+
+    def _park(self) -> None:
+        if not self._parked and self.current.alive:
+            self._parked = True
+            self.current.close()
+            if self._dialer is not None and self._dialer.slots.limit.value == 1:
+                now = time.monotonic()
+                self._rest_until = now + min(_LONGEST_REST, REST_FACTOR * (now - self._opened_at))
+        self._yielding = False
+        self._changed.notify_all()

@@ -1,0 +1,293 @@
+"""Implements `Link` and `WritableLink` over one kazoo session, with batched reads and transactions."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any, NamedTuple, TypeVar, cast
+
+from zktui.clients.zookeeper.protocol import requests
+from zktui.clients.zookeeper.protocol.pipeline import MOST, Many, Record, Refused
+from zktui.clients.zookeeper.protocol.sasl import Impostor
+from zktui.clients.zookeeper.protocol.session import Refusal, Session, SessionLost
+from zktui.clients.zookeeper.user_session import PinRefused, UserDialer, UserSession
+from zktui.core.interfaces.znodes import (
+    Access,
+    Acl,
+    Acls,
+    Change,
+    Create,
+    Done,
+    Happening,
+    LinkLost,
+    Listener,
+    Value,
+    Why,
+    Write,
+    ZnodeError,
+)
+from zktui.core.zookeeper.types import Stat
+
+DEFAULT_TIMEOUT = 120.0
+"""Seconds to wait for one reply. The heartbeat detects a dead connection much sooner."""
+MAX_READ_REQUEST = 500_000
+"""Bytes in one multiRead request. By default a server accepts 1,048,575."""
+_CLOSE_TIMEOUT = 0.8
+_REASONS = {
+    -6: Why.UNKNOWN,
+    -8: Why.ARGUMENTS,
+    -101: Why.GONE,
+    -102: Why.DENIED,
+    -103: Why.CHANGED,
+    -108: Why.EPHEMERAL,
+    -110: Why.EXISTS,
+    -111: Why.CHILDREN,
+    -114: Why.ACL,
+    -119: Why.READ_ONLY,
+    -125: Why.QUOTA,
+}
+T = TypeVar("T")
+
+
+class LinkSetup(NamedTuple):
+    """What a link needs to reach one member."""
+
+    open_session: Callable[[], Session]
+    access: Access
+    place: str
+    chroot: str
+    list_clients: Callable[[], Mapping[str, str]]
+    user_dialer: UserDialer | None = None
+    """The dialer beneath `open_session`, if the member's connection limit applies."""
+
+
+class SessionLink:
+    """A link that can only read. The constructor opens the session, and raises what `open_session` raises."""
+
+    def __init__(self, setup: LinkSetup) -> None:
+        self._setup = setup
+        self._session = UserSession(setup.open_session, setup.user_dialer)
+        self._multi_read: bool | None = None
+
+    @property
+    def through(self) -> str:
+        return self._session.current.pod.name
+
+    @property
+    def place(self) -> str:
+        return self._setup.place
+
+    @property
+    def chroot(self) -> str:
+        return self._setup.chroot
+
+    @property
+    def read_only(self) -> bool:
+        return self._session.current.past
+
+    @property
+    def session(self) -> int:
+        session_id = self._session.current.id
+        return session_id[0] if session_id is not None else 0
+
+    @property
+    def alive(self) -> bool:
+        return self._session.alive
+
+    def who(self) -> list[tuple[str, str]]:
+        return self._request(requests.WhoAmI())
+
+    def acl_ids(self) -> list[tuple[str, str]]:
+        login, tls = self._setup.access.login, self._setup.access.tls
+        ids: list[tuple[str, str]] | None = self._try_request(requests.WhoAmI())
+        if ids is None:
+            ids = [("ip", ""), *([("x509", "")] if tls is not None and tls.cert else [])]
+        ids = [(scheme, name) for scheme, name in ids if scheme != "digest"]  # whoAmI leaves out the password hash
+        if login is not None and login.scheme == "digest":
+            digest = hashlib.sha1(f"{login.user}:{login.password}".encode()).digest()  # noqa: S324  # ZooKeeper's format
+            ids.append(("digest", f"{login.user}:{base64.b64encode(digest).decode()}"))
+        elif login is not None:
+            ids.append((login.scheme, login.user))
+        return ids
+
+    def clients(self) -> Mapping[str, str]:
+        return self._setup.list_clients()
+
+    def close(self) -> None:
+        self._session.close(_CLOSE_TIMEOUT)
+
+    def read(
+        self, values: Sequence[str], lists: Sequence[str] = (), *, timeout: float | None = None
+    ) -> tuple[list[Value | ZnodeError], list[list[str] | ZnodeError]]:
+        paths = (*values, *lists)
+        value_paths, list_paths = [*map(self._server_path, values)], [*map(self._server_path, lists)]
+        if len(paths) > 1 and self._has_multi_read():
+            replies: list[Any] = []
+            for request in _split_reads(value_paths, list_paths):
+                replies += self._request(request, timeout=timeout)
+            replies = _with_errors(replies, paths)
+        else:
+            replies = self._pipeline([*map(requests.Get, value_paths), *map(requests.List, list_paths)], paths, timeout)
+        return replies[: len(values)], replies[len(values) :]
+
+    def stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
+        return self._pipeline([requests.Exists(self._server_path(path)) for path in paths], paths, timeout)
+
+    def acls(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Acls | ZnodeError]:
+        return self._pipeline([requests.GetAcl(self._server_path(path)) for path in paths], paths, timeout)
+
+    def sync(self, path: str = "/") -> None:
+        with self._send(lambda client: client.sync_async(self._server_path(path))) as pending:
+            self._wait(pending, path)
+
+    def watch(self, path: str, listener: Listener) -> None:
+        def forward(event: Happening, server_path: str) -> None:
+            listener(event, self._client_path(server_path) if server_path else path)
+
+        self._pin(path, "a watch")
+        with self._reporting_loss():
+            self._session.current.listen(forward)
+        self._request(requests.AddWatch(self._server_path(path)), path)
+
+    def _pin(self, path: str, need: str) -> None:
+        """Keep this very session open from now on. Raises ZnodeError if the connection limit has no room."""
+        try:
+            with self._reporting_loss():
+                self._session.pin()
+        except PinRefused as refusal:
+            cause = f"{need} would take a connection that probes or safety reads need; on {self.through}, {refusal}"
+            raise ZnodeError(path, Why.LIMIT, f"{cause}; raise maxClientCnxns or use --connect") from None
+
+    def _server_path(self, path: str) -> str:
+        chroot = self._setup.chroot
+        return chroot if chroot and path == "/" else chroot + path
+
+    def _client_path(self, server_path: str) -> str:
+        return server_path[len(self.chroot) :] or "/"
+
+    def _has_multi_read(self) -> bool:
+        """Return whether the server is ZooKeeper 3.6 or later."""
+        if self._multi_read is None:
+            self._multi_read = self._try_request(requests.Reads([self._server_path("/")], ())) is not None
+        return self._multi_read
+
+    def _try_request(self, request: object) -> Any:
+        """Return the reply, or None if the server does not know the request.
+
+        An older server closes the connection on an unknown request, so the session is replaced in that case.
+        """
+        with self._send(lambda client: client.request(request)) as pending, suppress(LinkLost, ZnodeError):
+            return self._wait(pending, "/")
+        self._session.discard()
+        with self._reporting_loss(), self._session.use():
+            return None
+
+    def _pipeline(self, records: Sequence[Record], paths: Sequence[str], timeout: float | None) -> list[Any]:
+        """Send one request for each record, up to MOST at a time, and return the replies."""
+        replies: list[Any] = []
+        for start in range(0, len(records), MOST):
+            replies += self._request(Many(records[start : start + MOST]), timeout=timeout)
+        return _with_errors(replies, paths)
+
+    def _request(self, request: object, path: str = "/", timeout: float | None = None) -> Any:
+        with self._send(lambda client: client.request(request)) as pending:
+            return self._wait(pending, path, timeout)
+
+    @contextmanager
+    def _send(self, request: Callable[[Any], Any]) -> Generator[Any]:
+        """Send a request, and keep the session open while its reply is awaited."""
+        with self._reporting_loss(), self._session.use() as session:
+            yield session.send(request)
+
+    @contextmanager
+    def _reporting_loss(self) -> Generator[None]:
+        try:
+            yield
+        except (SessionLost, Refusal, Impostor) as error:
+            raise LinkLost(f"{self.through}: {error}") from None
+
+    def _wait(self, pending: Any, path: str, timeout: float | None = None) -> Any:
+        """Return the reply. Raises ZnodeError if the server refused the request, and LinkLost."""
+        try:
+            return self._session.current.answer(pending, timeout or DEFAULT_TIMEOUT)
+        except Refusal as refusal:
+            raise _error(path, refusal.code) from None
+        except SessionLost as lost:
+            raise LinkLost(f"{self.through}: {lost}") from None
+
+
+class WritableSessionLink(SessionLink):
+    """A link that can also change data."""
+
+    def commit(self, changes: Sequence[Change]) -> list[Done]:
+        plain, first = not self._has_multi_read(), changes[0]
+        for change in changes:
+            if isinstance(change, Create) and change.mode.is_ephemeral:
+                self._pin(change.path, "an ephemeral znode")
+        if len(changes) == 1 and isinstance(first, Create | Write):
+            request = Many([requests.SingleChange(first, self._change_path(first), plain=plain)])
+        else:
+            request = requests.Changes(changes, self._change_path, plain=plain)
+        replies = self._request_change(request, first.path)
+        if (refusal := requests.culprit(replies)) is not None:
+            index, code = refusal
+            raise _change_error(changes[index], code)
+        pairs = zip(changes, cast("list[tuple[str, Stat | None]]", replies), strict=True)
+        results = [Done(self._client_path(path) if path else change.path, stat) for change, (path, stat) in pairs]
+        with suppress(LinkLost):  # the changes were made, with or without their stats
+            self._add_missing_stats(changes, results)
+        return results
+
+    def set_acl(self, path: str, acl: Sequence[Acl], version: int) -> Stat:
+        return self._request_change(requests.SetAcl(self._server_path(path), acl, version), path)
+
+    def _change_path(self, change: Change) -> str:
+        """Return the server path. A sequential `/` keeps its slash, or the znode would land outside the chroot."""
+        if isinstance(change, Create) and change.mode.is_sequential:
+            return self.chroot + change.path
+        return self._server_path(change.path)
+
+    def _add_missing_stats(self, changes: Sequence[Change], results: list[Done]) -> None:
+        """Look up created znodes: before 3.7.2 and 3.8.2, a transaction returns no stat for them (ZOOKEEPER-4026)."""
+        missing = [i for i, change in enumerate(changes) if isinstance(change, Create) and results[i].stat is None]
+        for index, stat in zip(missing, self.stats([results[i].path for i in missing]), strict=True):
+            if isinstance(stat, Stat):
+                results[index] = Done(results[index].path, stat)
+
+    def _request_change(self, request: object, path: str) -> Any:
+        with self._send(lambda client: client.request(request)) as pending:
+            try:
+                return self._wait(pending, path)
+            except LinkLost as lost:
+                raise LinkLost(lost.reason, sent=True) from None
+
+
+def _error(path: str, code: int) -> ZnodeError:
+    reason = _REASONS.get(code, Why.OTHER)
+    return ZnodeError(path, reason, f"code {code}" if reason is Why.OTHER else "")
+
+
+def _change_error(change: Change, code: int) -> ZnodeError:
+    if isinstance(change, Create) and change.mode.has_ttl and _REASONS.get(code) is Why.UNKNOWN:
+        return ZnodeError(change.path, Why.UNKNOWN, "a TTL needs zookeeper.extendedTypesEnabled=true on the servers")
+    return _error(change.path, code)
+
+
+def _with_errors(replies: Sequence[T | Refused], paths: Sequence[str]) -> list[T | ZnodeError]:
+    pairs = zip(replies, paths, strict=True)
+    return [_error(path, reply) if isinstance(reply, Refused) else reply for reply, path in pairs]
+
+
+def _split_reads(values: Sequence[str], lists: Sequence[str]) -> Iterator[requests.Reads]:
+    """Yield as many requests as it takes to keep each below MAX_READ_REQUEST."""
+    longest = 3 * max(map(len, (*values, *lists))) + 16
+    if longest * (len(values) + len(lists)) <= MAX_READ_REQUEST:
+        yield requests.Reads(values, lists)
+        return
+    per_request = max(1, MAX_READ_REQUEST // longest)
+    for start in range(0, len(values), per_request):
+        yield requests.Reads(values[start : start + per_request], ())
+    for start in range(0, len(lists), per_request):
+        yield requests.Reads((), lists[start : start + per_request])

@@ -1,0 +1,1 @@
+"""Explains why a member is down, from its pod, its Events and its log."""

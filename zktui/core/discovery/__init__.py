@@ -1,0 +1,1 @@
+"""Finds ZooKeeper servers among the pods, and groups them into ensembles."""

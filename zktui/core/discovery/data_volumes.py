@@ -1,0 +1,165 @@
+"""A member's data directories, the volumes that hold them, and whether the data follows the pod."""
+
+from __future__ import annotations
+
+import enum
+import posixpath
+import re
+from typing import NamedTuple
+
+from zktui.core.kube.objects import Container, Pod
+from zktui.core.zookeeper.types import DataDirs
+
+_SETTING = re.compile(r"^\s*(?P<name>dataDir|dataLogDir)\s*=\s*(?P<path>\S+?)(?:/version-2)?/?\s*$", re.MULTILINE)
+_DATA_IN_COMMAND = re.compile(r"(?:--data_dir[= ]|dataDir=)(/[\w./-]*)")
+_LOG_IN_COMMAND = re.compile(r"(?:--data_log_dir[= ]|dataLogDir=)(/[\w./-]*)")
+_DATA_VARIABLES = ("ZOO_DATA_DIR", "ZOOKEEPER_DATA_DIR", "ZK_DATA_DIR", "dataDir", "PULSAR_PREFIX_dataDir")
+_LOG_VARIABLES = (
+    "ZOO_DATA_LOG_DIR",
+    "ZOOKEEPER_DATA_LOG_DIR",
+    "ZK_DATA_LOG_DIR",
+    "dataLogDir",
+    "PULSAR_PREFIX_dataLogDir",
+)
+_OFFICIAL_IMAGE = re.compile(r"(?:docker\.io/|(?:.*/)?library/)?zookeeper(?:[:@][^/]*)?")
+_USUAL_DATA_DIRS = (
+    "/var/lib/zookeeper",
+    "/data",
+    "/bitnami/zookeeper",
+    "/zookeeper/data",
+    "/opt/zookeeper/data",
+    "/stackable/data",
+    "/pulsar/data",
+    "/tmp/zookeeper",  # noqa: S108 - the default of Kafka's distribution
+)
+
+
+class VolumeKind(enum.Enum):
+    CLAIM = "claim"
+    EMPTY_DIR = "emptyDir"
+    EPHEMERAL = "ephemeral volume"
+    HOST_PATH = "hostPath"
+    OTHER = "volume"
+    NONE = "no volume"
+
+
+class Storage(NamedTuple):
+    """The volume that holds a directory. `name` is the claim's name for a claim, and otherwise the volume's."""
+
+    kind: VolumeKind
+    name: str = ""
+
+    @property
+    def is_deleted_with_pod(self) -> bool:
+        return self.kind in (VolumeKind.NONE, VolumeKind.EMPTY_DIR, VolumeKind.EPHEMERAL)
+
+    def describe(self) -> str:
+        return "on no volume" if self.kind is VolumeKind.NONE else f"on the {self.kind.value} {self.name}"
+
+
+class VolatileDir(NamedTuple):
+    """A data directory whose content does not follow the pod. `path` is empty if only its volume is known."""
+
+    path: str
+    storage: Storage
+
+    def describe(self) -> str:
+        return f"{self.path or 'its dataDir'} is {self.storage.describe()}"
+
+
+def parse_data_dirs(text: str) -> DataDirs:
+    """Parse a zoo.cfg or a reply to `conf`, which appends `version-2`. dataLogDir defaults to dataDir."""
+    paths = {match["name"]: posixpath.normpath(match["path"]) for match in _SETTING.finditer(text)}
+    data = paths.get("dataDir", "")
+    return DataDirs(data, paths.get("dataLogDir", data))
+
+
+def find_storage(pod: Pod, path: str, container: str = "") -> Storage:
+    """Return the volume of the deepest mount that contains `path`."""
+    spec = pod.spec
+    mounts = [(mount.rstrip("/"), volume) for volume, mount in spec.mounts_in(container) if _contains(mount, path)]
+    if not mounts:
+        return Storage(VolumeKind.NONE)
+    _, volume = max(mounts, key=lambda mount: len(mount[0]))
+    if volume in spec.empty_dirs:
+        return Storage(VolumeKind.EMPTY_DIR, volume)
+    if volume in spec.host_paths:
+        return Storage(VolumeKind.HOST_PATH, volume)
+    claim = dict(spec.claim_volumes).get(volume, "")
+    if claim and spec.lasting is not None and volume not in spec.lasting:
+        return Storage(VolumeKind.EPHEMERAL, volume)
+    return Storage(VolumeKind.CLAIM, claim) if claim else Storage(VolumeKind.OTHER, volume)
+
+
+def find_claim(pod: Pod, path: str, container: str = "") -> str:
+    """Return the name of the persistent claim that holds `path`, or "" if there is none."""
+    storage = find_storage(pod, path, container)
+    return storage.name if storage.kind is VolumeKind.CLAIM else ""
+
+
+def resolve_data_dirs(pod: Pod, container: str, reported: DataDirs | None = None) -> DataDirs:
+    """Return the directories that the server reported, or else those that the pod's spec implies."""
+    if reported is not None and reported.data.startswith("/"):
+        return DataDirs(reported.data, reported.log if reported.log.startswith("/") else "")
+    server = next((c for c in (*pod.spec.containers, *pod.spec.sidecars) if c.name == container), None)
+    if server is None:
+        return DataDirs()
+    defaults = DataDirs("/data", "/datalog") if _uses_official_defaults(pod, server) else DataDirs()
+    return DataDirs(
+        _find_setting(server, _DATA_IN_COMMAND, _DATA_VARIABLES) or defaults.data,
+        _find_setting(server, _LOG_IN_COMMAND, _LOG_VARIABLES) or defaults.log,
+    )
+
+
+def find_volatile_dirs(
+    pod: Pod, container: str, reported: DataDirs | None = None, *, leaves_node: bool = True
+) -> tuple[VolatileDir, ...]:
+    """Return the data directories that are lost when the pod is replaced.
+
+    A hostPath is lost only if the replacement runs on another node (`leaves_node`).
+    """
+    dirs = resolve_data_dirs(pod, container, reported)
+    paths = dict.fromkeys(path for path in (dirs.data, dirs.log) if path)
+    located = [VolatileDir(path, find_storage(pod, path, container)) for path in paths]
+    if not dirs.data and (storage := _guess_storage(pod, container)) is not None:
+        located.insert(0, VolatileDir("", storage))
+    if pod.spec.lasting is None:  # The pod's volumes are unknown, so a missing mount proves nothing.
+        located = [item for item in located if item.storage.kind is not VolumeKind.NONE]
+    return tuple(
+        item
+        for item in located
+        if item.storage.is_deleted_with_pod or (leaves_node and item.storage.kind is VolumeKind.HOST_PATH)
+    )
+
+
+def _find_setting(server: Container, in_command: re.Pattern[str], variables: tuple[str, ...]) -> str:
+    if match := in_command.search(" ".join(server.command)):
+        return match[1]
+    return next((value for name, value in server.env if name in variables and value.startswith("/")), "")
+
+
+def _uses_official_defaults(pod: Pod, server: Container) -> bool:
+    """Return whether the official image's entrypoint writes zoo.cfg, with data in /data and the log in /datalog."""
+    mounts = [mount for _, mount in pod.spec.mounts_in(server.name)]
+    if _OFFICIAL_IMAGE.fullmatch(server.image) is None or server.command:
+        return False
+    return any(_contains(mount, "/data") for mount in mounts) and not any(_contains("/conf", mount) for mount in mounts)
+
+
+def _guess_storage(pod: Pod, container: str) -> Storage | None:
+    """Return the likely volume of an unknown dataDir, or None if it may be on any of several."""
+    spec = pod.spec
+    writable = (*(spec.lasting or ()), *spec.empty_dirs, *(volume for volume, _ in spec.claim_volumes))
+    mounts = [mount for volume, mount in spec.mounts_in(container) if spec.lasting is None or volume in writable]
+    for usual in _USUAL_DATA_DIRS:
+        if related := [mount for mount in mounts if _contains(mount, usual) or _contains(usual, mount)]:
+            return find_storage(pod, max(related, key=len), container)
+    lasting = [storage for mount in mounts if not (storage := find_storage(pod, mount, container)).is_deleted_with_pod]
+    if not lasting:
+        return Storage(VolumeKind.NONE)
+    return lasting[0] if all(storage.kind is VolumeKind.HOST_PATH for storage in lasting) else None
+
+
+def _contains(directory: str, path: str) -> bool:
+    directory = directory.rstrip("/")
+    return path == directory or path.startswith(f"{directory}/")

@@ -1,0 +1,1 @@
+"""Kubernetes objects as zktui models them, and Kubernetes' rules about them."""

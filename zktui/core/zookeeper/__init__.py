@@ -1,0 +1,1 @@
+"""Ensembles and members as zktui models them, and ZooKeeper's quorum rules."""

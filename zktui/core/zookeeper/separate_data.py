@@ -1,0 +1,29 @@
+"""Warnings about standalone servers whose data is separate from that of their fellow members."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zktui.core.zookeeper.standalone import find_standalone_members
+from zktui.core.zookeeper.types import Member, Mode
+from zktui.util.text import listed
+
+
+def describe_separate_servers(members: Sequence[Member]) -> str:
+    """Return a warning if several members are standalone and no membership makes them an ensemble, else ""."""
+    active = (member for member in members if not (member.pod.terminating or member.pod.finished))
+    names = [member.pod.name for member in active if member.role is Mode.STANDALONE and not member.report.separate]
+    if len(names) < 2:
+        return ""
+    return f"{listed(names)} run in standalone mode: they are separate servers with separate data, not an ensemble"
+
+
+def describe_separate_data(members: Sequence[Member]) -> str:
+    """Return a warning about every standalone member that has fellow members, or "" if there is none."""
+    if warning := describe_separate_servers(members):
+        return f"{warning}. Check the server.N lines in zoo.cfg."
+    names = [member.pod.name for member in find_standalone_members(members)]
+    if not names:
+        return ""
+    state = "runs in standalone mode and holds" if len(names) == 1 else "run in standalone mode and hold"
+    return f"{listed(names)} {state} separate data (split brain). A restart discards that data, so export it first."

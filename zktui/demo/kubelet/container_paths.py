@@ -1,0 +1,43 @@
+"""Makes a server report its data directories as its container sees them.
+
+The demo's servers run on this machine's file system, so `conf` and the AdminServer would show paths that do not exist
+in the pod.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Iterable
+from typing import SupportsIndex
+
+from zktui.demo.kubelet.container import Container
+from zktui.demo.storage.unstructured import children
+
+
+class _TranslatingReader(asyncio.StreamReader):
+    """Replaces paths that end in `version-2`. Trailing spaces keep the length, which an HTTP reply has announced."""
+
+    def __init__(self, container: Container) -> None:
+        super().__init__()
+        self._container = container
+
+    def feed_data(self, data: Iterable[SupportsIndex]) -> None:
+        chunk = bytes(data)
+        if b"/version-2" in chunk:
+            spec, files = self._container.spec, self._container.files
+            for mount in ("/", *(entry["mountPath"] for entry in children(spec, "volumeMounts"))):
+                chunk = _replace_prefix(chunk, bytes(files.path(spec, mount)), mount.rstrip("/").encode())
+        super().feed_data(chunk)
+
+
+def _replace_prefix(chunk: bytes, on_host: bytes, in_container: bytes) -> bytes:
+    pattern = re.escape(on_host) + rb'((?:/[^\s"/]+)*/version-2"?)'
+    return re.sub(pattern, lambda match: (in_container + match[1]).ljust(len(match[0])), chunk)
+
+
+async def open_connection(container: Container, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    """Connect to a port of the container, as `asyncio.open_connection` does. Raises OSError."""
+    loop, reader = asyncio.get_running_loop(), _TranslatingReader(container)
+    transport, protocol = await loop.create_connection(lambda: asyncio.StreamReaderProtocol(reader), container.ip, port)
+    return reader, asyncio.StreamWriter(transport, protocol, reader, loop)

@@ -1,0 +1,46 @@
+"""Quote why a member does not come back, in the journal and in what the run is waiting for."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zktui.core.diagnosis.absences import Absence, Explained
+from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
+from zktui.maintenance.state.run_state import Reason, Turn
+
+
+def quote_causes(turn: Turn, causes: Sequence[Explained]) -> None:
+    """Add each cause to the note that `observe` has just written, and record it in the journal once."""
+    node = turn.run.node
+    if node is None:
+        return
+    evicted = [pod for pod in node.pods if pod.member and pod.step.left]
+    # Before the uncordon, a member that has no other node is Pending as planned.
+    planned = [pod for pod in evicted if pod.step is PodStep.WAITS and node.step is not NodeStep.REJOIN]
+    unexpected = [entry for entry in causes if not any(_is_replacement(entry.absence, pod) for pod in planned)]
+    for explained in unexpected:
+        absence = explained.absence
+        key = absence.pod.key if absence.pod is not None else None
+        text = f"{absence.name} {'is down' if key else 'cannot be recreated'}: {explained.cause}"
+        if turn.first_time(Reason("cause", f"{key.uid if key else node.name} {text}", text)):
+            turn.say("note", text, key)
+    for pod in evicted:
+        matches = (explained.cause for explained in unexpected if _is_replacement(explained.absence, pod))
+        cause = next(matches, "") if pod.step.away else ""
+        if cause and cause not in pod.note:
+            # The note of an unscheduled pod only repeats the scheduler's message.
+            is_unscheduled = pod.successor is not None and not pod.successor_node
+            turn.set_pod(pod.pod.uid, note=f"{'Pending' if is_unscheduled else pod.note}; {cause}")
+        if cause != pod.cause:
+            turn.set_pod(pod.pod.uid, cause=cause)
+
+
+def _is_replacement(absence: Absence, evicted: PodRun) -> bool:
+    if absence.pod is not None:
+        return absence.pod.key == evicted.successor
+    group = absence.owner_group
+    if evicted.successor is not None or group.namespace != evicted.pod.namespace:
+        return False
+    if group.is_statefulset:
+        return absence.name == evicted.pod.name
+    return evicted.pod.name.startswith(f"{group.name}-")

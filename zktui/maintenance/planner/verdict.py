@@ -1,0 +1,183 @@
+"""The plan's verdict, derived from the gates that the run will evaluate.
+
+The nodes are visited in the plan's order. Each member's gates are evaluated on the review's snapshot, adjusted for
+what the run itself will have done by then: it holds the Lease, and the members that it has moved are healthy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from zktui.core.kube.objects import Budget, Lease, Pod
+from zktui.core.kube.pdb import budgets_of
+from zktui.core.zookeeper.types import Count, Ensemble, EnsembleConfig, MemberReport, Mode
+from zktui.maintenance.gates.evaluate import Asked, judge
+from zktui.maintenance.gates.foreign_disruptions import strangers
+from zktui.maintenance.model.plan import GATE_CLOSED
+from zktui.maintenance.model.run import (
+    LEASE_NAME,
+    Finding,
+    Gate,
+    Landing,
+    Level,
+    Needs,
+    NodePlan,
+    Options,
+    PlannedMember,
+    Verdict,
+)
+from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
+from zktui.maintenance.snapshot.drain_filters import BUDGET_WAITS
+
+LATER_GATE_CLOSED = "later-gate-closed"
+_HOLDER = "this run"
+
+
+class _Obstacle(Struct, frozen=True):
+    text: str
+    remedy: str
+    needs: Needs = Needs.CHANGE
+
+
+def find_closed_gate(
+    facts: Facts, nodes: Sequence[NodePlan], ensembles: Sequence[Ensemble], options: Options
+) -> Finding | None:
+    """Return the first gate at which the run would wait, or None if it would complete.
+
+    A run may begin and wait before its first member eviction. One that would evict a member and get stuck later must
+    be acknowledged.
+    """
+    facts = _assume_leases(facts, ensembles)
+    moved: set[str] = set()
+    recovering: set[str] = set()
+    for node in nodes:
+        on_this_node = replace(facts, node={node.name: facts.node[node.name]})
+        obstacle = (
+            _find_disruption(_assume_recovered(on_this_node, ensembles, moved), node, ensembles)
+            or _find_blocked_pod(facts, node, recovering)
+            or _evict_members(on_this_node, node, ensembles, options, moved)
+        )
+        if obstacle is None:
+            continue
+        if not moved:
+            return Finding(Level.WARN, obstacle.text, obstacle.remedy, GATE_CLOSED, needs=obstacle.needs)
+        remedy = "; or ".join(filter(None, (obstacle.remedy, f"--acknowledge {LATER_GATE_CLOSED}")))
+        return Finding(Level.WARN, obstacle.text, remedy, LATER_GATE_CLOSED, acknowledge=True, needs=Needs.OPTION)
+    return None
+
+
+def _find_disruption(facts: Facts, node: NodePlan, ensembles: Sequence[Ensemble]) -> _Obstacle | None:
+    reasons = (reason for ensemble in ensembles for reason in strangers(facts, ensemble, frozenset()))
+    if (reason := next(reasons, None)) is None:
+        return None
+    return _Obstacle(f"The run would pause at {node.name}: {reason.text}", "wait until that disruption is over")
+
+
+def _find_blocked_pod(facts: Facts, node: NodePlan, recovering: set[str]) -> _Obstacle | None:
+    """Find another pod whose PDB allows no disruption. `recovering` collects PDBs whose unready pods get replaced."""
+    pods = {pod.uid: pod for pod in facts.on_node[node.name].value or ()}
+    evicted = [(other, pods[other.pod.uid]) for other in node.others if other.verdict is Verdict.EVICT]
+    blocked: list[tuple[Pod, Finding, set[str]]] = []
+    for other, pod in evicted:
+        budgets = {budget.uid for budget in budgets_of(pod, facts.budgets_in(pod.namespace).value or ())}
+        if finding := next((finding for finding in other.findings if finding.code == BUDGET_WAITS), None):
+            blocked.append((pod, finding, budgets))
+        elif not pod.ready:
+            recovering.update(budgets)
+    for pod, finding, budgets in blocked:
+        if not budgets & recovering:
+            text = f"The run would wait at {node.name}: the PDB of {pod.namespace}/{pod.name} allows no disruption"
+            return _Obstacle(text, finding.unblock)
+    return None
+
+
+def _evict_members(
+    facts: Facts, node: NodePlan, ensembles: Sequence[Ensemble], options: Options, moved: set[str]
+) -> _Obstacle | None:
+    """Add the node's members to `moved` as the run would evict them: always the first whose gates are all open."""
+    by_key = {ensemble.key: ensemble for ensemble in ensembles}
+    terminating = {pod.uid for ensemble in ensembles for pod in facts.members_pods(ensemble) if pod.terminating}
+    remaining = [member for member in node.members if member.pod.uid not in moved | terminating]
+    leaving = {member.pod.uid for member in node.members} & terminating
+    while remaining:
+        current = _assume_recovered(facts, ensembles, moved | leaving)
+        closed = [_find_closed(current, by_key[member.ensemble], member, node.name, options) for member in remaining]
+        if (gate := closed[0]) is not None and None not in closed:
+            text = f"The run would wait before evicting {remaining[0].pod.name}: {gate.evidence}"
+            return _Obstacle(text, gate.unblock, gate.needs)
+        moved.add(remaining.pop(closed.index(None)).pod.uid)
+    moved.update(leaving)
+    return None
+
+
+def _find_closed(facts: Facts, ensemble: Ensemble, member: PlannedMember, node: str, options: Options) -> Gate | None:
+    leases = {namespace: lease.value for namespace, lease in facts.leases.items() if lease.value is not None}
+    # The simulation has already placed the member. The snapshot does not show the room that earlier moves make.
+    placed = replace(member, landing=Landing(()))
+    # Evidence is evaluated as of the survey's start. The run reads everything again before it evicts.
+    gates = judge(facts, Asked(ensemble, member.pod, node, options, _HOLDER, leases, placed), facts.at)
+    return next((gate for gate in gates if not gate.open), None)
+
+
+def _assume_leases(facts: Facts, ensembles: Sequence[Ensemble]) -> Facts:
+    """Assume that the run has taken each of its Leases that is free."""
+    namespaces = {part.namespace for ensemble in ensembles for part in ensemble.parts}
+    leases = {namespace: lease for namespace, lease in facts.leases.items() if namespace in namespaces}
+    for namespace, lease in leases.items():
+        if lease.absent or (lease.value is not None and lease.value.expired(facts.wall)):
+            leases[namespace] = Reading(lease.at, Lease(namespace, LEASE_NAME, holder=_HOLDER), "")
+    return replace(facts, leases=leases)
+
+
+def _assume_recovered(facts: Facts, ensembles: Sequence[Ensemble], moved: Collection[str]) -> Facts:
+    """Assume that the moved members are healthy on other nodes, and that minReadySeconds has passed."""
+    pods = [pod for ensemble in ensembles for pod in facts.members_pods(ensemble) if pod.uid in moved]
+    return replace(
+        facts,
+        pods={
+            key: replace(listed, value=listed.value and tuple(_recover_pod(pod, moved) for pod in listed.value))
+            for key, listed in facts.pods.items()
+        },
+        reports={uid: _recover_report(report, moved, facts.at) for uid, report in facts.reports.items()},
+        configs={key: replace(read, value=_recover_config(read.value, moved)) for key, read in facts.configs.items()},
+        budgets={
+            namespace: replace(listed, value=listed.value and tuple(_recover_budget(b, pods) for b in listed.value))
+            for namespace, listed in facts.budgets.items()
+        },
+        statefulsets={
+            namespace: replace(sets, value=sets.value and tuple(replace(s, min_ready_seconds=0) for s in sets.value))
+            for namespace, sets in facts.statefulsets.items()
+        },
+    )
+
+
+def _recover_pod(pod: Pod, moved: Collection[str]) -> Pod:
+    if pod.uid not in moved:
+        return pod
+    return replace(pod, node="", phase="Running", ready=True, deleting_since=None, disruption_target="")
+
+
+def _recover_report(report: MemberReport, moved: Collection[str], now: float) -> MemberReport:
+    if report.pod.uid in moved:
+        return MemberReport(report.pod, now, report.mode if report.has_serving_role else Mode.FOLLOWER)
+    if moved and report.detail is not None:  # A leader's count of synced followers predates the moves.
+        return replace(report, detail=replace(report.detail, synced_followers=None))
+    return report
+
+
+def _recover_config(config: EnsembleConfig | None, moved: Collection[str]) -> EnsembleConfig | None:
+    """A restarted server reads the current membership."""
+    if config is None or config.counts is None:
+        return config
+    return replace(config, counts={**config.counts, **dict.fromkeys(moved, Count(config.servers, config.source))})
+
+
+def _recover_budget(budget: Budget, moved: Sequence[Pod]) -> Budget:
+    recovered = sum(budget.covers(pod) and (pod.terminating or not pod.ready) for pod in moved)
+    if not recovered:
+        return budget
+    healthy = budget.current + recovered
+    return replace(budget, current=healthy, allowed=max(0, healthy - budget.desired))

@@ -1,0 +1,16 @@
+"""Describes the client probe's gaps. A gap that was open when the probe stopped is only a lower bound."""
+
+from __future__ import annotations
+
+from zktui.core.interfaces import ProbeGap, ProbeSummary
+
+
+def list_open_gaps(probe: ProbeSummary) -> list[ProbeGap]:
+    """Return the gaps that no answer had ended when the summary was taken."""
+    return [gap for gap in probe.gaps if not gap.found]
+
+
+def describe_longest_gap(probe: ProbeSummary) -> str:
+    """Return the longest gap in seconds, marked as a lower bound if any gap was still open."""
+    seconds = f"{probe.longest_gap:.1f} s"
+    return f"{seconds} at least (a gap was still open)" if list_open_gaps(probe) else seconds

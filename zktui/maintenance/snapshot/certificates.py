@@ -1,0 +1,191 @@
+"""Check the quorum certificates of an ensemble before one of its members is restarted.
+
+With `sslQuorum`, open connections outlive the certificate. The ensemble then looks healthy, but a restarted member
+cannot rejoin and no election can succeed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import AsyncGenerator, Collection, Iterator, Mapping, Sequence
+from contextlib import aclosing, suppress
+from datetime import UTC, datetime
+from typing import cast
+
+from zktui.core.interfaces import Executor, LogBatch, LogSource, Past
+from zktui.core.kube.objects import Container, Pod
+from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.model.run import Finding, Level, Needs
+from zktui.maintenance.snapshot.keystore import Expiry, KeyStoreReader, Unreadable
+from zktui.util.text import format_age, listed
+
+EXPIRED = "expired-certificate"
+"""Only `--acknowledge` with this code accepts an expired certificate."""
+EXPIRING = "expiring-certificate"
+UNKNOWN = "certificate-unknown"
+
+WARN_BEFORE = 7 * 24 * 3600.0
+TIMEOUT = 15.0
+"""The commands in all members together get this many seconds."""
+STRAGGLER_TIMEOUT = 1.0
+"""Once a member has shown that it does not use `sslQuorum`, the others get this many seconds to show otherwise."""
+LOG_TIMEOUT = 2.0
+STARTUP_LINES = 500
+STARTUP_SECONDS = 30.0
+"""A start script may still write the key store this long after the container has started."""
+
+_LOGGED = re.compile(r"Using (TLS encrypted|insecure \(non-TLS\)) quorum communication")
+_ENABLED = re.compile(r"(ssl_?quorum|tls_quorum_enable)\s*[=:]\s*[\"']?(true|yes)", re.IGNORECASE)
+_TLS_MOUNT = re.compile(r"tls|ssl|cert|keystore|jks", re.IGNORECASE)
+
+
+async def check_certificates(
+    executor: Executor,
+    logs: LogSource | None,
+    ensemble: Ensemble,
+    pods: Sequence[Pod],
+    wall: float,
+    acknowledged: Collection[str] = (),
+) -> tuple[Finding, ...]:
+    """Return the findings about the quorum certificates of all `pods`, as of `wall` (seconds since the epoch).
+
+    An ensemble that shows no sign of `sslQuorum` has none. This raises nothing and changes nothing. It can take longer
+    than evidence about members stays fresh, so never call it between reading that evidence and acting on it.
+    """
+    members = [_Member(executor, pod, ensemble.crew_of(pod).container) for pod in pods if not pod.terminating]
+    await _read_all(members)
+    known = [member.uses_tls for member in members if member.uses_tls is not None]
+    if not (any(known) if known else await _has_sign_of_tls(logs, members)):
+        return ()
+    name = f"{ensemble.namespace}/{ensemble.name}"
+    return tuple(_evaluate(name, [member for member in members if member.uses_tls is not False], wall, acknowledged))
+
+
+class _Member:
+    """Holds what is known of one member so far, so that a timeout loses only the rest."""
+
+    def __init__(self, executor: Executor, pod: Pod, container: str) -> None:
+        self._reader = KeyStoreReader(executor, pod, container)
+        self.pod = pod
+        self.container = container
+        self.uses_tls: bool | None = None
+        self.expiry: Expiry | None = None
+        self.read_error = "the container did not answer in time"
+
+    async def read(self) -> None:
+        if self.pod.phase != "Running":
+            self.read_error = f"the pod is {self.pod.status}"
+            return
+        try:
+            settings = await self._reader.read_settings()
+            self.uses_tls = settings is not None
+            if settings is not None:
+                self.expiry = await self._reader.read_expiry(settings)
+        except Unreadable as error:
+            self.read_error = str(error)
+
+    @property
+    def spec(self) -> Container:
+        return next((c for c in self.pod.spec.containers if c.name == self.container), Container(self.container))
+
+    def unknown_reason(self) -> str:
+        """Return why the certificate that the server uses is unknown, or "" if it is the one that was read."""
+        if self.expiry is None:
+            return self.read_error
+        started = self.pod.started(self.container)
+        if self.expiry.modified is None or started is None:
+            return f"{self.expiry.path} is valid, but may be newer than the running server"
+        loaded_by = started + STARTUP_SECONDS
+        if self.spec.readiness and self.pod.ready and self.pod.ready_since is not None:
+            loaded_by = min(loaded_by, max(started, self.pod.ready_since))
+        if self.expiry.modified > loaded_by:
+            return f"{self.expiry.path} is valid, but newer than the running server, which may still use an expired one"
+        return ""
+
+
+async def _read_all(members: Sequence[_Member]) -> None:
+    """Read all members at once. An unresponsive member hardly delays an ensemble without `sslQuorum`."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(TIMEOUT), asyncio.TaskGroup() as group:
+            pending = {group.create_task(member.read()) for member in members}
+            while pending and all(member.uses_tls is None for member in members):
+                _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+            if pending:
+                await asyncio.wait(pending, timeout=STRAGGLER_TIMEOUT)
+            if not any(member.uses_tls for member in members):
+                for task in pending:
+                    task.cancel()
+
+
+async def _has_sign_of_tls(logs: LogSource | None, members: Sequence[_Member]) -> bool:
+    """Decide without exec: by the server's own log line, or by the pod's spec if that line was rotated away."""
+    running = [member for member in members if member.pod.phase == "Running"]
+    if logs is not None and running:
+        newest = max(running, key=lambda member: (member.pod.ready, member.pod.started(member.container) or 0.0))
+        if (logged := await _read_logged_mode(logs, newest)) is not None:
+            return logged
+    for member in members:
+        settings = (*member.spec.command, *(f"{name}={value}" for name, value in member.spec.env))
+        mounts = (f"{name} {path}" for name, path in member.pod.spec.mounts_in(member.container))
+        if any(map(_ENABLED.search, settings)) or any(map(_TLS_MOUNT.search, mounts)):
+            return True
+    return False
+
+
+async def _read_logged_mode(logs: LogSource, member: _Member) -> bool | None:
+    """Return whether the start of the log announces quorum TLS, or None if it does not say."""
+    remaining = STARTUP_LINES
+    stream = cast("AsyncGenerator[LogBatch]", logs.read(member.pod.key, member.container, Past()))
+    with suppress(TimeoutError):
+        async with asyncio.timeout(LOG_TIMEOUT), aclosing(stream):
+            async for batch in stream:
+                for line in batch.lines[:remaining]:
+                    if match := _LOGGED.search(line.text):
+                        return match[1] == "TLS encrypted"
+                remaining -= len(batch.lines)
+                if remaining <= 0:
+                    break
+    return None
+
+
+def _evaluate(name: str, members: Sequence[_Member], wall: float, acknowledged: Collection[str]) -> Iterator[Finding]:
+    expiries = {member.pod.name: member.expiry for member in members if member.expiry is not None}
+    expired = {pod: expiry for pod, expiry in expiries.items() if expiry.not_after < wall}
+    expiring = {pod: expiry for pod, expiry in expiries.items() if 0 <= expiry.not_after - wall < WARN_BEFORE}
+    if expired:
+        text = (
+            f"{name}: the quorum certificate expired on {_format_dates(expired)}. "
+            "A restarted member cannot rejoin, and an election can stop the whole ensemble"
+        )
+        if EXPIRED in acknowledged:
+            yield Finding(Level.WARN, text, "renew the certificate", EXPIRED, acknowledge=True)
+        else:
+            unblock = f"renew the certificate; or --acknowledge {EXPIRED}"
+            yield Finding(Level.STOP, text, unblock, EXPIRED, acknowledge=True, needs=Needs.OPTION)
+    if expiring:
+        remaining = format_age(min(expiry.not_after for expiry in expiring.values()) - wall)
+        text = (
+            f"{name}: the quorum certificate expires in {remaining}, on {_format_dates(expiring)}. "
+            "After that, a restarted member cannot rejoin"
+        )
+        yield Finding(Level.WARN, text, "renew the certificate", EXPIRING)
+    reasons = {m.pod.name: reason for m in members if m.pod.name not in expired and (reason := m.unknown_reason())}
+    if reasons:
+        uses = "uses" if any(member.uses_tls for member in members) else "appears to use"
+        text = f"{name} {uses} quorum TLS, and the certificate's expiry date is unknown: {_format_by_pod(reasons)}"
+        yield Finding(Level.WARN, text, "check that it has not expired, or a restarted member cannot rejoin", UNKNOWN)
+
+
+def _format_dates(expiries: Mapping[str, Expiry]) -> str:
+    ordered = sorted(expiries.items(), key=lambda item: item[1].not_after)
+    return _format_by_pod(
+        {pod: f"{datetime.fromtimestamp(e.not_after, UTC):%Y-%m-%d %H:%M:%S} UTC in {e.path}" for pod, e in ordered}
+    )
+
+
+def _format_by_pod(texts: Mapping[str, str]) -> str:
+    """Give each text once, followed by the pods that it applies to."""
+    return "; ".join(
+        f"{text} ({listed(pod for pod in texts if texts[pod] == text)})" for text in dict.fromkeys(texts.values())
+    )

@@ -1,0 +1,190 @@
+"""Read a server's quorum TLS settings and certificates by `pods/exec`.
+
+No key and no password leaves the pod. Every command that opens a file ends in a filter that passes only named settings
+or complete certificates, and a password reaches openssl through a pipe or a file. No command starts a JVM or opens a
+connection. The commands need only the options that GNU and BusyBox share.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import PurePosixPath
+
+from msgspec import Struct
+
+from zktui.core.interfaces import Answer, Executed, Executor, Refused, why_not
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.processes import SERVERS
+from zktui.maintenance.snapshot.x509 import Certificate, build_chain, parse_certificate
+
+EXEC_TIMEOUT = 4.0
+"""Each command gets this many seconds."""
+MAX_CANDIDATES = 3
+"""At most this many configuration files, and this many mounted certificates, are read in one pod."""
+
+_MAIN_CLASS = f"({'|'.join(SERVERS)}) +([^ ]+)"
+_KEY_STORE = r"ssl\.quorum\.keyStore\.(location|passwordPath)"
+_PROPERTY = rf"-Dzookeeper\.{_KEY_STORE}=([^ ]+)"
+_SETTING = rf"^[[:space:]]*(sslQuorum|{_KEY_STORE})[[:space:]=:]"
+_BEGIN, _END = "-----BEGINCERTIFICATE-----", "-----ENDCERTIFICATE-----"
+
+# A whole command line must stay in the pod, because it can hold a password.
+_ARGUMENTS = r"""cat /proc/[0-9]*/cmdline | tr '\0' ' ' | grep -a -o -E -e "$1" """
+_ONLY_CERTIFICATES = rf"""tr -d ' \t\r\n' | grep -a -o -E -e '{_BEGIN}[A-Za-z0-9+/=]+{_END}'"""
+_PEM = f"""cat "$1" | {_ONLY_CERTIFICATES}"""
+# The last value wins, and zoo.cfg overrides a system property.
+_OPENSSL_STDIN = (
+    r"""cat /proc/[0-9]*/cmdline "$3" | tr '\0' '\n' | sed -n -E """
+    r"""-e 's/^(-Dzookeeper\.|[[:space:]]*)ssl\.quorum\.keyStore\.password[[:space:]]*[[:space:]=:][[:space:]]*//p' """
+    r"""| tail -n 1 | sed -E -e 's/[[:space:]]+$//' -e 's/\\(.)/\1/g' | """
+)
+
+
+class Unreadable(Exception):
+    """Something in the pod cannot be read. The message is the reason."""
+
+
+class QuorumTls(Struct, frozen=True):
+    """These are the settings of a server that has `sslQuorum=true`. A path is empty if it is not set."""
+
+    config: str
+    key_store: str
+    password_file: str
+
+
+class Expiry(Struct, frozen=True):
+    """This says when the certificate in a file expires. Times are seconds since the epoch."""
+
+    path: str
+    not_after: float
+    modified: float | None
+    """This is None if the file's modification time cannot be read."""
+
+
+class KeyStoreReader:
+    """Runs the commands in one member's container."""
+
+    def __init__(self, executor: Executor, pod: Pod, container: str) -> None:
+        self._executor = executor
+        self._pod = pod
+        self._container = container
+
+    async def read_settings(self) -> QuorumTls | None:
+        """Return None if the server does not use `sslQuorum`. Raise Unreadable if that is unknown."""
+        arguments = await self._run_script(_ARGUMENTS, f"{_MAIN_CLASS}|{_PROPERTY}")
+        # A wrapper script's command line can name the main class too, with a variable in place of the file.
+        configs = dict.fromkeys(
+            _as_operand(path) for _, path in re.findall(_MAIN_CLASS, arguments.out.replace("\n", " "))
+        )
+        reason = _missing_tool_reason(arguments) or "no server process names a configuration file"
+        for config in list(configs)[:MAX_CANDIDATES]:
+            lines = await self._run("grep", "-a", "-E", "-e", _SETTING, config)
+            if lines.code > 1:
+                reason = f"{config} cannot be read"
+                continue
+            # JAVA_TOOL_OPTIONS sets properties without showing on the command line.
+            env = (value for c in self._pod.spec.containers if c.name == self._container for _, value in c.env)
+            settings = dict(re.findall(_PROPERTY, " ".join(" ".join((*env, arguments.out)).split())))
+            for key, value in re.findall(r"(\w+)[ \t]*[ \t=:][ \t]*(.*)", lines.out):
+                settings[key] = re.sub(r"\\(.)", r"\1", value.strip())
+            if settings.get("sslQuorum", "").lower() != "true":
+                return None
+            return QuorumTls(config, _as_operand(settings.get("location", "")), settings.get("passwordPath", ""))
+        raise Unreadable(reason)
+
+    async def read_expiry(self, tls: QuorumTls) -> Expiry:
+        """Read the key store, or else a mounted certificate. Raise Unreadable if neither can be read."""
+        try:
+            chain = build_chain(await self._read_key_store(tls))
+        except Unreadable as error:
+            mounted = [expiry for path in await self._find_mounted(tls) if (expiry := await self._read_leaf(path))]
+            if not mounted:
+                raise Unreadable(f"{error}, and no tls.crt or {self._pod.name}.crt is mounted") from error
+            return min(mounted, key=lambda expiry: expiry.not_after)
+        not_after = min(certificate.not_after for certificate in chain)
+        return Expiry(tls.key_store, not_after, await self._read_modified(tls.key_store))
+
+    async def _read_key_store(self, tls: QuorumTls) -> list[Certificate]:
+        """The content decides the format, because charts write PKCS12 files with the extension .jks."""
+        if not tls.key_store:
+            raise Unreadable("ssl.quorum.keyStore.location is not set")
+        if certificates := _parse_certificates(await self._run_script(_PEM, tls.key_store)):
+            return certificates
+        source = f"file:{tls.password_file}" if tls.password_file else "stdin"
+        result = await self._run_openssl(tls, source)
+        if source == "stdin" and "Error reading password" in result.err:  # None is configured.
+            source = "pass:"
+            result = await self._run_openssl(tls, source)
+        if "unsupported" in result.err:  # Older keytools encrypt with RC2, which OpenSSL 3 reads only on request.
+            result = await self._run_openssl(tls, source, "-legacy")
+        if certificates := _parse_certificates(result):
+            return certificates
+        raise Unreadable(_missing_tool_reason(result) or f"{tls.key_store} cannot be read as PEM or PKCS12")
+
+    async def _run_openssl(self, tls: QuorumTls, source: str, option: str = "") -> Executed:
+        script = f"""openssl pkcs12 -in "$1" -passin "$2" -nokeys {option} | {_ONLY_CERTIFICATES}"""
+        return await self._run_script(
+            (_OPENSSL_STDIN if source == "stdin" else "") + script, tls.key_store, source, tls.config
+        )
+
+    async def _find_mounted(self, tls: QuorumTls) -> list[str]:
+        """Return the mounted certificates that are most likely the quorum's: a pod can also have one for clients."""
+        beside = PurePosixPath(tls.key_store).parent
+        candidates = list(dict.fromkeys(self._list_candidates(beside)))
+        listed = (await self._run("ls", "-d", *candidates)).out.splitlines()
+
+        def rank(path: str) -> tuple[bool, ...]:
+            file = PurePosixPath(path)
+            return "quorum" in path, file.parent == beside, file.name != "tls.crt", "client" not in path
+
+        existing = [path for path in candidates if path in listed]
+        return [path for path in existing if rank(path) == max(map(rank, existing))][:MAX_CANDIDATES]
+
+    def _list_candidates(self, beside: PurePosixPath) -> Iterator[str]:
+        names = (f"{self._pod.name}.crt", "tls.crt")
+        for mount in (beside, *(PurePosixPath(path) for _, path in self._pod.spec.mounts_in(self._container))):
+            files = [mount] if mount.name in names else [mount / name for name in names]  # subPath mounts one file
+            yield from (_as_operand(str(file)) for file in files)
+
+    async def _read_leaf(self, path: str) -> Expiry | None:
+        certificates = _parse_certificates(await self._run_script(_PEM, path))
+        if not certificates:
+            return None
+        return Expiry(path, build_chain(certificates)[0].not_after, await self._read_modified(path))
+
+    async def _read_modified(self, path: str) -> float | None:
+        with suppress(Unreadable, ValueError):
+            return int((await self._run("stat", "-L", "-c", "%Y", path)).out)
+        return None
+
+    async def _run_script(self, script: str, *arguments: str) -> Executed:
+        return await self._run("sh", "-c", script, "zktui", *arguments)
+
+    async def _run(self, *command: str) -> Executed:
+        reply = await self._executor.run(self._pod.key, self._container, command, timeout=EXEC_TIMEOUT)
+        if isinstance(reply, Answer):
+            return reply.value
+        if isinstance(reply, Refused) and reply.forbidden:
+            raise Unreadable("no permission for pods/exec")
+        reason = why_not(reply)
+        raise Unreadable(f"the container has no {command[0]}" if "executable file not found" in reason else reason)
+
+
+def _as_operand(path: str) -> str:
+    """Keep a relative path from being taken for an option."""
+    return path if not path or path.startswith(("/", "./")) else f"./{path}"
+
+
+def _missing_tool_reason(result: Executed) -> str:
+    match = re.search(r"(\w+): (?:command )?not found", result.err)
+    return f"the container has no {match[1]}" if match else ""
+
+
+def _parse_certificates(result: Executed) -> list[Certificate]:
+    """Return nothing if any certificate is malformed, because that one may be the leaf."""
+    try:
+        return [parse_certificate(body) for body in re.findall(f"{_BEGIN}([^-]+){_END}", result.out)]
+    except ValueError:
+        return []

@@ -1,0 +1,1 @@
+"""Work on an ensemble other than node maintenance: checks, rollouts and drills."""

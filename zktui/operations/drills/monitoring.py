@@ -1,0 +1,14 @@
+"""Runs the certificate check of maintenance for a drill."""
+
+from __future__ import annotations
+
+from zktui.maintenance.engine.monitor import MemberMonitor
+from zktui.maintenance.model.run import Finding
+from zktui.maintenance.snapshot.certificates import check_certificates
+from zktui.operations.drills.model import DrillPorts
+
+
+async def review_certificates(ports: DrillPorts, monitor: MemberMonitor) -> tuple[Finding, ...]:
+    """Check the quorum certificates of the pods in the monitor's latest survey."""
+    pods = monitor.facts.members_pods(monitor.ensemble)
+    return await check_certificates(ports.executor, ports.logs, monitor.ensemble, pods, ports.clock.wall())

@@ -1,0 +1,103 @@
+"""One line of a log as the screen shows it: time, member, level, message and source, with what was looked for lit."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Mapping
+
+from msgspec import Struct
+from rich.segment import Segment
+from rich.style import Style as RichStyle
+
+from zktui.core.log_buffer import LogLine
+from zktui.logs.parser import Level, read
+from zktui.logs.pattern import Needle
+from zktui.logs.timestamps import Clock
+from zktui.tui.support.text import fit, printable
+from zktui.tui.support.theme import Tone
+
+LEVELS = {
+    Level.NONE: Tone.PLAIN,
+    Level.TRACE: Tone.DIM,
+    Level.DEBUG: Tone.DIM,
+    Level.INFO: Tone.DIM,
+    Level.WARN: Tone.WAITING,
+    Level.ERROR: Tone.BLOCKED,
+    Level.FATAL: Tone.BLOCKED,
+}
+
+
+class Stamps(enum.Enum):
+    """How much of a line's time is shown."""
+
+    TIME = enum.auto()
+    FULL = enum.auto()
+    NONE = enum.auto()
+
+    @property
+    def next(self) -> Stamps:
+        order = list(Stamps)
+        return order[(order.index(self) + 1) % len(order)]
+
+    def of(self, stamp: str) -> str:
+        """The kubelet's RFC 3339 stamp in the screen's time zone, in a fixed number of cells."""
+        if self is Stamps.NONE:
+            return ""
+        shown = printable(Clock().show(stamp))
+        if self is Stamps.FULL:
+            return fit(printable(stamp) if shown.endswith("+00:00") else shown, 30) + " "
+        return fit(shown[11:23], 12) + " "
+
+
+class Look(Struct, frozen=True):
+    """How lines are shown at the moment."""
+
+    stamps: Stamps
+    raw: bool
+    """As they were written, or in columns of level, message and source."""
+    names: int
+    """Cells for the members' names."""
+    filtered: Needle
+    searched: Needle | None
+
+    @property
+    def indent(self) -> int:
+        """Cells before the message."""
+        return len(self.stamps.of("")) + self.names + (1 if self.raw else 7)
+
+    def paint(self, line: LogLine, hue: RichStyle, tones: Mapping[Tone, RichStyle]) -> list[Segment]:
+        """`hue` is the member's colour."""
+        head = [
+            Segment(self.stamps.of(line.stamp), tones[Tone.DIM]),
+            Segment(fit(printable(line.pod), self.names) + " ", hue),
+        ]
+        if line.marker:
+            return [*head, *self._lit(f"── {printable(line.text)} ──", tones[Tone.WAITING], tones)]
+        if self.raw:
+            return [*head, *self._lit(printable(line.text, 8), tones[Tone.PLAIN], tones)]
+        event = read(line.text)
+        tone = tones[LEVELS[event.level]]
+        words = tones[Tone.PLAIN] if event.level is Level.INFO else tone + RichStyle(bold=False)
+        message = self._lit(printable(event.message, 8), words, tones)
+        if not event.source:
+            return [*head, Segment(" " * 6, words), *message]
+        source = self._lit(f"  {printable(event.source)}", tones[Tone.DIM], tones)
+        return [*head, Segment(f"{event.level:<5} ", tone), *message, *source]
+
+    def _lit(self, text: str, style: RichStyle, tones: Mapping[Tone, RichStyle]) -> list[Segment]:
+        """The text with what is searched set off, and what the filter found."""
+        searched = self.searched.spans(text) if self.searched is not None else []
+        marks = [(start, end, tones[Tone.WAITING] + RichStyle(reverse=True)) for start, end in searched]
+        for start, end in self.filtered.spans(text):
+            if not any(start < other[1] and other[0] < end for other in searched):
+                marks.append((start, end, style + RichStyle(reverse=True)))
+        parts: list[Segment] = []
+        done = 0
+        for start, end, hit in sorted(marks, key=_start):
+            parts += [Segment(text[done:start], style), Segment(text[start:end], hit)]
+            done = end
+        return [*parts, Segment(text[done:], style)]
+
+
+def _start(mark: tuple[int, int, RichStyle]) -> int:
+    return mark[0]

@@ -1,0 +1,292 @@
+"""A past run in words: its line in the list, and its report.
+
+Past runs: the list, and what is told about the one under the cursor.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import ClassVar
+
+from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
+from textual.screen import Screen
+
+from zktui.core.kube.unstructured import texts
+from zktui.maintenance.report import outline as outlined
+from zktui.maintenance.report.archive import BROKEN, RUNNING, PastRun, list_runs
+from zktui.maintenance.report.model import UNATTENDED, Report
+from zktui.maintenance.report.outages import BELOW, SHORT, UNKNOWN
+from zktui.maintenance.report.outline import Look, Section, outline
+from zktui.maintenance.report.probe_gaps import list_open_gaps
+from zktui.maintenance.state.journal_header import place_in, reach_of
+from zktui.maintenance.state.lease import signature
+from zktui.session import Session
+from zktui.tui.support.format import LEADER_SIGN, Cell, format_duration, table
+from zktui.tui.support.text import Piece
+from zktui.tui.support.theme import Tone
+from zktui.tui.widgets import table as grid
+from zktui.tui.widgets.columns import Column
+from zktui.tui.widgets.footer import KeyBar
+from zktui.tui.widgets.page import Page, Row, row
+from zktui.tui.widgets.pane import GridPane, Pane
+from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.table import Grid
+from zktui.util.text import clock, homely
+
+BLANK = row()
+LOOKS = {
+    Look.PLAIN: Tone.PLAIN,
+    Look.STRONG: Tone.STRONG,
+    Look.ASIDE: Tone.DIM,
+    Look.GOOD: Tone.SAFE,
+    Look.WATCH: Tone.WAITING,
+    Look.BAD: Tone.BLOCKED,
+    Look.LEADER: Tone.LEADER,
+}
+STATUS_TONES = {"done": Tone.SAFE, "failed": Tone.BLOCKED, BROKEN: Tone.BLOCKED, RUNNING: Tone.STRONG}
+SIGNS = {"done": "✓ ", "failed": "✖ ", BROKEN: "✖ ", RUNNING: "▸ "}
+
+
+def row_of(run: PastRun) -> grid.Row:
+    """One line of the list."""
+    return TABLE.build_row(run.id, run)
+
+
+def _build_begun_cell(run: PastRun) -> grid.Cell:
+    return grid.cell(run.id) if run.report is None else grid.cell(_date(run.report.began), rank=run.report.began)
+
+
+def _build_status_cell(run: PastRun) -> grid.Cell:
+    return grid.cell(f"{SIGNS.get(run.status, '! ')}{run.status}", STATUS_TONES.get(run.status, Tone.WAITING))
+
+
+def _build_nodes_cell(report: Report) -> grid.Cell:
+    return grid.cell(", ".join(texts(report.plan, "nodes")) or "–")
+
+
+def _build_moved_cell(report: Report) -> grid.Cell:
+    return grid.cell(str(len(report.evicted)), rank=len(report.evicted))
+
+
+def _build_duration_cell(report: Report) -> grid.Cell:
+    seconds = report.ended - report.began
+    return grid.cell(format_duration(seconds), rank=seconds)
+
+
+def _build_holder_cell(report: Report) -> grid.Cell:
+    return grid.cell(signature(report.who).who or "–", Tone.DIM)
+
+
+def _below(report: Report) -> grid.Cell:
+    least, most = report.outage(BELOW)
+    outages = report.outages_of(BELOW)
+    if not outages:
+        watched = most == 0 and not report.outages_of(UNKNOWN)
+        return grid.cell("never seen", Tone.SAFE, 0) if watched else grid.cell("partly unknown", Tone.WAITING, 0)
+    if not all(outage.over for outage in outages):
+        return grid.cell(f"{least:.1f} s, open", Tone.BLOCKED, least)
+    return grid.cell("seen once" if least < SHORT else f"{least:.1f} s at least", Tone.WAITING, least)
+
+
+def _format_gap(report: Report) -> grid.Cell:
+    probe = report.probe
+    if probe is None or not probe.sessions:
+        return grid.cell("–", Tone.DIM)
+    return grid.cell(
+        format_duration(probe.longest_gap) + (", open" if list_open_gaps(probe) else ""), rank=probe.longest_gap
+    )
+
+
+def _require_report(build_cell: Callable[[Report], grid.Cell]) -> Callable[[PastRun], grid.Cell]:
+    """Wrap `build_cell` so that a run whose report cannot be read shows a dash."""
+    return lambda run: grid.cell("–", Tone.DIM) if run.report is None else build_cell(run.report)
+
+
+TABLE = grid.TableLayout[PastRun](
+    (Column("BEGUN", 16), _build_begun_cell),
+    (Column("STATUS", 8, 12), _build_status_cell),
+    (Column("NODES", 8, 30), _require_report(_build_nodes_cell)),
+    (Column("MOVED", 5, align="right"), _require_report(_build_moved_cell)),
+    (Column("TOOK", 8, 13, align="right"), _require_report(_build_duration_cell)),
+    (Column("BELOW MAJORITY", 14, 16, priority=1), _require_report(_below)),
+    (Column("LONGEST GAP", 11, priority=2, align="right"), _require_report(_format_gap)),
+    (Column("BY", 8, 24, priority=3), _require_report(_build_holder_cell)),
+)
+
+
+def rows(run: PastRun) -> list[Row]:
+    """The whole report."""
+    told = run.report
+    problem = [row([Piece(" ! ", Tone.WAITING)], [Piece(run.problem, Tone.WAITING)])] if run.problem else []
+    if told is None:
+        return [*problem, row(" ", [Piece("Nothing of this run could be read.", Tone.DIM)])]
+    lines = [*problem, *_head(run, told)]
+    for section in (_left(told), *map(_section, outline(told))):
+        lines += [BLANK, *section] if section else []
+    return lines
+
+
+def _section(section: Section) -> list[Row]:
+    lines = [row([Piece(f" {section.title}", Tone.STRONG)])]
+    rows = [[_piece(cell) for cell in cells] for cells in section.rows]
+    if section.heads:
+        rows.insert(0, [Piece(name.upper(), Tone.DIM) for name in section.heads])
+    if section.rows:
+        lines += [row(line) for line in table([_indented(cells) for cells in rows])]
+    for line in section.lines:
+        at = [Piece("   "), *([Piece(f"{clock(line.wall)}  ", Tone.DIM)] if line.wall is not None else [])]
+        lines.append(row(at, [Piece(line.text, LOOKS[line.look])]))
+    return lines
+
+
+def _indented(cells: Sequence[Piece]) -> list[Cell]:
+    return [[Piece("   "), cells[0]], *cells[1:]]
+
+
+def _piece(cell: outlined.Cell) -> Piece:
+    sign = f"{LEADER_SIGN} " if cell.look is Look.LEADER else ""
+    return Piece(f"{sign}{cell.text}", LOOKS[cell.look])
+
+
+def _head(run: PastRun, told: Report) -> list[Row]:
+    tone = STATUS_TONES.get(run.status, Tone.WAITING)
+    lines = [
+        row(" ", [Piece(told.message, tone)]),
+        row(
+            " ", f"{_date(told.began)}, {format_duration(told.ended - told.began)}, by {told.who or 'an unknown user'}"
+        ),
+    ]
+    if told.parts > 1:
+        lines.append(row(" ", [Piece(f"resumed: {told.parts} programs worked at it", Tone.DIM)]))
+    lines += [row([Piece(" note  ", Tone.DIM)], [Piece(note, Tone.STRONG)]) for note in told.notes]
+    if (place := place_in(told.plan)) is not None:
+        lines.append(row([Piece(" context  ", Tone.DIM)], [Piece(place.context)]))
+    lines.append(row([Piece(" file  ", Tone.DIM)], [Piece(homely(run.markdown), Tone.DIM)]))
+    return lines
+
+
+def _left(told: Report) -> list[Row]:
+    if not told.cordoned:
+        return []
+    perhaps = ", as far as its journal goes" if told.status == UNATTENDED else ""
+    lines = [row([Piece(" ! ", Tone.WAITING)], [Piece(f"Left cordoned by this run{perhaps}:", Tone.WAITING)])]
+    # It may be a run of another cluster than the one on the screen.
+    undo = reach_of(place_in(told.plan)).kubectl("uncordon", *told.cordoned)
+    return [*lines, row("   ", [Piece(undo, Tone.KEY)])]
+
+
+def _date(wall: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M", time.localtime(wall))
+
+
+List = Callable[[Path], tuple[PastRun, ...]]
+
+
+class RunsScreen(Fed, Screen[PastRun | None]):
+    """Reads the state folder when it opens and when it is told to, never on the event loop.
+
+    Its result is the run whose logs are to be shown.
+    """
+
+    SUBJECT = "The list of runs"
+    REMEDY = "r reads them again."
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("enter", "whole", "Whole report"),
+        Binding("tab", "app.focus_next", "Next pane", show=False),
+        Binding("shift+tab", "app.focus_previous", "Previous pane", show=False),
+        Binding("l", "logs", "Logs"),
+        Binding("r", "again", "Read again"),
+        Binding("escape", "back", "Back"),
+    ]
+    DEFAULT_CSS = """
+    RunsScreen #all { height: 2fr; min-height: 7; }
+    RunsScreen #one { height: 3fr; }
+    RunsScreen.-whole #all { display: none; }
+    """
+
+    def __init__(self, session: Session, read: List = list_runs, chosen: str = "") -> None:
+        """`read` lists the runs of a state folder, newest first; it may block. `chosen` is the run to begin with."""
+        super().__init__()
+        self._session = session
+        self._chosen = chosen
+        self._folder = session.settings.state
+        self._place = homely(self._folder / "runs")
+        self._read = read
+        self._found: dict[str, PastRun] = {}
+        self._grid = RunGrid(TABLE.columns, empty="Reading …")
+        self._page = Page()
+        self._list = GridPane(self._grid, id="all")
+        self._one = Pane(self._page, id="one")
+
+    def compose(self) -> ComposeResult:
+        yield self._list
+        yield self._one
+        yield KeyBar()
+
+    def on_mount(self) -> None:
+        self._list.titled("Runs")
+        self._one.titled("Report")
+        self._grid.focus()
+        self.action_again()
+
+    def action_again(self) -> None:
+        self.run_worker(self._load, name="runs", exclusive=True)
+
+    async def _load(self) -> None:
+        found = await asyncio.to_thread(self._read, self._folder)
+        self._found = {run.id: run for run in found}
+        self._grid.set_empty(f"No run yet. Each leaves its journal and its report in {self._place}.")
+        self._grid.set_rows([row_of(run) for run in found])
+        if self._chosen in self._found:
+            self._grid.move_to(self._chosen)
+        self._chosen = ""
+        self._list.titled("Runs ", Piece(f"{len(found)} in {self._place}", Tone.DIM))
+        self._show()
+
+    def on_grid_moved(self) -> None:
+        self._show()
+
+    def _show(self) -> None:
+        run = self._found.get(self._grid.cursor_uid)
+        if run is None:
+            self._page.show([])
+            self._one.titled("Report")
+            return
+        self._page.show(rows(run))
+        self._page.scroll_home(animate=False)
+        tone = STATUS_TONES.get(run.status, Tone.WAITING)
+        self._one.titled(f"Report  {run.id} ", Piece(run.status, tone))
+
+    def action_whole(self) -> None:
+        """The report on the whole screen; again, the list beside it."""
+        if not self._found:
+            return
+        self.toggle_class("-whole")
+        (self._page if self.has_class("-whole") else self._grid).focus()
+
+    def action_logs(self) -> None:
+        """What the members logged at that time."""
+        run = self._found.get(self._grid.cursor_uid)
+        if run is None or run.report is None:
+            return
+        place = place_in(run.report.plan)
+        if place is not None and place.server != self._session.place.server:
+            self.notify(f"That run was made in another cluster, by context {place.context}.", markup=False)
+            return
+        self.dismiss(run)
+
+    def action_back(self) -> None:
+        if self.has_class("-whole"):
+            self.action_whole()
+        else:
+            self.dismiss()
+
+
+class RunGrid(Grid):
+    """The grid's keys without marks, which mean nothing here."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("s", "sort(1)", "Sort")]

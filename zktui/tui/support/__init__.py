@@ -1,0 +1,1 @@
+"""Themes, text formatting, repainting and other helpers that are not widgets."""

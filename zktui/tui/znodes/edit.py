@@ -1,0 +1,229 @@
+"""The keys that change znodes: create, edit, ACL, delete and undo."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Callable
+from contextlib import closing
+from typing import TypeVar
+
+from textual.app import App
+
+from zktui.core.interfaces.znodes import Link
+from zktui.tui.support.text import Piece
+from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.external_editor import in_editor, keeps
+from zktui.tui.znodes.confirm import PlanDialog, Question
+from zktui.tui.znodes.forms import acl_form, create_form
+from zktui.tui.znodes.progress import DifferenceScreen, Doing, Task, merged, unresolved
+from zktui.util.text import clock, count, printable
+from zktui.znodes.edit import basic
+from zktui.znodes.edit.backup import find_last_change
+from zktui.znodes.edit.delete import delete
+from zktui.znodes.edit.describe import describe_failure, describe_leftovers
+from zktui.znodes.edit.execute import Execution, WriteAccess, execute
+from zktui.znodes.edit.operations import Edit
+from zktui.znodes.edit.undo import undo
+from zktui.znodes.edit.writer import Outcome
+from zktui.znodes.errors import ChangeRefused, ProtectedZnodes
+from zktui.znodes.fetch import fetch_znode
+from zktui.znodes.formats.render import size
+from zktui.znodes.progress import RATE, Pace
+from zktui.znodes.tree_model import name_of
+
+T = TypeVar("T")
+HEX = "# Not plain text: its bytes, in hex."
+
+
+class Changes:
+    """Changes the znodes of one ensemble. The methods wait for the user, so they must run in workers."""
+
+    def __init__(self, app: App[object], open_link: Callable[[], Link], access: WriteAccess | None) -> None:
+        """`open_link` opens a read-only session and may block. `access` is None if zktui is read-only."""
+        self._app = app
+        self._open = open_link
+        self._access = access
+
+    async def reachable(self) -> bool:
+        return await self._read("Connecting", lambda link, _: link.through) is not None
+
+    async def create(self, parent: str, held: list[Link]) -> str:
+        """Return the new znode's path, or "". The session of an ephemeral znode is added to `held`."""
+        znode = await self._app.push_screen_wait(create_form(parent))
+        if znode is None:
+            return ""
+        question = Question(f"Create {znode.path}?", "create it", optional=True)
+        execution = await self._execute(basic.create(znode), question, held if znode.mode.is_ephemeral else None)
+        outcome = execution and execution.outcome
+        path = outcome.last.path if outcome is not None and outcome.last is not None else ""
+        lifetime = ", until zktui exits or loses the session" if znode.mode.is_ephemeral else ""
+        self._report(execution, lambda _: f"Created {path}{lifetime}")
+        return path
+
+    async def set_acl(self, path: str) -> bool:
+        znode = await self._read("Reading", lambda link, _: fetch_znode(link, path, value=False))
+        if znode is None or (answer := await self._app.push_screen_wait(acl_form(path, znode.acl or ()))) is None:
+            return False
+        acl, recursive = answer
+        edit = basic.set_acl(path, acl, recursive=recursive, seen=znode.stat)
+        execution = await self._execute(edit, Question(f"Change the ACL of {path}?", "change it", path, typed=True))
+        return self._report(execution, lambda outcome: f"Changed the ACL of {count(outcome.made, 'znode')}")
+
+    async def edit(self, path: str) -> bool:
+        """Its text in the person's editor; then the difference, and a write over the very version that was read."""
+        was = await self._read("Reading", lambda link, _: fetch_znode(link, path))
+        if was is None:
+            return False
+        as_hex = _text(was.data, as_hex=False) is None
+        text = _text(was.data, as_hex=as_hex) or ""
+        new, warning, open_it = text, "", True
+        while True:
+            if open_it:
+                new = await in_editor(self._app, new, re.sub(r"[^\w.-]+", "_", name_of(path)))
+                if not text.endswith("\n") and new.endswith("\n"):
+                    new = new[:-1]  # editors end the last line, and nobody asked for that
+            if new == text:
+                self._say(f"{path} stays as it is: its value was not changed.", "information")
+                return False
+            data = _bytes(new, as_hex=as_hex)
+            if data is None:
+                warning = "These are not pairs of hex digits: e edits it again."
+            title = (Piece("Change ", Tone.STRONG), f"{path} · v{was.stat.version} · {size(len(data or b''))}")
+            answer = await self._app.push_screen_wait(DifferenceScreen(title, text, new, warning))
+            if answer is None:
+                return False
+            open_it, warning = answer == "edit", ""
+            if open_it or data is None:
+                continue
+            if unresolved(new) and not unresolved(text):
+                warning = "It still has marks of a conflict: e edits it again."
+                continue
+            question = Question(f"Change {path}?", "write it", path, optional=True)
+            execution = await self._execute(basic.set_data(path, data, seen=was.stat), question)
+            outcome = execution and execution.outcome
+            if outcome is not None and outcome.error is None:
+                return self._report(execution, lambda _: f"Wrote {path}")
+            # Whatever became of it: what is there now decides.
+            now = await self._read("Reading", lambda link, _: fetch_znode(link, path))
+            theirs = _text(now.data, as_hex=as_hex) if now is not None else None
+            if now is None or theirs is None:
+                self._say(f"{path} was not written. {self._keep_text(path, new)}")
+                return False
+            if now.data == data:
+                self._say(f"Wrote {path}. U undoes it.", "information")
+                return True
+            if theirs == text:
+                warning = f"It was not written: {outcome.error}." if outcome is not None else "It was not written."
+            else:
+                warning = "Another client changed it meanwhile: this is over what is there now."
+                new, open_it = merged(new, theirs), True
+            was, text = now, theirs
+
+    async def delete(self, path: str) -> bool:
+        if path == "/":
+            self._say("/ cannot be deleted from the browser.")
+            return False
+        question = Question(f"Delete {path}?", "delete it", path, typed=True)
+        execution = await self._execute(delete(path, recursive=True), question)
+        return self._report(execution, lambda outcome: f"Deleted {count(outcome.made, 'znode')}")
+
+    async def undo(self) -> bool:
+        """Undo the last change of this ensemble that is not undone."""
+        if (access := self._access) is None:
+            return False
+        backups = await self._read("Reading", lambda link, _: [find_last_change(access.state, link.place)])
+        if backups is None:
+            return False
+        if (backup := backups[0]) is None:
+            self._say("There is no change of this ensemble to undo.", "information")
+            return False
+        question = Question(f"Undo the last change? ({clock(backup.created_at)})", "undo it")
+        return self._report(await self._execute(undo(backup), question), lambda _: f"Undone: {backup.description}")
+
+    async def _read(self, label: str, work: Callable[[Link, Pace], T]) -> T | None:
+        """Return the result of `work` on a read-only session, or None after showing its error."""
+
+        def run(task: Task) -> T:
+            with closing(self._open()) as link:
+                return work(link, task.start_phase(label, RATE))
+
+        return await self._run(label, run)
+
+    async def _execute(self, edit: Edit, question: Question, held: list[Link] | None = None) -> Execution | None:
+        """Return what became of the edit, or None after showing why it was refused."""
+        access = self._access and self._access._replace(hold=None if held is None else held.append)
+
+        def run(task: Task) -> Execution:
+            try:
+                return execute(edit, self._open(), PlanDialog(task, question), access)
+            except ProtectedZnodes as error:
+                flag = shlex.join(["--unprotect", next(iter(error.reasons))])
+                raise ChangeRefused(str(error), f"To go ahead, use zktui znode with {flag}") from None
+            except ChangeRefused as error:  # its hint may name flags, which the browser does not have
+                raise ChangeRefused(
+                    str(error), f"With zktui znode: {error.hint}" if "--" in error.hint else error.hint
+                ) from None
+
+        return await self._run("Planning", run)
+
+    async def _run(self, label: str, work: Callable[[Task], T]) -> T | None:
+        result = await self._app.push_screen_wait(Doing(label, lambda task: (work(task),)))
+        if isinstance(result, str):
+            self._say(result)
+            return None
+        return result[0]
+
+    def _report(self, execution: Execution | None, summarize: Callable[[Outcome], str]) -> bool:
+        """Show the outcome, and return whether anything may have changed."""
+        if execution is None or execution.outcome is None:
+            return False
+        plan, outcome = execution.plan, execution.outcome
+        is_undo = plan.edit.undoes is not None
+        undo_hint = " U undoes it." if outcome.backup_id and not is_undo else ""
+        problems = list(describe_leftovers(outcome, 2))
+        if outcome.error is not None:
+            self._say("\n".join([describe_failure(outcome, plan.total) + undo_hint, *problems]))
+        elif is_undo and (missed := plan.skipped.count + outcome.skipped.count):
+            self._say("\n".join([f"{summarize(outcome)}, except for {count(missed, 'znode')}.", *problems]))
+        else:
+            message = summarize(outcome) if plan.total or is_undo else "There was nothing to change"
+            self._say(f"{message}.{undo_hint}", "information")
+        return bool(outcome.backup_id)
+
+    def _keep_text(self, path: str, text: str) -> str:
+        """Save an edit that could not be written, and return a sentence that says where."""
+        assert self._access is not None
+        file = self._access.state / "znodes" / f"unwritten-{re.sub(r'[^A-Za-z0-9.-]+', '_', path).strip('_')[-200:]}"
+        try:
+            file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            file.touch(mode=0o600)
+            file.write_text(text, "utf-8", "surrogateescape", newline="")
+        except OSError as error:
+            return f"Your text could not be saved to {file}: {error.strerror}."
+        return f"Your text is saved in {file}."
+
+    def _say(self, words: str, severity: str = "warning") -> None:
+        timeout = 4 if severity == "information" else 12
+        words = "\n".join(map(printable, words.split("\n")))  # an ACL may contain control characters
+        self._app.notify(words, severity="information" if timeout == 4 else "warning", markup=False, timeout=timeout)
+
+
+def _text(data: bytes | None, *, as_hex: bool) -> str | None:
+    """For the editor; None where it would not come back exactly."""
+    data = data or b""
+    if as_hex:
+        return "\n".join([HEX, *(data[at : at + 16].hex(" ") for at in range(0, len(data), 16))])
+    try:
+        text = data.decode()
+    except UnicodeDecodeError:
+        return None
+    return text if keeps(text) else None
+
+
+def _bytes(text: str, *, as_hex: bool) -> bytes | None:
+    """None for what is not hex. An editor may have left what is no UTF-8."""
+    try:
+        return bytes.fromhex(text.removeprefix(HEX)) if as_hex else text.encode("utf-8", "surrogateescape")
+    except ValueError:
+        return None

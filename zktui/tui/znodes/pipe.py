@@ -1,0 +1,81 @@
+"""A value through a command of the user's: it is that command's standard input, and never part of its line."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+from asyncio.subprocess import PIPE, STDOUT
+from contextlib import suppress
+from typing import ClassVar
+
+from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
+from textual.screen import Screen
+
+from zktui.tui.support.app_access import app_of
+from zktui.tui.support.text import Piece
+from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.footer import KeyBar
+from zktui.tui.widgets.pane import Pane
+from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.znodes.value import DataView
+from zktui.znodes.formats.render import Form, document, size
+
+MOST = 4 << 20
+"""Bytes of output after which the command is ended."""
+
+
+async def piped(command: str, data: bytes) -> tuple[bytes, int | None]:
+    """What it printed, and its exit code: None where it printed too much. Cancelling ends all that it started."""
+    process = await asyncio.create_subprocess_shell(
+        command, stdin=PIPE, stdout=PIPE, stderr=STDOUT, start_new_session=True
+    )
+    assert process.stdin is not None and process.stdout is not None
+    try:
+        process.stdin.write(data)
+        process.stdin.close()
+        try:
+            return await process.stdout.readexactly(MOST), None
+        except asyncio.IncompleteReadError as ended:
+            return ended.partial, await process.wait()
+    finally:
+        if process.returncode is None or not process.stdout.at_eof():
+            with suppress(ProcessLookupError, PermissionError):
+                os.killpg(process.pid, signal.SIGKILL)
+            with suppress(TimeoutError):
+                await asyncio.wait_for(process.communicate(), 2.0)
+
+
+class PipeScreen(Fed, Screen[None]):
+    SUBJECT = "The command's output"
+    REMEDY = "esc leaves it."
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("y", "copy", "Copy"), Binding("escape", "dismiss", "Back")]
+
+    def __init__(self, path: str, command: str, data: bytes) -> None:
+        super().__init__()
+        self._line, self._command, self._data = f"{path} | {command}", command, data
+        self._output = b""
+        self._view = DataView()
+        self._pane = Pane(self._view)
+
+    def compose(self) -> ComposeResult:
+        yield self._pane
+        yield KeyBar()
+
+    def on_mount(self) -> None:
+        self._pane.titled(self._line)
+        self._view.show_notice("Running… esc ends it.", Tone.WAITING)
+        self._view.focus()
+        self.run_worker(self._run, name="pipe")
+
+    async def _run(self) -> None:
+        self._output, code = await piped(self._command, self._data)
+        made = await asyncio.to_thread(document, self._output, Form.TEXT, 16)
+        self._view.show_rows(made.rows, made.form)
+        ending = f"ended after {size(MOST)}" if code is None else f"exit code {code}"
+        self._pane.titled(self._line, Piece(f" · {ending}", Tone.DIM if code == 0 else Tone.BLOCKED))
+
+    def action_copy(self) -> None:
+        app_of(self).copy_to_clipboard(self._output.decode("utf-8", "replace"))
+        self.notify("Copied the output.")

@@ -1,0 +1,34 @@
+"""Compiles a user's regular expression with the `regex` package, whose searches take a timeout.
+
+Some expressions need time that doubles with each character of the text, and Python's `re` cannot be interrupted.
+"""
+
+from __future__ import annotations
+
+from typing import AnyStr, Protocol, TypeVar, cast
+
+from zktui.util.errors import UsageError
+
+Text_contra = TypeVar("Text_contra", contravariant=True)
+
+
+class Match(Protocol):
+    def span(self) -> tuple[int, int]: ...
+
+
+class TimedRegex(Protocol[Text_contra]):
+    def search(self, string: Text_contra, pos: int = 0, *, timeout: float) -> Match | None:
+        """Return the first match at or after `pos`. Raises TimeoutError after `timeout` seconds."""
+        ...
+
+
+def compile_regex(pattern: AnyStr, hint: str, *, ignore_case: bool) -> TimedRegex[AnyStr]:
+    """Compile `pattern` so that ^ and $ match at each line. Raises UsageError, with `hint`, if it is invalid."""
+    import regex  # noqa: PLC0415  # most commands never search
+
+    try:
+        compiled = regex.compile(pattern, regex.MULTILINE | (regex.IGNORECASE if ignore_case else 0))
+    except (regex.error, RecursionError, OverflowError, MemoryError, ValueError) as error:
+        text = pattern.decode("utf-8", "replace") if isinstance(pattern, bytes) else pattern
+        raise UsageError(f"{text!r} is not a valid regular expression: {error}.", hint) from None
+    return cast("TimedRegex[AnyStr]", compiled)

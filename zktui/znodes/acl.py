@@ -1,0 +1,75 @@
+"""Parses, formats and compares ACLs. An entry is written as zkCli.sh does it: `scheme:id:perms`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from zktui.core.interfaces.znodes import Acl
+
+READ, WRITE, CREATE, DELETE, ADMIN = 1, 2, 4, 8, 16
+ALL = 31
+WORLD = ("world", "anyone")
+OPEN = (Acl(ALL, *WORLD),)
+_LETTERS = {"c": CREATE, "d": DELETE, "r": READ, "w": WRITE, "a": ADMIN}
+_MASK = "x"
+
+
+class InvalidAcl(ValueError):
+    """The text is not an ACL entry."""
+
+
+def format_entry(entry: Acl) -> str:
+    letters = "".join(letter for letter, bit in _LETTERS.items() if entry.perms & bit)
+    return f"{entry.scheme}:{entry.id}:{letters}"
+
+
+def format_acl(acl: Iterable[Acl]) -> str:
+    return ", ".join(map(format_entry, acl))
+
+
+def parse_entry(text: str) -> Acl:
+    """Parse one entry. The id may contain colons, and the permissions may be empty. Raises InvalidAcl."""
+    scheme, first_colon, rest = text.partition(":")
+    name, last_colon, letters = rest.rpartition(":")
+    if not (scheme and first_colon and last_colon) or set(letters) - set(_LETTERS):
+        raise InvalidAcl(f"{text[:80]!r} is not SCHEME:ID:PERMS, with PERMS out of cdrwa (such as world:anyone:r).")
+    return Acl(sum(_LETTERS[letter] for letter in set(letters)), scheme, name)
+
+
+def parse_acl(texts: Iterable[str]) -> tuple[Acl, ...]:
+    return tuple(map(parse_entry, texts))
+
+
+def is_masked(acl: Iterable[Acl] | None) -> bool:
+    """Return whether the server replaced a password hash with `x`, as it does without the admin permission.
+
+    No password matches such an entry, so writing it back would lock its owner out.
+    """
+    return any(entry.scheme == "digest" and entry.id.partition(":")[2] == _MASK for entry in acl or ())
+
+
+def is_same(first: Iterable[Acl], second: Iterable[Acl]) -> bool:
+    return set(first) == set(second)
+
+
+def is_known_to_differ(first: tuple[Acl, ...], second: tuple[Acl, ...]) -> bool:
+    """Return whether the ACLs differ. If one is masked, password hashes are left out of the comparison."""
+    if first == second:
+        return False
+    if is_masked(first) or is_masked(second):
+        return not is_same(map(_mask, first), map(_mask, second))
+    return not is_same(first, second)
+
+
+def is_world_readable(acl: Iterable[Acl]) -> bool:
+    return any(entry.perms & READ and (entry.scheme, entry.id) == WORLD for entry in acl)
+
+
+def keeps_readers(old: tuple[Acl, ...], new: tuple[Acl, ...]) -> bool:
+    """Return whether every client that may read under `old` may also read under `new`."""
+    old_readers, new_readers = ({(e.scheme, e.id) for e in acl if e.perms & READ} for acl in (old, new))
+    return WORLD in new_readers or old_readers <= new_readers
+
+
+def _mask(entry: Acl) -> Acl:
+    return entry._replace(id=f"{entry.id.partition(':')[0]}:{_MASK}") if entry.scheme == "digest" else entry

@@ -1,0 +1,1 @@
+"""Detects and renders the formats of znode values."""

@@ -1,0 +1,1 @@
+"""Exports subtrees to files, and compares subtrees."""

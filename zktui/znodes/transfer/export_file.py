@@ -1,0 +1,145 @@
+"""Writes export files atomically, and loads them in the order of a walk."""
+
+from __future__ import annotations
+
+import gzip
+import io
+import os
+import sys
+import tempfile
+import zlib
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, nullcontext
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import IO, Any, NamedTuple
+
+from zktui.core.interfaces.znodes import Link
+from zktui.znodes.acl import is_masked
+from zktui.znodes.disk_map import PathStore
+from zktui.znodes.errors import InvalidExport, StorageError
+from zktui.znodes.progress import Pace
+from zktui.znodes.transfer.export_format import MAX_LINE, Record, decode_export, encode_export, export
+
+_GZIP_MAGIC = b"\x1f\x8b"
+
+
+class Export:
+    """The lines of a subtree's export. The counters are final once all lines have been read."""
+
+    def __init__(self, link: Link, top: str, pace: Pace, *, acls: bool = True, without: tuple[str, ...] = ()) -> None:
+        self.count = self.unread = self.masked = 0
+        records = self._count(export(link, top, pace, acls=acls, without=without))
+        now = datetime.now(UTC).isoformat(timespec="seconds")
+        self._lines = encode_export(records, top=top, place=link.place, at=now)
+
+    def __iter__(self) -> Iterator[bytes]:
+        return self._lines
+
+    @property
+    def is_complete(self) -> bool:
+        return not (self.unread or self.masked)
+
+    def _count(self, records: Iterable[Record]) -> Iterator[Record]:
+        for record in records:
+            self.count += 1
+            self.unread += bool(record.problem)
+            self.masked += is_masked(record.acl)
+            yield record
+
+
+class SavedExport(NamedTuple):
+    file: Path
+    """Where it was written. This differs from the requested file if that holds a more complete export."""
+    replaced: bool
+
+
+def save_export(file: Path, lines: Export) -> SavedExport:
+    """Write the export to a file that only its owner can read. Raises StorageError.
+
+    An existing file is replaced only after the new one is on disk, and a complete export never by an incomplete one.
+    """
+    compress = file.suffix == ".gz"
+    try:
+        if file.exists() and not file.is_file():  # a pipe or a device must not be replaced
+            with file.open("wb") as stream:
+                _write(stream, lines, compress=compress)
+            return SavedExport(file, replaced=False)
+        return _save_atomically(file, lines, compress=compress)
+    except OSError as error:
+        reason = error.strerror or error
+        raise StorageError(f"Cannot write {file}: {reason}. No existing file was changed.") from error
+
+
+def _save_atomically(file: Path, lines: Export, *, compress: bool) -> SavedExport:
+    destination = Path(os.path.realpath(file))
+    descriptor, name = tempfile.mkstemp(prefix=".zktui-export-", dir=destination.parent)
+    temporary = Path(name)
+    try:
+        with open(descriptor, "wb") as stream:  # noqa: PTH123  # a descriptor
+            _write(stream, lines, compress=compress)
+            stream.flush()
+            os.fsync(descriptor)
+        if not lines.is_complete and _is_complete_export(destination):
+            file = destination = destination.with_stem(f"{destination.stem}.incomplete")
+        replaced = destination.exists()
+        temporary.replace(destination)
+    finally:
+        temporary.unlink(missing_ok=True)
+    return SavedExport(file, replaced)
+
+
+def _write(stream: IO[bytes], lines: Iterable[bytes], *, compress: bool) -> None:
+    with gzip.GzipFile("", "wb", fileobj=stream, mtime=0) if compress else nullcontext(stream) as output:
+        for line in lines:
+            output.write(line)
+
+
+def _is_complete_export(file: Path) -> bool:
+    try:
+        with file.open("rb") as stream:
+            return not any(record.problem or is_masked(record.acl) for _, record in _read_records(stream))
+    except (OSError, InvalidExport):
+        return False
+
+
+def load_export(file: str) -> PathStore[Record]:
+    """Read and check a whole export, from standard input if `file` is `-`. The caller closes the store.
+
+    The lines may be in any order. Raises InvalidExport, OSError and StorageError.
+    """
+    with ExitStack() as on_error:
+        records = on_error.enter_context(PathStore[Record]())
+        with nullcontext(sys.stdin.buffer) if file == "-" else Path(file).open("rb") as stream:
+            for line, record in _read_records(stream):
+                if not records.add(record.path, record):
+                    raise InvalidExport(f"Line {line} repeats the path {record.path}. Remove one of the two lines.")
+        on_error.pop_all()
+    return records
+
+
+def _read_records(stream: IO[bytes]) -> Iterator[tuple[int, Record]]:
+    magic = stream.read(len(_GZIP_MAGIC))
+    whole = io.BufferedReader(_Rewound(magic, stream))
+    with gzip.GzipFile(fileobj=whole, mode="rb") if magic == _GZIP_MAGIC else whole as source:
+        try:
+            yield from decode_export(iter(partial(source.readline, MAX_LINE + 1), b""))
+        except (EOFError, zlib.error, gzip.BadGzipFile):
+            raise InvalidExport("The export is damaged or truncated: it cannot be decompressed.") from None
+
+
+class _Rewound(io.RawIOBase):
+    """A stream with the bytes that were already read put back in front, because a pipe cannot seek."""
+
+    def __init__(self, head: bytes, rest: IO[bytes]) -> None:
+        self._head = io.BytesIO(head)
+        self._rest = rest
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        data = self._head.read(len(buffer)) or self._rest.read(len(buffer))
+        buffer[: len(data)] = data
+        return len(data)
