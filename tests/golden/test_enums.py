@@ -18,8 +18,8 @@ from zktui.operations.checks.model import Result
 from zktui.operations.rollout.apply import Verdict as ApplyVerdict
 from zktui.operations.rollout.rolling_update import Status
 from zktui.operations.rollout.template_change import Verb
+from zktui.znodes.edit.actions import Action
 from zktui.znodes.edit.merge import Verdict as ImportVerdict
-from zktui.znodes.edit.operations import Action
 from zktui.znodes.transfer.diff import Differs
 
 ENUMS = {

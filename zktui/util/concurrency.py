@@ -110,8 +110,6 @@ def _fail(outcome: asyncio.Future[T], error: Exception) -> None:
         outcome.set_exception(error)
 
 
-T = TypeVar("T")
-
 CONTAINED = "contained"
 """Key of a loop's exception context: the error was dealt with where it came up."""
 

@@ -16,12 +16,12 @@ from dataclasses import dataclass, field
 
 from zktui.clients.zookeeper.connection.predial import Ahead
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
-from zktui.clients.zookeeper.protocol.session import (
+from zktui.clients.zookeeper.protocol.session import Session
+from zktui.clients.zookeeper.protocol.types import (
     Client,
     NotForUs,
     Pending,
     Refusal,
-    Session,
     SessionExpired,
     SessionId,
     SessionLost,

@@ -11,7 +11,8 @@ from contextlib import contextmanager, suppress
 from zktui.clients.zookeeper.admin.four_letter import RETRY_PAUSE
 from zktui.clients.zookeeper.connection.slots import Purpose, Slot
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
-from zktui.clients.zookeeper.protocol.session import Session, SessionLost
+from zktui.clients.zookeeper.protocol.session import Session
+from zktui.clients.zookeeper.protocol.types import SessionLost
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble
 

@@ -12,7 +12,8 @@ from functools import partial
 from typing import Any, TypeVar
 
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
-from zktui.clients.zookeeper.protocol.session import SESSION_TIMEOUT, Refusal, Session, SessionLost
+from zktui.clients.zookeeper.protocol.session import SESSION_TIMEOUT, Session
+from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
 from zktui.core.interfaces import Answer, Clock, Dialer, Refused, Reply, Unanswered
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, Zxid

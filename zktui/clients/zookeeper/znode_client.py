@@ -11,7 +11,8 @@ from typing import Any, NamedTuple, TypeVar, cast
 from zktui.clients.zookeeper.protocol import requests
 from zktui.clients.zookeeper.protocol.pipeline import MOST, Many, Record, Refused
 from zktui.clients.zookeeper.protocol.sasl import Impostor
-from zktui.clients.zookeeper.protocol.session import Refusal, Session, SessionLost
+from zktui.clients.zookeeper.protocol.session import Session
+from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
 from zktui.clients.zookeeper.user_session import PinRefused, UserDialer, UserSession
 from zktui.core.interfaces.znodes import (
     Access,

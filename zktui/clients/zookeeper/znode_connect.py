@@ -16,7 +16,8 @@ from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.protocol import requests
 from zktui.clients.zookeeper.protocol.pipeline import Framed
 from zktui.clients.zookeeper.protocol.sasl import DigestMd5, Impostor
-from zktui.clients.zookeeper.protocol.session import Refusal, Session, SessionLost
+from zktui.clients.zookeeper.protocol.session import Session
+from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
 from zktui.clients.zookeeper.user_session import UserDialer
 from zktui.clients.zookeeper.znode_client import LinkSetup, SessionLink, WritableSessionLink
 from zktui.core.interfaces import Dialer, DialError

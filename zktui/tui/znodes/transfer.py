@@ -25,9 +25,9 @@ from zktui.tui.znodes.edit import Changes
 from zktui.tui.znodes.progress import difference
 from zktui.util.text import count
 from zktui.znodes.acl import format_entry
+from zktui.znodes.edit.actions import Action
 from zktui.znodes.edit.apply_diff import Comparison, apply_diff, find_obstacles, gather_differences, selection_problem
 from zktui.znodes.edit.copy_move import copy
-from zktui.znodes.edit.operations import Action
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.formats.render import size
 from zktui.znodes.paths import moved

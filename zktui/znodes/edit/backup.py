@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 
 from zktui.core.interfaces.znodes import Acl
 from zktui.znodes.acl import format_entry
-from zktui.znodes.edit.operations import Action, Skip
+from zktui.znodes.edit.actions import Action, Skip
 from zktui.znodes.errors import StorageError
 from zktui.znodes.transfer.export_format import Record, decode_record, encode_record
 

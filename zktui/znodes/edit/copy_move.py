@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zktui.core.interfaces.znodes import Link, Why, ZnodeError
+from zktui.znodes.edit.actions import Skip
 from zktui.znodes.edit.merge import AclChoice, Pairing, Verdict, merge_znode, pair_with_targets, verdict_of
-from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanItem, Skip, UpdateZnode
+from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanItem, UpdateZnode
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState, fetch_stats
 from zktui.znodes.paths import inside, moved, under

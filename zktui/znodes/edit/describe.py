@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from zktui.util.text import count
 from zktui.znodes.acl import OPEN, format_acl
-from zktui.znodes.edit.operations import Action
+from zktui.znodes.edit.actions import Action
 from zktui.znodes.edit.plan import NotesByCause, PathNotes, Plan
 from zktui.znodes.edit.writer import Outcome
 from zktui.znodes.formats.render import size

@@ -10,8 +10,9 @@ from typing import NamedTuple, Protocol
 
 from zktui.core.interfaces.znodes import Link, WritableLink
 from zktui.znodes.acl import format_acl, is_masked
+from zktui.znodes.edit.actions import Skip
 from zktui.znodes.edit.backup import BackupWriter
-from zktui.znodes.edit.operations import Blocker, CreateZnode, DeleteZnode, Edit, Failure, Operation, Skip
+from zktui.znodes.edit.operations import Blocker, CreateZnode, DeleteZnode, Edit, Failure, Operation
 from zktui.znodes.edit.plan import Plan
 from zktui.znodes.edit.schedule import schedule
 from zktui.znodes.edit.writer import Outcome, Writer

@@ -9,10 +9,11 @@ from zktui.core.interfaces.znodes import Link
 from zktui.util.text import count
 from zktui.znodes.acl import OPEN
 from zktui.znodes.disk_map import PathStore
+from zktui.znodes.edit.actions import Skip
 from zktui.znodes.edit.basic import create_parents
 from zktui.znodes.edit.delete import delete_znode
 from zktui.znodes.edit.merge import AclChoice, Verdict, import_acl_choice, merge_znode, pair_with_targets, verdict_of
-from zktui.znodes.edit.operations import Blocker, Edit, PlanItem, Skip
+from zktui.znodes.edit.operations import Blocker, Edit, PlanItem
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import fetch_stats
 from zktui.znodes.paths import inside, moved, steps, under

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import enum
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
 from zktui.core.interfaces.znodes import Acl, Link, Mode, ZnodeError
+from zktui.znodes.edit.actions import Action, Skip
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState
 from zktui.znodes.progress import Pace
@@ -55,13 +55,6 @@ class DeleteZnode(NamedTuple):
 Operation = CreateZnode | UpdateZnode | DeleteZnode
 
 
-class Skip(NamedTuple):
-    """A znode that the command leaves out."""
-
-    path: str
-    reason: str
-
-
 class Blocker(NamedTuple):
     """A reason to refuse the change, raised after the plan has been shown."""
 
@@ -87,15 +80,6 @@ class Edit(NamedTuple):
     """It recreates znodes whose names may come from a sequence counter."""
     undoes: Backup | None = None
     """The backup that it restores. An undo skips what it cannot restore, where any other edit stops."""
-
-
-class Action(enum.StrEnum):
-    """The kinds of change, as plans and backups name them."""
-
-    CREATE = "create"
-    WRITE = "write"
-    ACL = "acl"
-    DELETE = "delete"
 
 
 def actions_of(operation: Operation) -> tuple[Action, ...]:

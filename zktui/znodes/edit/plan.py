@@ -9,7 +9,8 @@ from typing import NamedTuple, Self
 from zktui.core.interfaces.znodes import Acl, Change, ZnodeError
 from zktui.core.zookeeper.types import Stat
 from zktui.znodes.disk_map import PathStore
-from zktui.znodes.edit.operations import Action, CreateZnode, DeleteZnode, Edit, Operation, actions_of
+from zktui.znodes.edit.actions import Action
+from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Edit, Operation, actions_of
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.protected import protection_reason
 from zktui.znodes.stat import session_of

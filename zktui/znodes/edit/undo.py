@@ -9,6 +9,7 @@ from functools import cached_property
 from zktui.core.interfaces.znodes import Acl, Link
 from zktui.znodes.acl import OPEN, is_masked, is_same
 from zktui.znodes.disk_map import PathStore
+from zktui.znodes.edit.actions import Action, Skip
 from zktui.znodes.edit.backup import (
     UNDO_PREFIX,
     Backup,
@@ -18,7 +19,7 @@ from zktui.znodes.edit.backup import (
     list_backups,
     read_entries,
 )
-from zktui.znodes.edit.operations import Action, CreateZnode, DeleteZnode, Edit, PlanItem, Skip, UpdateZnode
+from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Edit, PlanItem, UpdateZnode
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState, batched, fetch_znodes
 from zktui.znodes.paths import problem

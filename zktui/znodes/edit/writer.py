@@ -25,8 +25,8 @@ from zktui.core.interfaces.znodes import (
 from zktui.core.zookeeper.types import Stat
 from zktui.znodes.acl import OPEN
 from zktui.znodes.disk_map import PathStore
+from zktui.znodes.edit.actions import Action
 from zktui.znodes.edit.backup import BackupEntry, BackupWriter, acl_fingerprint, data_fingerprint
-from zktui.znodes.edit.operations import Action
 from zktui.znodes.edit.plan import AdvanceCounter, PathNotes, Plan, SetAcl, Step
 from zktui.znodes.edit.sizes import SERVER_LIMIT, request_size
 from zktui.znodes.errors import StorageError

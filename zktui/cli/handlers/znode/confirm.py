@@ -15,9 +15,10 @@ from zktui.core.interfaces.znodes import Link, ZnodeError
 from zktui.util.errors import EXIT_BLOCKED, EXIT_DONE, Blocked
 from zktui.util.text import printable
 from zktui.znodes.acl import format_entry
+from zktui.znodes.edit.actions import Action
 from zktui.znodes.edit.describe import describe_failure, describe_leftovers, describe_plan, describe_warnings
 from zktui.znodes.edit.execute import Execution, WriteAccess, execute
-from zktui.znodes.edit.operations import Action, DeleteZnode, Edit, Operation, actions_of
+from zktui.znodes.edit.operations import DeleteZnode, Edit, Operation, actions_of
 from zktui.znodes.edit.plan import MAX_LISTED, Plan
 from zktui.znodes.edit.writer import Outcome
 from zktui.znodes.errors import ProtectedZnodes

@@ -20,11 +20,12 @@ from zktui.util.errors import EXIT_DONE, Blocked, UsageError
 from zktui.util.text import clock, count
 from zktui.znodes.acl import format_acl
 from zktui.znodes.edit import basic, copy_move
+from zktui.znodes.edit.actions import Action
 from zktui.znodes.edit.backup import find_last_change, list_backups
 from zktui.znodes.edit.delete import delete
 from zktui.znodes.edit.import_tree import ImportOptions, import_tree
 from zktui.znodes.edit.merge import AclChoice, Verdict
-from zktui.znodes.edit.operations import Action, CreateZnode
+from zktui.znodes.edit.operations import CreateZnode
 from zktui.znodes.edit.plan import Plan
 from zktui.znodes.edit.undo import undo
 from zktui.znodes.edit.writer import Outcome

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
+from zktui.clients.zookeeper.connection.counted_socket import is_reset
 from zktui.core.interfaces import Dialer, DialError
 from zktui.core.interfaces.zookeeper import Confirming, WayLost
 from zktui.core.kube.objects import PodKey
@@ -20,7 +21,6 @@ RETRY_PAUSE = 0.1
 """Seconds for a probe to finish that may have taken the server's last connection."""
 
 _NOBODY = re.compile(r"connection refused|failed to connect to localhost", re.IGNORECASE)
-_RESET = re.compile(r"connection reset|broken pipe", re.IGNORECASE)
 _COMPLETE = {
     "srvr": re.compile(rb"\nNode count: \d+\r?\n"),
     "conf": re.compile(rb"\nversion=0\s*\Z"),
@@ -231,11 +231,6 @@ def _receive(sock: socket.socket, word: str, parts: list[bytes], patience: _Pati
 def is_nobody(told: str) -> bool:
     """Nothing listens on that port of the pod."""
     return _NOBODY.search(told) is not None
-
-
-def is_reset(error: OSError) -> bool:
-    """Return whether the server closed a connection with unread input. A port-forward reports that as text."""
-    return not isinstance(error, WayLost) and _RESET.search(str(error)) is not None
 
 
 def _refused(told: str) -> str:

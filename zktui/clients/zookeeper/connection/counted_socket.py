@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import math
+import re
 import socket
 import time
 from collections.abc import Callable
 from typing import Any, Self, cast
 
-from zktui.clients.zookeeper.admin.four_letter import is_reset
 from zktui.clients.zookeeper.connection.slots import MemberSlots, Slot
 from zktui.core.interfaces.zookeeper import Confirming, WayLost
 
@@ -142,3 +142,11 @@ def count_socket(sock: socket.socket, member: MemberSlots, slot: Slot) -> Counte
     counted = _ConfirmingSocket(sock, member, slot)
     slot.is_delivered = lambda: counted.confirmed() is not None
     return counted
+
+
+_RESET = re.compile(r"connection reset|broken pipe", re.IGNORECASE)
+
+
+def is_reset(error: OSError) -> bool:
+    """Return whether the server closed a connection with unread input. A port-forward reports that as text."""
+    return not isinstance(error, WayLost) and _RESET.search(str(error)) is not None

@@ -27,8 +27,9 @@ from zktui.clients.zookeeper.admin.server_id import UNTOLD, Identity, of_session
 from zktui.clients.zookeeper.admin.zoo_cfg import WrittenMembership
 from zktui.clients.zookeeper.connection.endpoints import Approach, Approaches, Start, start_of
 from zktui.clients.zookeeper.membership.from_logs import read_id
-from zktui.clients.zookeeper.protocol.session import NotForUs, Refusal, Session, SessionLost
+from zktui.clients.zookeeper.protocol.session import Session
 from zktui.clients.zookeeper.protocol.session_pool import KeptSessions
+from zktui.clients.zookeeper.protocol.types import NotForUs, Refusal, SessionLost
 from zktui.core.interfaces import Answer, Clock, Dialer, LogSource, Reply, Unanswered
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.server_address import names_nobody

@@ -33,7 +33,7 @@ from kazoo.protocol.states import KazooState, KeeperState
 from kazoo.retry import KazooRetry
 
 from zktui.clients.zookeeper.connection.endpoints import NoClients
-from zktui.clients.zookeeper.protocol.session import (
+from zktui.clients.zookeeper.protocol.types import (
     LONGEST_DIAL,
     Client,
     NotForUs,

@@ -6,8 +6,9 @@ A follower goes on saying `follower` for seconds after its leader froze, and a l
 
 from __future__ import annotations
 
-from zktui.clients.zookeeper.protocol.session import Refusal, Session, SessionLost
+from zktui.clients.zookeeper.protocol.session import Session
 from zktui.clients.zookeeper.protocol.session_pool import KeptSessions
+from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey

@@ -35,7 +35,8 @@ from zktui.clients.zookeeper.membership.from_logs import LastRoles
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.membership.timing import Timings
 from zktui.clients.zookeeper.membership.voters import Counting
-from zktui.clients.zookeeper.protocol.session import Refusal, Session, SessionLost
+from zktui.clients.zookeeper.protocol.session import Session
+from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
 from zktui.clients.zookeeper.status.leader_check import Vouching
 from zktui.clients.zookeeper.status.role_poll import FIGURES, SOON, Standing
 from zktui.core.interfaces import Answer, Clock, Dialer, Executor, LogSource, Refused, Reply, Unanswered

@@ -17,7 +17,7 @@ from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, Scri
 from tests.unit.clients.zookeeper.status.test_member_client import closed, recorded, saying
 from zktui.clients.zookeeper.admin.server_id import Identity, of_session, parse_configuration
 from zktui.clients.zookeeper.membership import voters
-from zktui.clients.zookeeper.protocol.session import Refusal, SessionLost
+from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
 from zktui.clients.zookeeper.status.member_client import PodMembers
 from zktui.core.interfaces import Answer
 from zktui.core.zookeeper.types import EnsembleConfig, Server

@@ -11,8 +11,9 @@ from kazoo.client import KazooClient
 from kazoo.handlers.threading import SequentialThreadingHandler
 
 from tests.unit.clients.zookeeper.servers import RealClock, make_ensemble, make_pod
-from zktui.clients.zookeeper.protocol.session import Session, SessionLost
+from zktui.clients.zookeeper.protocol.session import Session
 from zktui.clients.zookeeper.protocol.session_pool import KeptSessions
+from zktui.clients.zookeeper.protocol.types import SessionLost
 from zktui.clients.zookeeper.status.leader_check import Vouching
 from zktui.core.kube.objects import PodKey
 

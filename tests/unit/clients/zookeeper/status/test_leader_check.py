@@ -12,7 +12,7 @@ from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
 from zktui.clients.zookeeper.admin.four_letter import NoAnswer, ask
 from zktui.clients.zookeeper.admin.parsers import parse_srvr
-from zktui.clients.zookeeper.protocol.session import SessionLost
+from zktui.clients.zookeeper.protocol.types import SessionLost
 from zktui.clients.zookeeper.status.leader_check import Vouching
 from zktui.clients.zookeeper.status.member_client import PodMembers
 from zktui.core.interfaces import DialError

@@ -1,0 +1,25 @@
+"""The kinds of change that plans and backups record, and the znodes that they leave out."""
+
+from __future__ import annotations
+
+import enum
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    pass
+
+
+class Skip(NamedTuple):
+    """A znode that the command leaves out."""
+
+    path: str
+    reason: str
+
+
+class Action(enum.StrEnum):
+    """The kinds of change, as plans and backups name them."""
+
+    CREATE = "create"
+    WRITE = "write"
+    ACL = "acl"
+    DELETE = "delete"
