@@ -78,9 +78,9 @@ def _put(sock: socket.socket, command: str, timeout: float) -> bytes:
     with sock:
         sock.settimeout(timeout)
         sock.sendall(f"GET /commands/{command} HTTP/1.0\r\nHost: localhost\r\n\r\n".encode())
-        reply = HTTPResponse(sock)
-        reply.begin()
-        text = reply.read(_LARGEST)
+        with HTTPResponse(sock) as reply:  # The socket stays open for as long as the response is.
+            reply.begin()
+            text = reply.read(_LARGEST)
     if reply.status != 200:
         raise HTTPException(f"HTTP {reply.status}")
     return text

@@ -1,0 +1,18 @@
+"""An AdminServer request closes its connection, whatever the reply."""
+
+import socket
+
+import pytest
+
+from zktui.clients.zookeeper.admin import adminserver
+
+
+@pytest.mark.parametrize("reply", [b"", b"HTTP/1.0 200 OK\r\n\r\n{"], ids=["no reply", "truncated reply"])
+def test_the_connection_is_closed_after_a_timeout(reply):
+    client, server = socket.socketpair()
+    with server:
+        server.sendall(reply)
+        # The traceback keeps the response alive, so garbage collection cannot close the socket.
+        with pytest.raises(TimeoutError) as raised:
+            adminserver._put(client, "stats", 0.01)
+        assert client.fileno() == -1, raised.value
