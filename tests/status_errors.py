@@ -1,4 +1,4 @@
-"""What an API server says when it says no: played by the embedded one (weather.py), and on the wire (between.py)."""
+"""Error statuses of an API server, injected by embedded/faults.py and scenarios/fault_proxy.py."""
 
 from __future__ import annotations
 

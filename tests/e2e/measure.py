@@ -1,7 +1,7 @@
 """``python -m tests.e2e.measure``: rolling maintenance of all four nodes of the real cluster, judged from outside.
 
 Each run begins alike: node-4 is empty, every member serves; before zktui's, it has been Ready for over a minute. The
-judge is a process of its own (judge.py). Figures of all runs go to measured.jsonl beside this file, and
+judge is a process of its own (quorum_monitor.py). Figures of all runs go to measured.jsonl beside this file, and
 docs/measured.md is made from those.
 
 Exit codes: 0 measured; 1 a run did not end as it should, which is told; 75 this machine lacks something.

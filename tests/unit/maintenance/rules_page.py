@@ -198,7 +198,7 @@ def page() -> str:
         "pods (tests/e2e) said of it, and the tests that hold zktui to it: **seen** before the rule was written "
         "down; tried later, with what came of it; **played**, by a scenario that both clusters play; or – on the "
         "embedded cluster and in unit tests only. Tests are named from tests/. This page is made from the data of a "
-        "unit test (tests/unit/maintenance/rules.py and tried.py), which holds that each of these tests exists.",
+        "unit test (tests/unit/maintenance/rules.py and rules_page.py), which holds that each of these tests exists.",
     ]
     for title, rules in GROUPS:
         lines += ["", f"## {title}", "", "| Rule | On the real cluster | Tests |", "| --- | --- | --- |"]

@@ -1,6 +1,6 @@
 """Kubeconfigs with what kubectl makes of each: as whom it asks the API server, or why it refuses.
 
-`test_as_kubectl.py` plays them against zktui, and against the real kubectl where there is one. Whatever is secret in
+`test_kubectl_parity` plays them against zktui, and against the real kubectl where there is one. Whatever is secret in
 them holds the word PLANTED, which no output may have.
 """
 

@@ -1,6 +1,6 @@
 """Random schedules: machines driven straight from a heap, with no asyncio, against the simulated cluster.
 
-One seed is one schedule. Every promise of a run is judged as it goes (promises.py); a broken one raises AssertionError.
+One seed is one schedule. Every promise of a run is judged as it goes (invariants); a broken one raises AssertionError.
 """
 
 from __future__ import annotations
