@@ -19,6 +19,7 @@ import yaml
 
 from tests.deadline import DEADLINE
 from zktui.clients.kube.rest.endpoint import Access
+from zktui.demo.apiserver.listener import TrackingListener
 from zktui.demo.certificates import Certificate
 
 BLOCK = 65536
@@ -106,14 +107,16 @@ class Distance:
 
     async def _listen(self) -> int:
         tls = self._own.server_context() if self.slow else None
-        self._listener = await asyncio.start_server(self._accept, "127.0.0.1", 0, ssl=tls)
-        return int(self._listener.sockets[0].getsockname()[1])
+        self._socket = TrackingListener()
+        self._listener = await asyncio.start_server(self._accept, sock=self._socket, ssl=tls)
+        return self._socket.port
 
     async def _end(self) -> None:
         self._listener.close()
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._socket.close_connections()
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = self._loop.create_task(self._serve(reader, writer))

@@ -13,6 +13,7 @@ from aiohttp import web
 from zktui.demo.apiserver import discovery, openapi, warnings
 from zktui.demo.apiserver.authorization import ANONYMOUS, USER, Authorizer, refusal
 from zktui.demo.apiserver.handlers import Api, Reply, check_verb
+from zktui.demo.apiserver.listener import TrackingListener
 from zktui.demo.apiserver.pod_exec import serve_exec
 from zktui.demo.apiserver.pod_logs import serve_logs
 from zktui.demo.apiserver.portforward import serve_portforward
@@ -66,6 +67,7 @@ class ApiServer:
         self._api = Api(store, self._authorizer)
         self._certificate = Certificate.self_signed("127.0.0.1")
         self._runner: web.AppRunner | None = None
+        self._listener: TrackingListener | None = None
         self._port = 0
         self._ill, self._ill_until = "", 0.0
         self.control: Handler | None = None
@@ -79,13 +81,13 @@ class ApiServer:
         # No grace for handlers at the end: they are watches and followed logs, which never end by themselves.
         self._runner = web.AppRunner(app, access_log=None, handler_cancellation=True, shutdown_timeout=0.1)
         await self._runner.setup()
-        site = web.TCPSite(self._runner, "127.0.0.1", self._port, ssl_context=self._certificate.server_context())
-        await site.start()
-        self._port = self._runner.addresses[0][1]
+        self._listener = TrackingListener(self._port)
+        self._port = self._listener.port
+        await web.SockSite(self._runner, self._listener, ssl_context=self._certificate.server_context()).start()
 
     async def stop(self) -> None:
         """Stop listening and end every stream. May be called more than once."""
-        if self._runner is None:
+        if self._runner is None or self._listener is None:
             return
         runner, self._runner = self._runner, None
         open_transports = [found.transport for found in runner.server.connections] if runner.server else []
@@ -93,7 +95,7 @@ class ApiServer:
         for transport in filter(None, open_transports):
             # A TLS connection that is only closed waits half a minute for the client's farewell.
             transport.abort()
-        await asyncio.sleep(0)
+        await self._listener.close_connections()
 
     async def restart(self, seconds: float) -> None:
         """Be away for that long, and come back on the same port with an empty watch cache."""

@@ -385,3 +385,13 @@ async def test_two_servers_side_by_side_and_stopping_twice(server: ApiServer, st
     await other.stop()
     with pytest.raises(OSError, match="Connect call failed"):
         await asyncio.open_connection("127.0.0.1", int(url.rpartition(":")[2]))
+
+
+async def test_stop_closes_a_connection_that_is_in_its_tls_handshake(server: ApiServer, call: Call) -> None:
+    reader, writer = await asyncio.open_connection("127.0.0.1", int(server.url.rpartition(":")[2]))
+    try:
+        await call("GET", "/version")  # connections are accepted in order, so the first one is accepted by now
+        await server.stop()
+        assert await asyncio.wait_for(reader.read(), 5) == b""
+    finally:
+        writer.close()
