@@ -130,7 +130,7 @@ async def session(
     leaves: bool = False,
 ) -> None:
     """Drive one program from when it shows what comes `first`. With `leaves` its run is left unattended at the end."""
-    settings = Settings(kubeconfig=str(stage.kubeconfig), state=folder / ".local" / "state" / "zktui")
+    settings = Settings(kubeconfig=str(stage.kubeconfig), state_dir=folder / ".local" / "state" / "zktui")
     connection = connect(str(stage.kubeconfig))
     connection.prepare()
     async with open_session(settings, connection) as opened:
@@ -140,8 +140,8 @@ async def session(
             await shots.see(*first)
             await take(shots, connection)
             if leaves:
-                await opened.desk.leave()
-            engine = opened.desk.engine
+                await opened.maintenance.leave()
+            engine = opened.maintenance.engine
             assert leaves or engine is None or engine.run.status.ended, "a run was left unfinished"
 
 

@@ -1,3 +1,3 @@
-"""zktui: take a node down under a ZooKeeper ensemble without losing quorum, and be able to prove it."""
+"""A terminal UI that drains Kubernetes nodes under ZooKeeper without losing quorum, and records the evidence."""
 
 __version__ = "0.1.0"

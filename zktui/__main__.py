@@ -1,4 +1,4 @@
-"""`python -m zktui`, and the `zktui` of the PATH."""
+"""The entry point of `python -m zktui` and of the `zktui` command."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from zktui.util import gc_tuning
 
 
 def main() -> int:
-    """Run the command line; returns its exit code. Ctrl-C is told in one line, during imports too."""
+    """Run the command line, and return its exit code. Ctrl-C prints one line, even during imports."""
     code: int | None = None
     try:
-        atexit.register(lambda: code is None or _leave(code))  # the first to be registered is the last to run
-        gc_tuning.start()
-        from zktui.cli import main as cli  # noqa: PLC0415  # here a Ctrl-C is heard meanwhile
+        atexit.register(lambda: code is None or _exit_immediately(code))  # registered first, so it runs last
+        gc_tuning.defer_collection()
+        from zktui.cli import main as cli  # noqa: PLC0415  # inside the try, to catch Ctrl-C
 
         code = cli.main()
-        # All is said: from here on a Ctrl-C ends the process without a word.
+        # All output is written, so Ctrl-C may end the process silently from here on.
         signal.signal(signal.SIGINT, signal.SIG_DFL)
     except KeyboardInterrupt:
         sys.stderr.write("zktui: interrupted.\n")
@@ -28,8 +28,8 @@ def main() -> int:
     return code
 
 
-def _leave(code: int) -> None:
-    """Skip the C libraries' exit handlers: OpenSSL's frees what a daemon thread may still use, which crashes."""
+def _exit_immediately(code: int) -> None:
+    """Exit without the C libraries' exit handlers. OpenSSL's frees memory that a daemon thread may still use."""
     for stream in (sys.stdout, sys.stderr):
         with suppress(OSError, ValueError, AttributeError):
             stream.flush()

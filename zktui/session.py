@@ -1,4 +1,4 @@
-"""What the composition root hands to a front end: the store and the ports, already connected."""
+"""The session that `cli.bootstrap` passes to a front end, with the store and the connected clients."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from zktui.config.settings import UNCONFIGURED, Config, Settings
+from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig
 from zktui.core.cache.store import Store
 from zktui.core.interfaces import Clock, Cluster, Executor, LogSource, Members, Objects, Place, Probe, Trees
 
@@ -22,40 +22,39 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Session:
-    """One connection to one cluster, live until `wiring` closes it.
+    """One connection to one cluster, which is open until `cli.bootstrap` closes it.
 
-    What acts and checks is loaded when it is first asked for: whoever only looks does not wait for it.
+    The services are loaded on first use, so that a user who only views the cluster does not wait for them.
     """
 
     settings: Settings
-    place: Place
+    context: Place
     clock: Clock
     store: Store
     cluster: Cluster
     members: Members
     logs: LogSource
-    trees: Trees
-    make_desk: Callable[[], Desk]
+    browser_connector: Trees
+    make_maintenance: Callable[[], Desk]
     make_inspector: Callable[[], Inspects]
     objects: Objects | None = None
-    """Objects of any kind, to be read and changed; None where there is no API server (frozen views)."""
+    """The client for objects of any kind, or None if there is no API server (frozen views)."""
     make_drills: Callable[[], Drills] | None = None
-    """None where there is no cluster to break anything in."""
-    make_links: Callable[[], Links] | None = None
-    """None where there are no servers to reach."""
-    probe: Callable[[bool], Probe] | None = None
-    """A new probe, not started; with True it also writes."""
-    config: Config = UNCONFIGURED
-    """What the user's configuration file says."""
-    begin: Callable[[], None] = lambda: None
-    """Start the streams; a second call does nothing."""
+    """None if there is no cluster to run drills in."""
+    make_znode_connector: Callable[[], Links] | None = None
+    """None if there are no servers to connect to."""
+    make_probe: Callable[[bool], Probe] | None = None
+    """Creates a probe that is not yet started. With True, the probe also writes."""
+    config: UserConfig = EMPTY_CONFIG
+    start_streams: Callable[[], None] = lambda: None
+    """Starts the streams. A second call does nothing."""
     executor: Executor | None = None
-    """Runs commands in pods; None where there is no API server."""
+    """Runs commands in pods. None if there is no API server."""
 
     @cached_property
-    def desk(self) -> Desk:
-        """Where runs are planned, begun and resumed."""
-        return self.make_desk()
+    def maintenance(self) -> Desk:
+        """The service that plans, starts and resumes runs."""
+        return self.make_maintenance()
 
     @cached_property
     def inspector(self) -> Inspects:
@@ -63,34 +62,34 @@ class Session:
 
     @cached_property
     def drills(self) -> Drills | None:
-        """Where drills are begun."""
+        """The service that runs drills, or None if there is no cluster."""
         return self.make_drills() if self.make_drills is not None else None
 
     @cached_property
     def workloads(self) -> Workloads | None:
-        """Where workloads are changed. None where there is no API server."""
-        from zktui.operations.rollout.service import Workloads  # noqa: PLC0415  # loaded when it is first asked for
+        """The service that changes workloads, or None if there is no API server."""
+        from zktui.operations.rollout.service import Workloads  # noqa: PLC0415  # loaded on first use
         from zktui.operations.rollout.snapshot import Ports  # noqa: PLC0415  # likewise
 
         if self.objects is None:
             return None
-        ports = Ports(
+        clients = Ports(
             self.cluster,
             self.members,
             self.objects,
             self.clock,
-            self.desk.holder,
+            self.maintenance.holder,
             logs=self.logs,
             executor=self.executor,
         )
-        return Workloads(ports, read_only=self.settings.read_only, read_only_reason=self.settings.read_only_reason)
+        return Workloads(clients, read_only=self.settings.read_only, read_only_reason=self.settings.read_only_reason)
 
     @cached_property
-    def links(self) -> Links | None:
-        """Sessions for work on many znodes, and for changes of them."""
-        return self.make_links() if self.make_links is not None else None
+    def znode_connector(self) -> Links | None:
+        """The connector for sessions that read znodes in bulk or change them."""
+        return self.make_znode_connector() if self.make_znode_connector is not None else None
 
     @property
     def engine(self) -> Engine | None:
-        """The run that was begun or resumed here last. Asking for it loads nothing."""
-        return self.desk.engine if "desk" in vars(self) else None
+        """The engine of the last run that this session started or resumed. Reading it does not load the service."""
+        return self.maintenance.engine if "maintenance" in vars(self) else None

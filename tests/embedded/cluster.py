@@ -85,10 +85,10 @@ async def opened(folder: Path) -> AsyncGenerator[Place]:
         for state in place.audit.folders:
             clock = Clock()
             CLOCK.set(clock)
-            settings = Settings(kubeconfig=str(folder / "kubeconfig"), state=state)
+            settings = Settings(kubeconfig=str(folder / "kubeconfig"), state_dir=state)
             connection = await asyncio.to_thread(_connected, settings)
             session = await stack.enter_async_context(bootstrap.open_session(settings, connection, poll=False))
-            session.begin()
+            session.start_streams()
             place.clocks.append(clock)
             place.sessions.append(session)
         yield place

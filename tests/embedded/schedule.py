@@ -221,12 +221,12 @@ class Schedule:
         options = self._options(nodes)
         plan = await self._reviewed(session, nodes, options, patient=number == 0)
         if plan is None:
-            return Run("", await session.desk.review(nodes, options), status=RunStatus.READY)
-        engine = session.desk.begin(plan)
+            return Run("", await session.maintenance.review(nodes, options), status=RunStatus.READY)
+        engine = session.maintenance.begin(plan)
         self.audit.takes(engine.run.id, nodes)
         self._engines.append(engine)
         self.note(f"operator {number}: {engine.run.id} takes {nodes}, {options.hold.kind}")
-        return await self._attended(engine, session.desk.task, self.place.clocks[number])
+        return await self._attended(engine, session.maintenance.task, self.place.clocks[number])
 
     async def _reviewed(
         self, session: Session, nodes: list[str], options: Options, *, patient: bool
@@ -234,7 +234,7 @@ class Schedule:
         """A plan that may begin. On a calm cluster there is one; beside another run there need not be."""
         end = time.monotonic() + CLUSTER_DEADLINE
         while True:
-            plan = await session.desk.review(nodes, options)
+            plan = await session.maintenance.review(nodes, options)
             codes = frozenset(finding.code for finding in plan.unacknowledged)
             if plan.go and not codes:
                 return plan
@@ -349,7 +349,7 @@ class Schedule:
     async def _taken_up(self, run: str) -> None:
         """On the same machine, where its journal proves that its process is gone."""
         self.wild_until = time.monotonic() + WILD
-        desk = self.place.sessions[0].desk
+        desk = self.place.sessions[0].maintenance
         found: list[Unfinished] = []
 
         async def free() -> bool:

@@ -84,7 +84,9 @@ def test_logs():
 
 
 async def test_probe(world, tmp_path, describe_output):
-    session = dataclasses.replace(world.session(tmp_path), probe=lambda writes: Witness(writes, [], 0, PROBE_SUMMARY))
+    session = dataclasses.replace(
+        world.session(tmp_path), make_probe=lambda writes: Witness(writes, [], 0, PROBE_SUMMARY)
+    )
     task = asyncio.ensure_future(probe(session, ProbeRequest(QUIET + 1, True, "jsonl")))
     while not task.done():
         await asyncio.sleep(0)

@@ -31,7 +31,7 @@ from zktui.core.zookeeper.types import (
 from zktui.maintenance.service import Desk
 from zktui.operations.checks.model import Chapter, Report
 from zktui.session import Session
-from zktui.util.natsort import naturally
+from zktui.util.natsort import sort_naturally
 
 NOW = 10_000.0
 WALL = 1_790_000_000.0
@@ -211,7 +211,7 @@ class World:
             holder="ann@desk",
             read_only=read_only,
         )
-        settings = Settings(read_only=read_only, state=state)
+        settings = Settings(read_only=read_only, state_dir=state)
         return Session(
             settings,
             place,
@@ -223,7 +223,7 @@ class World:
             self.trees,
             lambda: made,
             lambda: self.inspector,
-            begin=self._begun,
+            start_streams=self._begun,
         )
 
     def _begun(self) -> None:
@@ -338,7 +338,7 @@ class FakeTrees:
 
     def names(self, path: str) -> tuple[str, ...]:
         prefix = path.rstrip("/") + "/"
-        return naturally(
+        return sort_naturally(
             p[len(prefix) :] for p in self.data if p != "/" and p.startswith(prefix) and "/" not in p[len(prefix) :]
         )
 

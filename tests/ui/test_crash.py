@@ -18,7 +18,7 @@ from zktui.maintenance.engine.runner import Engine
 from zktui.session import Session
 from zktui.tui import app as ui
 from zktui.tui.app import ZktuiApp
-from zktui.util.concurrency import begin
+from zktui.util.concurrency import spawn_task
 
 Does = Callable[[ZktuiApp], object]
 WORDS = "nobody [expected] this"
@@ -32,8 +32,8 @@ BREAKS: dict[str, Does] = {
     "a worker": lambda app: app.run_worker(fail()),
     "a handler": lambda app: app.call_later(fail),
     "a timer": lambda app: app.set_timer(0.01, fail),
-    "a stream": lambda app: begin(fail(), "a stream"),
-    "the end": lambda app: (app.exit(), begin(fail(), "a stream")),
+    "a stream": lambda app: spawn_task(fail(), "a stream"),
+    "the end": lambda app: (app.exit(), spawn_task(fail(), "a stream")),
 }
 
 
@@ -72,7 +72,7 @@ def test_left_by_a_key_there_is_nothing_to_say(
 ) -> None:
     assert interactive(session, monkeypatch, lambda app: app.simulate_key("q")) == 0
     assert capfd.readouterr() == ("", "")
-    assert not list(session.settings.state.glob("fault-*"))
+    assert not list(session.settings.state_dir.glob("fault-*"))
 
 
 @pytest.mark.parametrize("where", BREAKS)
@@ -80,7 +80,7 @@ def test_a_fault_ends_it_with_one_line(
     session: Session, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], where: str
 ) -> None:
     assert interactive(session, monkeypatch, BREAKS[where]) == 1
-    (file,) = session.settings.state.glob("fault-*.txt")
+    (file,) = session.settings.state_dir.glob("fault-*.txt")
     said = f"zktui: a fault of zktui's own: LookupError: {WORDS}. Its details: {file}\n"
     assert capfd.readouterr() == ("", said)
     assert "raise LookupError(WORDS)" in file.read_text()
@@ -91,7 +91,7 @@ def test_a_run_goes_on_in_the_terminal_after_a_fault(
 ) -> None:
     """Also when Textual itself breaks; the line stands before what the run says."""
     engine = states.engine(states.waiting())
-    session.desk.engine = cast(Engine, engine)
+    session.maintenance.engine = cast(Engine, engine)
     attended: list[tuple[object, str]] = []
 
     async def attend(engine: Engine) -> int:

@@ -15,7 +15,7 @@ from dataclasses import replace
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from zktui.config.settings import UNCONFIGURED, Config, Settings, is_absent
+from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig, is_absent
 from zktui.core import command_hints
 from zktui.core.cache.store import Store
 from zktui.core.deltas import Kind, Lost
@@ -23,11 +23,11 @@ from zktui.core.interfaces import Breaker, Clock, Place, Source
 from zktui.core.interfaces.clock import SystemClock
 from zktui.session import Session
 from zktui.util import gc_tuning, terminal
-from zktui.util.concurrency import begin, cancel_leftover_tasks, contained
-from zktui.util.crash_report import Faults
+from zktui.util.concurrency import cancel_leftover_tasks, report_handled_error, spawn_task
+from zktui.util.crash_report import CrashReporter
 from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, UsageError, ZktuiError
-from zktui.util.redact import without_secrets
-from zktui.util.text import printable
+from zktui.util.redact import redact_secrets
+from zktui.util.text import sanitize
 
 if TYPE_CHECKING:
     from zktui.clients.kube.connect import Connection
@@ -50,10 +50,10 @@ def with_session(settings: Settings, command: Callable[[Session], Awaitable[int]
     config = _configured(settings)
     connection = _connected(settings, config)
 
-    async def carry_out(_: Faults) -> int:
+    async def carry_out(_: CrashReporter) -> int:
         async with open_session(settings, connection, config, poll=poll) as session, cancel_leftover_tasks():
-            session.begin()
-            gc_tuning.started()
+            session.start_streams()
+            gc_tuning.freeze_startup_objects()
             return await command(session)
 
     return _run(settings, carry_out)
@@ -79,7 +79,7 @@ def with_servers(
         except NotAnAddress as error:
             raise UsageError(str(error)) from None
 
-    gc_tuning.started()
+    gc_tuning.freeze_startup_objects()
     return _run(settings, lambda _: _awaited(command(way)))
 
 
@@ -92,7 +92,7 @@ def run_interactive(settings: Settings, breaker: Breaker | None = None) -> int:
 
     On a rehearsal cluster a `breaker` breaks what the operator wants to see broken.
     """
-    gc_tuning.use_one_heap()
+    gc_tuning.use_single_malloc_arena()
     if settings.plain:
         from zktui.cli.handlers.plain import Dialogue
 
@@ -104,7 +104,7 @@ def run_interactive(settings: Settings, breaker: Breaker | None = None) -> int:
         if wanted is None:
             return code
         # Between two screens a login plugin has the terminal, as at the start.
-        terminal.put("Connecting ...\n")
+        terminal.write_stdout("Connecting ...\n")
         wanted = replace(wanted, read_only=settings.read_only, read_only_reason=settings.read_only_reason)
         try:
             connection, settings, shown = _connected(wanted, config), wanted, replace(config, warnings=())
@@ -112,30 +112,30 @@ def run_interactive(settings: Settings, breaker: Breaker | None = None) -> int:
             if connection.place.contexts:  # the kubeconfig's current one may be another by now
                 settings = replace(settings, context=connection.place.context)
             connection = _connected(settings, config)
-            shown = replace(config, warnings=(printable(without_secrets(f"Not switched. {error}")),))
+            shown = replace(config, warnings=(sanitize(redact_secrets(f"Not switched. {error}")),))
 
 
 def _on_screen(
-    settings: Settings, connection: Connection, config: Config, breaker: Breaker | None
+    settings: Settings, connection: Connection, config: UserConfig, breaker: Breaker | None
 ) -> tuple[int, Settings | None]:
     """One screen on one connection: its exit code, and where the user wants to go on."""
     wanted: Settings | None = None
 
-    async def interact(faults: Faults) -> int:
+    async def interact(faults: CrashReporter) -> int:
         nonlocal wanted
         later = (Kind.SERVERS,)
         from zktui.cli.handlers.console import interrupts
 
         async with open_session(settings, connection, config, later=later) as session, cancel_leftover_tasks():
             # The cluster answers while the interface is loaded, which takes longer than that.
-            session.begin()
+            session.start_streams()
             await asyncio.to_thread(import_module, "zktui.tui.app")
             from zktui.tui.app import ZktuiApp
 
-            gc_tuning.started()
+            gc_tuning.freeze_startup_objects()
             app = ZktuiApp(session, faults.add, breaker)
             # What went wrong unseen leaves a screen that can't be trusted.
-            faults.listen(app.exit)
+            faults.install_hooks(app.exit)
             told = list[signal.Signals]()
 
             def end(number: signal.Signals) -> None:
@@ -143,13 +143,13 @@ def _on_screen(
                 app.exit()
 
             try:
-                with interrupts(end), terminal.screen():
+                with interrupts(end), terminal.screen_mode():
                     await app.run_async()
             except Exception as error:  # noqa: BLE001  # whatever it was, a run that goes on is not left alone
                 faults.add(error)
             # What was begun on the screen is not cut off in the middle of a change.
             await app.works.finish()
-            faults.tell()
+            faults.print_pending()
             wanted = None if told else app.switches_to
             # Anyone who ends the program or closes its terminal does not wait for the end of a run.
             code = await _see_out(session, unattended=app.leaves_unattended or bool(told) or settings.served)
@@ -158,21 +158,21 @@ def _on_screen(
     return _run(settings, interact), wanted
 
 
-def _run(settings: Settings, work: Callable[[Faults], Coroutine[Any, Any, int]]) -> int:
+def _run(settings: Settings, work: Callable[[CrashReporter], Coroutine[Any, Any, int]]) -> int:
     """In an event loop. Returns the work's exit code, and EXIT_FAILED for 0 if there was a fault; those are told."""
-    faults = Faults(settings.state)
+    faults = CrashReporter(settings.state_dir)
     before = threading.excepthook
 
     async def heard() -> int:
-        faults.listen()
+        faults.install_hooks()
         return await work(faults)
 
     try:
         code = asyncio.run(heard())
     finally:
         threading.excepthook = before
-        faults.tell()
-    return code or (EXIT_FAILED if faults.any else code)
+        faults.print_pending()
+    return code or (EXIT_FAILED if faults.has_crashes else code)
 
 
 async def _see_out(session: Session, *, unattended: bool) -> int:
@@ -186,19 +186,19 @@ async def _see_out(session: Session, *, unattended: bool) -> int:
     from zktui.cli.handlers.maintain import attend, leave
 
     if unattended:
-        return await leave(session.desk, engine.run)
+        return await leave(session.maintenance, engine.run)
     return await attend(engine)
 
 
-def _configured(settings: Settings) -> Config:
+def _configured(settings: Settings) -> UserConfig:
     """What the user's configuration file says. What can't be followed is told in the terminal."""
-    if settings.config is None or is_absent(settings.config):
-        return UNCONFIGURED
+    if settings.config_path is None or is_absent(settings.config_path):
+        return EMPTY_CONFIG
     from zktui.config.loader import read_config
 
-    config = read_config(settings.config)
+    config = read_config(settings.config_path)
     for words in config.warnings:
-        terminal.put_error(f"zktui: {words}\n")
+        terminal.write_stderr(f"zktui: {words}\n")
     return config
 
 
@@ -208,7 +208,7 @@ def place_of(settings: Settings) -> Place:
         return connection.place
 
 
-def _connected(settings: Settings, config: Config) -> Connection:
+def _connected(settings: Settings, config: UserConfig) -> Connection:
     """Connect before any event loop or screen: a wrong context is told in the terminal, and Ctrl-C ends a long wait."""
     from zktui.clients.kube.connect import connect
 
@@ -225,7 +225,7 @@ def _connected(settings: Settings, config: Config) -> Connection:
 async def open_session(
     settings: Settings,
     connection: Connection,
-    config: Config = UNCONFIGURED,
+    config: UserConfig = EMPTY_CONFIG,
     *,
     poll: bool = True,
     later: Collection[Kind] = (),
@@ -242,7 +242,7 @@ async def open_session(
 
     settings = settings.restrict(config.read_only_reason(connection.place.context))
     clock = SystemClock()
-    store = Store(clock, only=lambda e: any(settings.wants(e.namespace, name) for name in e.names))
+    store = Store(clock, only=lambda e: any(settings.selects_ensemble(e.namespace, name) for name in e.names))
     asked = PodMembers(connection.dialer, clock, executor=connection.executor, logs=connection.logs)
     members = CrewMembers(asked)
     watcher = MemberWatcher(asked, clock, lambda: store.view().crews, changes=store.changes, limits=asked.limits)
@@ -262,7 +262,7 @@ async def open_session(
             members,
             clock,
             store.view,
-            state_folder=settings.state,
+            state_folder=settings.state_dir,
             holder=holder(),
             read_only=settings.read_only,
             read_only_reason=settings.read_only_reason,
@@ -290,7 +290,7 @@ async def open_session(
             clock,
             connection.logs,
         )
-        return Inspector(ports, session.desk, read_only=settings.read_only)
+        return Inspector(ports, session.maintenance, read_only=settings.read_only)
 
     def drills() -> Drills:
         from zktui.clients.zookeeper.write_check import MemberRounds
@@ -308,7 +308,7 @@ async def open_session(
                 clock,
                 logs=connection.logs,
             ),
-            state_folder=settings.state,
+            state_folder=settings.state_dir,
             holder=holder(),
             place=connection.place,
             read_only=settings.read_only,
@@ -322,22 +322,22 @@ async def open_session(
 
     session = Session(
         settings=settings,
-        place=connection.place,
+        context=connection.place,
         clock=clock,
         store=store,
         cluster=connection.cluster,
         members=members,
         logs=connection.logs,
-        trees=LinkTrees(links),
-        make_desk=desk,
+        browser_connector=LinkTrees(links),
+        make_maintenance=desk,
         make_inspector=inspector,
         objects=connection.objects,
         executor=connection.executor,
         make_drills=drills,
-        make_links=links,
-        probe=probe,
+        make_znode_connector=links,
+        make_probe=probe,
         config=config,
-        begin=feeds.start,
+        start_streams=feeds.start,
     )
     try:
         with command_hints.lead_to(connection.reach, connection.place):
@@ -362,7 +362,7 @@ class _Feeds:
     def start(self) -> None:
         """Start the streams; a second call does nothing."""
         if not self._tasks:
-            self._tasks = [begin(self._feed(source), type(source).__name__) for source in self._sources]
+            self._tasks = [spawn_task(self._feed(source), type(source).__name__) for source in self._sources]
 
     async def stop(self) -> None:
         for task in self._tasks:
@@ -377,7 +377,7 @@ class _Feeds:
             try:
                 await self._carry(source)
             except Exception as error:  # noqa: BLE001  # whatever it is, the other sources still speak
-                why = contained(error, type(source).__name__)
+                why = report_handled_error(error, type(source).__name__)
                 self._store.apply(tuple(Lost(kind, why, self._clock.now()) for kind in source.kinds))
                 await self._clock.sleep(REOPEN)
             else:
@@ -413,5 +413,5 @@ def run_demo(settings: Settings, options: Sequence[str]) -> int:
     with running_demo(options) as kubeconfig:
         its_own = replace(settings, kubeconfig=str(kubeconfig), context=None, namespace=None)
         code = run_interactive(its_own, Demo(kubeconfig))
-        terminal.put("Stopping the demo cluster ...\n")
+        terminal.write_stdout("Stopping the demo cluster ...\n")
         return code

@@ -94,7 +94,7 @@ def _await_ready(process: subprocess.Popen[str], kubeconfig: Path) -> None:
         if told.get("state") == "failed":
             failed = told["text"]  # told once, as this program's error
         elif told.get("path") != str(kubeconfig):  # the user has not asked for that file
-            terminal.put(told["text"] + "\n")
+            terminal.write_stdout(told["text"] + "\n")
         if told.get("state") in ("ready", "late"):
             return
     code = process.wait()

@@ -11,7 +11,14 @@ from typing import cast
 
 from zktui.cli import registry
 from zktui.cli.parser import as_kubectl, meant, parser
-from zktui.config.settings import READ_ONLY_REASON_VARIABLE, Settings, config_file, is_absent, is_served, state_folder
+from zktui.config.settings import (
+    READ_ONLY_REASON_VARIABLE,
+    Settings,
+    get_config_path,
+    get_state_dir,
+    is_absent,
+    is_served,
+)
 from zktui.util import terminal
 from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_USAGE, UsageError, ZktuiError
 
@@ -22,15 +29,15 @@ def main(argv: Sequence[str] | None = None) -> int:
         from zktui.cli.completion import complete
 
         complete()
-    terminal.set_up()
+    terminal.init_streams()
     try:
         code = _main(sys.argv[1:] if argv is None else argv)
     except SystemExit as ended:  # help, version and wrong flags
-        terminal.put("")
-        if ended.code or not terminal.is_lost():
+        terminal.write_stdout("")
+        if ended.code or not terminal.is_stdout_lost():
             raise
         code = EXIT_FAILED
-    return code or (EXIT_FAILED if terminal.is_lost() else code)
+    return code or (EXIT_FAILED if terminal.is_stdout_lost() else code)
 
 
 def _main(argv: Sequence[str]) -> int:
@@ -39,19 +46,19 @@ def _main(argv: Sequence[str]) -> int:
         bare = not {*words}.intersection(registry.names())  # for help, --version, and an unknown one
         return _run(_readable(parser(_called(), meant(words), bare=bare).parse_args(words)))
     except ZktuiError as error:
-        terminal.put_error(f"zktui: {_harmless(str(error))}\n")
+        terminal.write_stderr(f"zktui: {_harmless(str(error))}\n")
         return error.exit_code
     except KeyboardInterrupt:
-        terminal.put_error("zktui: interrupted.\n")
+        terminal.write_stderr("zktui: interrupted.\n")
         return EXIT_INTERRUPTED
     except Exception as error:  # noqa: BLE001  # whatever it is, it is told in one line
         if isinstance(error, UnicodeEncodeError) and codecs.lookup(error.encoding) == codecs.lookup(_FILE_NAMES):
             why = f"The locale's encoding, {_FILE_NAMES}, has no way to write {error.object!r}."
-            terminal.put_error(f"zktui: {why} Set LC_ALL=C.UTF-8.\n")
+            terminal.write_stderr(f"zktui: {why} Set LC_ALL=C.UTF-8.\n")
             return EXIT_USAGE
-        from zktui.util.crash_report import tell
+        from zktui.util.crash_report import report_crash
 
-        tell(error, state_folder())
+        report_crash(error, get_state_dir())
         return EXIT_FAILED
 
 
@@ -90,20 +97,20 @@ def _text(typed: str) -> str:
 
 def _harmless(text: str) -> str:
     """Servers, plugins and files have a say in it: nothing that a terminal obeys, and no secret."""
-    from zktui.util.redact import without_secrets
-    from zktui.util.text import printable
+    from zktui.util.redact import redact_secrets
+    from zktui.util.text import sanitize
 
-    return "\n".join(map(printable, without_secrets(text).split("\n")))
+    return "\n".join(map(sanitize, redact_secrets(text).split("\n")))
 
 
 def _run(arguments: argparse.Namespace) -> int:
     settings = _apply_config_errors(_settings(arguments))
     if settings.plain:
-        terminal.be_plain()
+        terminal.enable_plain_mode()
     if arguments.command is not None:
         return registry.load(arguments.command).run(arguments, settings)
     if not settings.served:
-        terminal.need_screen("For one look at every ensemble: zktui status")
+        terminal.require_terminal("For one look at every ensemble: zktui status")
     from zktui.cli import bootstrap
 
     return bootstrap.run_interactive(settings)
@@ -114,11 +121,11 @@ def _apply_config_errors(settings: Settings) -> Settings:
 
     Restrictions on particular contexts are applied by `wiring.open_session`, once the context is known.
     """
-    if settings.config is None or is_absent(settings.config):
+    if settings.config_path is None or is_absent(settings.config_path):
         return settings
     from zktui.config.loader import read_config
 
-    return settings.restrict(read_config(settings.config).global_error_reason())
+    return settings.restrict(read_config(settings.config_path).global_error_reason())
 
 
 def _settings(arguments: argparse.Namespace) -> Settings:
@@ -137,6 +144,6 @@ def _settings(arguments: argparse.Namespace) -> Settings:
         lessons=bool(given.get("lessons")),
         plain=bool(given.get("plain")),
         served=is_served(),
-        state=state_folder(),
-        config=config_file(),
+        state_dir=get_state_dir(),
+        config_path=get_config_path(),
     )

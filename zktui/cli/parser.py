@@ -27,11 +27,11 @@ class _Version(argparse.Action):
 
     def __call__(self, parser: argparse.ArgumentParser, *_: object, **__: object) -> None:
         if sys.stdout.isatty():
-            from zktui.util.crash_report import versions  # noqa: PLC0415  # no other command pays for it
+            from zktui.util.crash_report import format_versions  # noqa: PLC0415  # no other command pays for it
 
-            terminal.put(versions())
+            terminal.write_stdout(format_versions())
         else:
-            terminal.put(f"zktui {__version__}\n")
+            terminal.write_stdout(f"zktui {__version__}\n")
         parser.exit()
 
 

@@ -20,7 +20,7 @@ from textual_serve.server import Server
 
 from zktui.cli.handlers.console import interrupts
 from zktui.util import terminal
-from zktui.util.errors import EXIT_DONE, UsageError
+from zktui.util.errors import EXIT_OK, UsageError
 
 HEADERS = {
     # The library's page asks a third party for a font: this keeps the browser from it.
@@ -101,9 +101,9 @@ def serve(listener: socket.socket, host: str, tls: ssl.SSLContext | None, flags:
         with interrupts(lambda _: ended.set()):
             await web.SockSite(runner, listener, ssl_context=tls).start()
             allowed = "Read-only" if "--read-only" in flags else "Changes are allowed"
-            terminal.put(f"{origin}/{secret}/\n{allowed}. Keep this link to yourself. Ctrl-C ends it.\n")
+            terminal.write_stdout(f"{origin}/{secret}/\n{allowed}. Keep this link to yourself. Ctrl-C ends it.\n")
             await ended.wait()
             await runner.cleanup()
 
     asyncio.run(run())
-    return EXIT_DONE
+    return EXIT_OK

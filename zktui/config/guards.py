@@ -12,10 +12,10 @@ from typing import cast
 
 from zktui.config.settings import EVERY_CONTEXT
 
-_HEADER = re.compile(r"""\s*+\[[\s\["']*+([\w-]*+)""")
-_KEY = re.compile(r"""^[\s"']*+([\w-]++)|(?<![\w-])([\w-]++)["']?\s*+[=:]""")
+_HEADER_PATTERN = re.compile(r"""\s*+\[[\s\["']*+([\w-]*+)""")
+_KEY_PATTERN = re.compile(r"""^[\s"']*+([\w-]++)|(?<![\w-])([\w-]++)["']?\s*+[=:]""")
 """Matches the first word of a line, and any word that is assigned to."""
-_NAME_LINE = re.compile(r"""\s*+name\s*+=\s*+(?:"([^"\\]*+)"|'([^']*+)')\s*+(?:#.*)?""")
+_NAME_LINE_PATTERN = re.compile(r"""\s*+name\s*+=\s*+(?:"([^"\\]*+)"|'([^']*+)')\s*+(?:#.*)?""")
 _SECTIONS_WITHOUT_GUARDS = ("screen", "keys", "workload")
 
 
@@ -44,19 +44,19 @@ def infer_scope(section: Mapping[str, object]) -> str:
 
 def infer_scope_from_text(lines: Sequence[str]) -> str | None:
     """Return the pattern of the contexts that a section with a syntax error may cover, or None if it has no guard."""
-    header = _HEADER.match(lines[0])
+    header = _HEADER_PATTERN.match(lines[0])
     section = header[1] if header else ""
     keys = list(_scan_keys(lines))
     if section in _SECTIONS_WITHOUT_GUARDS:
         return EVERY_CONTEXT if any(map(_resembles_guard, keys)) else None
     if not resembles_context(section):
         return EVERY_CONTEXT
-    name = next((match[1] or match[2] for line in lines if (match := _NAME_LINE.fullmatch(line))), None)
+    name = next((match[1] or match[2] for line in lines if (match := _NAME_LINE_PATTERN.fullmatch(line))), None)
     return _choose_scope(name, keys)
 
 
 def _choose_scope(name: object, keys: Iterable[str]) -> str:
-    """Trust the name only if it is the section's only one: a second name suggests that a header was lost."""
+    """Return the section's name if it has exactly one, and otherwise every context. A second suggests a lost header."""
     is_unique = sum(_resembles(key, "name", cutoff=0.75) for key in keys) == 1
     return name if isinstance(name, str) and name.strip() and is_unique else EVERY_CONTEXT
 
@@ -64,7 +64,7 @@ def _choose_scope(name: object, keys: Iterable[str]) -> str:
 def _scan_keys(lines: Sequence[str]) -> Iterator[str]:
     for line in "\n".join(lines).splitlines():
         if not line.lstrip().startswith("#"):
-            yield from (match[1] or match[2] for match in _KEY.finditer(line))
+            yield from (match[1] or match[2] for match in _KEY_PATTERN.finditer(line))
 
 
 def _resembles_guard(key: str) -> bool:

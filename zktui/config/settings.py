@@ -1,4 +1,4 @@
-"""Settings of one run of the program, frozen once the command line, the environment and the file have been read."""
+"""The settings of one zktui process, which are frozen once the flags, environment and file have been read."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from zktui.core.interfaces import Place
     from zktui.core.kube.overrides import Rule
 
-APP = "zktui"
+APP_NAME = "zktui"
 EVERY_CONTEXT = "*"
 READ_ONLY_FLAG_REASON = "zktui is read-only because of --read-only; run it without that flag to make changes."
 READ_ONLY_REASON_VARIABLE = "ZKTUI_READ_ONLY_REASON"
@@ -22,28 +22,28 @@ READ_ONLY_REASON_VARIABLE = "ZKTUI_READ_ONLY_REASON"
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """Where to look and what may be done."""
+    """The cluster and ensemble to use, what may be changed, and how to display it."""
 
     kubeconfig: str | None = None
     context: str | None = None
     namespace: str | None = None
-    """None: the context's own namespace."""
+    """None means the context's namespace."""
     all_namespaces: bool = False
     ensemble: str | None = None
-    """Name of the one ensemble to show, or `namespace/name`; None shows all that are found."""
+    """The only ensemble to show, as `name` or `namespace/name`. None shows all."""
     read_only: bool = False
     read_only_reason: str = ""
-    """A sentence that says what makes zktui read-only and how to lift that. It is empty exactly if not `read_only`."""
+    """A sentence on why zktui is read-only and how to lift that. It is empty if and only if `read_only` is false."""
     theme: str | None = None
     lessons: bool = False
     plain: bool = False
-    """Lines of text in place of the screen."""
+    """Whether to print lines of text instead of drawing the screen."""
     served: bool = False
-    """The screen is in a browser: this machine's files, programs and other contexts are closed to it."""
-    state: Path = Path()
-    """Folder for journals and the program's own log."""
-    config: Path | None = None
-    """The user's configuration file, whether it exists or not; None where there is no home for one."""
+    """Whether the screen runs in a browser, which may not access local files, programs or other contexts."""
+    state_dir: Path = Path()
+    """The directory for journals and zktui's own log."""
+    config_path: Path | None = None
+    """The path of the configuration file, which need not exist. None if the user has no home directory."""
 
     def __post_init__(self) -> None:
         reason = (self.read_only_reason or READ_ONLY_FLAG_REASON) if self.read_only else ""
@@ -53,47 +53,47 @@ class Settings:
         """Return settings that are read-only for `reason`. An empty reason changes nothing, and an earlier one wins."""
         return replace(self, read_only=True, read_only_reason=reason) if reason and not self.read_only else self
 
-    def flags(self, place: Place) -> list[str]:
-        """For another zktui that is to look at the same place, whichever context is current by then."""
-        named = {
-            "kubeconfig": place.kubeconfig,
-            "context": place.contexts and place.context,
+    def to_flags(self, context: Place) -> list[str]:
+        """Return the flags that point another zktui process at the same target, even if the current context changes."""
+        options = {
+            "kubeconfig": context.kubeconfig,
+            "context": context.contexts and context.context,
             "namespace": self.namespace,
             "ensemble": self.ensemble,
             "theme": self.theme,
         }
         switches = {"--all-namespaces": self.all_namespaces, "--read-only": self.read_only}
-        return [*(f"--{name}={value}" for name, value in named.items() if value), *filter(switches.get, switches)]
+        return [*(f"--{name}={value}" for name, value in options.items() if value), *filter(switches.get, switches)]
 
-    def wants(self, namespace: str, name: str) -> bool:
-        """Whether --ensemble lets this StatefulSet through."""
+    def selects_ensemble(self, namespace: str, name: str) -> bool:
+        """Return whether --ensemble selects the ensemble with this namespace and name."""
         if self.ensemble is None:
             return True
         return self.ensemble in (name, f"{namespace}/{name}")
 
 
-class Looks(NamedTuple):
-    """The section `[screen]`."""
+class ScreenSettings(NamedTuple):
+    """The `[screen]` section."""
 
     theme: str = ""
     time_zone: str = ""
     columns: tuple[str, ...] = ()
-    """Of the ensemble's table, in their order; empty for all."""
+    """The columns of the ensemble table, in order. Empty means all."""
     reduced_motion: bool = False
 
 
-class Care(NamedTuple):
-    """A section `[[context]]`."""
+class ContextSettings(NamedTuple):
+    """A `[[context]]` section."""
 
     name: str = ""
-    """May have wildcards."""
+    """The context's name, which may contain wildcards."""
     read_only: bool = False
     confirm: bool = False
-    """On the screen, a change takes the context's name typed."""
+    """Whether a change in the TUI must be confirmed by typing the context's name."""
     banner: str = ""
 
 
-class Restriction(NamedTuple):
+class ReadOnlyRule(NamedTuple):
     """A part of the configuration file that makes the contexts matching `pattern` read-only."""
 
     pattern: str
@@ -101,58 +101,58 @@ class Restriction(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Config:
-    """What the user's configuration file says. Without one, nothing."""
+class UserConfig:
+    """The contents of the user's configuration file. All fields have their defaults if there is no file."""
 
     rules: tuple[Rule, ...] = ()
-    """Of workloads, from the sections `[[workload]]`."""
+    """The override rules from the `[[workload]]` sections."""
     warnings: tuple[str, ...] = ()
-    """What can't be followed: where it stands, and what is expected."""
-    screen: Looks = Looks()  # noqa: RUF009  # immutable
+    """A message for each invalid entry, with its location and what was expected."""
+    screen: ScreenSettings = ScreenSettings()  # noqa: RUF009  # immutable
     keys: tuple[tuple[str, str], ...] = ()
-    """A key of the user's own, and the one of zktui's that it stands for."""
-    contexts: tuple[Care, ...] = ()
-    guard_errors: tuple[Restriction, ...] = ()
+    """Pairs of a user's key and the zktui key that it acts as."""
+    contexts: tuple[ContextSettings, ...] = ()
+    guard_errors: tuple[ReadOnlyRule, ...] = ()
     """Errors that may hide a guard. They disable changes, so that a typo cannot turn a guard off."""
-    read_only_sections: tuple[Restriction, ...] = ()
+    read_only_sections: tuple[ReadOnlyRule, ...] = ()
 
-    def care(self, context: str) -> Care:
+    def resolve_context(self, context: str) -> ContextSettings:
         """Merge the sections that match a context. No section turns off another's guard, and an error turns on all."""
         sections = [section for section in self.contexts if fnmatchcase(context, section.name)]
         banner = next((section.banner for section in sections if section.banner), "")
         confirm = any(section.confirm for section in sections) or bool(self.guard_error_reason(context))
-        return Care(context, bool(self.read_only_reason(context)), confirm, banner)
+        return ContextSettings(context, bool(self.read_only_reason(context)), confirm, banner)
 
     def read_only_reason(self, context: str) -> str:
         """Return why the file makes a context read-only, or "" if it does not."""
-        return self.guard_error_reason(context) or _first_reason(self.read_only_sections, context)
+        return self.guard_error_reason(context) or _find_first_reason(self.read_only_sections, context)
 
     def guard_error_reason(self, context: str) -> str:
         """Return the reason of the first error that may cover a context, or "" if there is none."""
-        return _first_reason(self.guard_errors, context)
+        return _find_first_reason(self.guard_errors, context)
 
     def global_error_reason(self) -> str:
         """Return the reason of the first error that covers every context, or "" if there is none."""
         return next((error.reason for error in self.guard_errors if error.pattern == EVERY_CONTEXT), "")
 
 
-def _first_reason(restrictions: Iterable[Restriction], context: str) -> str:
-    return next((reason for pattern, reason in restrictions if fnmatchcase(context, pattern)), "")
+def _find_first_reason(rules: Iterable[ReadOnlyRule], context: str) -> str:
+    return next((reason for pattern, reason in rules if fnmatchcase(context, pattern)), "")
 
 
-UNCONFIGURED = Config()
+EMPTY_CONFIG = UserConfig()
 
 
 def is_served() -> bool:
-    """`zktui serve` started this process."""
+    """Return whether `zktui serve` started this process."""
     return "web_driver" in os.environ.get("TEXTUAL_DRIVER", "")
 
 
-def config_file(environ: Mapping[str, str] | None = None) -> Path | None:
-    """`$XDG_CONFIG_HOME/zktui/config.toml`, else `~/.config/zktui/config.toml`."""
+def get_config_path(environ: Mapping[str, str] | None = None) -> Path | None:
+    """Return `$XDG_CONFIG_HOME/zktui/config.toml`, else `~/.config/zktui/config.toml`, or None without a home."""
     base = (os.environ if environ is None else environ).get("XDG_CONFIG_HOME", "")
     try:
-        return (Path(base) if base.startswith("/") else Path.home() / ".config") / APP / "config.toml"
+        return (Path(base) if base.startswith("/") else Path.home() / ".config") / APP_NAME / "config.toml"
     except RuntimeError:
         return None
 
@@ -170,13 +170,13 @@ def is_absent(path: Path) -> bool:
     return False
 
 
-def state_folder(environ: Mapping[str, str] | None = None) -> Path:
-    """`$XDG_STATE_HOME/zktui`, else `~/.local/state/zktui`. For a user without a home one that can't be written."""
+def get_state_dir(environ: Mapping[str, str] | None = None) -> Path:
+    """Return `$XDG_STATE_HOME/zktui`, else `~/.local/state/zktui`, or an unwritable path without a home directory."""
     env = os.environ if environ is None else environ
     base = env.get("XDG_STATE_HOME", "")
     if base.startswith("/"):
-        return Path(base) / APP
+        return Path(base) / APP_NAME
     try:
-        return Path.home() / ".local" / "state" / APP
+        return Path.home() / ".local" / "state" / APP_NAME
     except RuntimeError:
-        return Path(os.devnull, APP)
+        return Path(os.devnull, APP_NAME)

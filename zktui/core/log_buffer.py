@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from zktui.util.compressed_queue import PackedStrings
+from zktui.util.compressed_queue import CompressedQueue
 from zktui.util.fast_tuple import make_tuple
-from zktui.util.indexed_queue import small_numbers
+from zktui.util.indexed_queue import make_uint32_queue
 
 
 class LogLine(NamedTuple):
@@ -42,9 +42,9 @@ class LogRing:
         if capacity < 1:
             raise ValueError("a log ring keeps at least one line")
         self.capacity = capacity
-        self._lines = PackedStrings()
+        self._lines = CompressedQueue()
         """Stamp and text, with a newline between them, which no stamp has."""
-        self._owners = small_numbers()
+        self._owners = make_uint32_queue()
         self._known: list[tuple[str, str, bool]] = []
         """Pod, UID and whether it is a marker, by the number that stands for them in `_owners`."""
         self._numbers: dict[tuple[str, str, bool], int] = {}
@@ -112,17 +112,17 @@ class LogRing:
         first = self.dropped
         start = max(number, first)
         end = self._total if upto is None else upto
-        kept, owners = self._lines.part(start - first, end - first), self._owners.part(start - first, end - first)
+        kept, owners = self._lines.slice(start - first, end - first), self._owners.slice(start - first, end - first)
         return zip(range(start, end), map(_line, kept, owners, repeat(self._known)), strict=False)
 
     def firsts(self) -> list[LogLine]:
         """The oldest line of each pod, without a look at the others. Markers do not count."""
         owners = (owner for owner, (_, _, marker) in enumerate(self._known) if not marker)
-        return [self[self.first + at] for owner in owners for at in islice(self._owners.places(owner), 1)]
+        return [self[self.first + at] for owner in owners for at in islice(self._owners.find_indexes(owner), 1)]
 
     def markers(self) -> list[LogLine]:
         owners = (owner for owner, (_, _, marker) in enumerate(self._known) if marker)
-        return [self[self.first + at] for owner in owners for at in self._owners.places(owner)]
+        return [self[self.first + at] for owner in owners for at in self._owners.find_indexes(owner)]
 
 
 def _line(kept: str, owner: int, known: Sequence[tuple[str, str, bool]]) -> LogLine:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from zktui.core.log_buffer import LogLine, LogRing
 from zktui.logs.filter import Choice, is_poll
 from zktui.logs.parser import Grouper, all_headed
-from zktui.util.indexed_queue import Numbers, small_numbers
+from zktui.util.indexed_queue import SortedIntQueue, make_uint32_queue
 
 
 class Moved(NamedTuple):
@@ -26,11 +26,11 @@ class Shown:
     def __init__(self, capacity: int) -> None:
         self.ring = LogRing(capacity)
         self.choice = Choice()
-        self._rows: Numbers | None = Numbers()
+        self._rows: SortedIntQueue | None = SortedIntQueue()
         """Numbers of the lines shown; None while all are."""
-        self._polls = Numbers()
+        self._polls = SortedIntQueue()
         """Numbers of the lines kept that tell of polls."""
-        self._back = small_numbers()
+        self._back = make_uint32_queue()
         """For each line kept, how far above it its event began."""
         self._grouper = Grouper()
         self._upto = 0
@@ -71,14 +71,14 @@ class Shown:
         """The row in which this line is shown, or else the next one below; len(self) where there is none."""
         if self._rows is None:
             return min(max(0, number - self.ring.first), len(self.ring))
-        return self._rows.place_of(number)
+        return self._rows.bisect(number)
 
     def lines(self, start: int, upto: int) -> Iterator[tuple[int, LogLine]]:
         """Those shown now, from number `start` up to `upto`. The work is done by whoever reads them."""
         numbered = self.ring.since(start, upto)
         if self._rows is None:
             return numbered
-        return _among(numbered, self._rows.part(self.row_of(start), self.row_of(upto)))
+        return _among(numbered, self._rows.slice(self.row_of(start), self.row_of(upto)))
 
     def clear(self) -> None:
         self.ring.clear()
@@ -135,7 +135,7 @@ class Shown:
         assert self._rows is not None
         start = self._whole_from(max(number, self.ring.first), self.ring.total)
         shown = self._wanted(start, self.ring.total)
-        self._rows.cut(self._rows.place_of(start))
+        self._rows.truncate(self._rows.bisect(start))
         self._upto = min(self._upto, start)
         return shown
 
@@ -143,7 +143,7 @@ class Shown:
         """The last number up to `start` from which on no event is cut in two that has lines before `upto`."""
         first = self.ring.first
         while True:
-            back = self._back.part(start - first, upto - first)
+            back = self._back.slice(start - first, upto - first)
             lowest = max(first, min((n - up for n, up in enumerate(back, start)), default=start))
             if lowest == start:
                 return start
@@ -153,7 +153,7 @@ class Shown:
         """Numbers of the lines to be shown from `start` up to `upto`, where no event is cut in two."""
         first = self.ring.first
         lines = list(self.ring.since(start, upto))
-        back = self._back.part(start - first, upto - first)
+        back = self._back.slice(start - first, upto - first)
         heads = {start + at - up for at, up in enumerate(back) if up}
         if not heads:
             wants = self.choice.wants
@@ -179,7 +179,7 @@ class Shown:
             self._rows = None
             self._upto = self.ring.first
         else:
-            self._rows = Numbers()
+            self._rows = SortedIntQueue()
             self._upto = self.ring.total
 
     def look_back(self, count: int) -> int:
@@ -189,7 +189,7 @@ class Shown:
             return 0
         start = self._whole_from(max(first, upto - count), upto)
         found = self._wanted(start, upto)
-        self._rows.put_before(found)
+        self._rows.prepend_numbers(found)
         self._upto = start
         return len(found)
 

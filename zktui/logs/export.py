@@ -8,15 +8,13 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from zktui.core.log_buffer import LogLine
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 
 
 def written(line: LogLine) -> str:
     """Time, member and the line as it was logged; tabs stay, and what a terminal would obey is made visible."""
-    text = "\t".join(map(printable, line.text.split("\t")))
-    return " ".join(
-        filter(None, (printable(line.stamp), printable(line.pod), f"── {text} ──" if line.marker else text))
-    )
+    text = "\t".join(map(sanitize, line.text.split("\t")))
+    return " ".join(filter(None, (sanitize(line.stamp), sanitize(line.pod), f"── {text} ──" if line.marker else text)))
 
 
 def file_name(ensemble: str, wall: float) -> str:

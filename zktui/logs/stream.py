@@ -12,7 +12,7 @@ from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.core.zookeeper.types import Ensemble
 from zktui.logs.merge import Order, sort_key
 from zktui.logs.timestamps import stamp
-from zktui.util.concurrency import begin
+from zktui.util.concurrency import spawn_task
 
 Deliver = Callable[[list[LogLine]], None]
 
@@ -143,7 +143,7 @@ class LogFeed:
             stream.mark(words, self._clock.wall())
             self._schedule()
         self._born[pod.name] = pod.uid
-        task = begin(self._follow(ensemble.crew_of(pod).container, stream), f"log {pod.name}")
+        task = spawn_task(self._follow(ensemble.crew_of(pod).container, stream), f"log {pod.name}")
         stream.task = task
         self._ending.add(task)
         task.add_done_callback(self._ending.discard)

@@ -84,7 +84,9 @@ class ZktuiApp(Keyboard):
             self.register_theme(theme)
         self.theme = self._first_theme = first_theme(session, self.available_themes)
         self.aliases = dict(session.config.keys)
-        self.guard_word = session.place.context if session.config.care(session.place.context).confirm else ""
+        self.guard_word = (
+            session.context.context if session.config.resolve_context(session.context.context).confirm else ""
+        )
         """See ui.kit.confirm.Guarded."""
         timezone.use(session.config.screen.time_zone)
         if session.config.screen.reduced_motion:
@@ -116,7 +118,7 @@ class ZktuiApp(Keyboard):
         self.theme_changed_signal.subscribe(self, self._theme_chosen)
         if (theme := self.session.config.screen.theme) and theme not in self.available_themes:
             self.notify(f"config.toml: there is no theme {theme!a}. : lists them.", severity="warning", markup=False)
-        self.session.begin()
+        self.session.start_streams()
         self.run_worker(self.painter.run, name="painter")
 
     def on_resize(self, event: events.Resize) -> None:

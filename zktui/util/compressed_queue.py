@@ -1,4 +1,4 @@
-"""A queue of strings whose older ones are compressed, for a log that is followed all night."""
+"""A string queue that compresses its older entries, so that a log can be followed for hours."""
 
 from __future__ import annotations
 
@@ -7,81 +7,82 @@ import zlib
 from collections.abc import Iterator, Sequence
 from itertools import chain, islice
 
-BLOCK = 256
-"""Strings that are compressed together."""
-PLAIN = 2
-"""The newest blocks are never compressed: they are the ones on screen."""
-LARGEST = 500_000
-"""Characters above which a block stays as it is: compressing it would hold up the event loop."""
+BLOCK_SIZE = 256
+"""The number of strings that are compressed together."""
+UNCOMPRESSED_BLOCKS = 2
+"""This many of the newest blocks are never compressed, because they are on screen."""
+MAX_BLOCK_CHARS = 500_000
+"""A larger block stays uncompressed, because compressing it would stall the event loop."""
 
 Block = list[str] | bytes
 
 
-class PackedStrings:
-    """Strings come at the end and go at the beginning.
+class CompressedQueue:
+    """A FIFO queue of strings with access by index.
 
-    Each `extend` compresses one block at most. That keeps up with a live log and adds little to a bulk load.
+    Each `extend` compresses at most one block. That keeps up with a live log and adds little to a bulk load.
     """
 
     def __init__(self) -> None:
         self.clear()
 
     def clear(self) -> None:
-        self._open: list[str] = []
+        self._tail: list[str] = []
         """The last block, and the only one that is not full."""
-        self._blocks: list[Block] = [self._open]
-        self._gone = 0
-        """Strings of the first block that were dropped."""
-        self._next = 0
-        """The block that is compressed next."""
-        self._read: tuple[Block, list[str]] = (self._open, self._open)
-        """The block that was last read from, and its strings."""
+        self._blocks: list[Block] = [self._tail]
+        self._dropped = 0
+        """The number of strings that were dropped from the first block."""
+        self._next_to_compress = 0
+        self._last_read: tuple[Block, list[str]] = (self._tail, self._tail)
+        """The most recently read block, and its decompressed strings."""
 
     def __len__(self) -> int:
-        return (len(self._blocks) - 1) * BLOCK + len(self._open) - self._gone
+        return (len(self._blocks) - 1) * BLOCK_SIZE + len(self._tail) - self._dropped
 
-    def __getitem__(self, at: int) -> str:
-        if not 0 <= at < len(self):
-            raise IndexError(at)
-        number, within = divmod(self._gone + at, BLOCK)
-        block = self._blocks[number]
-        if block is not self._read[0]:
-            self._read = (block, _unpacked(block))
-        return self._read[1][within]
+    def __getitem__(self, index: int) -> str:
+        if not 0 <= index < len(self):
+            raise IndexError(index)
+        block_index, offset = divmod(self._dropped + index, BLOCK_SIZE)
+        block = self._blocks[block_index]
+        if block is not self._last_read[0]:
+            self._last_read = (block, _decompress(block))
+        return self._last_read[1][offset]
 
-    def part(self, start: int, end: int) -> Iterator[str]:
-        """Those that are now at place `start` up to `end`, even if they are read later or in another thread."""
-        start, end = self._gone + max(0, start), self._gone + min(end, len(self))
+    def slice(self, start: int, end: int) -> Iterator[str]:
+        """Return the strings now at indexes `start` to `end` (exclusive). They can be read later or in another
+        thread.
+        """
+        start, end = self._dropped + max(0, start), self._dropped + min(end, len(self))
         if start >= end:
             return iter(())
-        first, within = divmod(start, BLOCK)
-        blocks = self._blocks[first : end // BLOCK + 1]
-        return islice(chain.from_iterable(map(_unpacked, blocks)), within, within + end - start)
+        first, offset = divmod(start, BLOCK_SIZE)
+        blocks = self._blocks[first : end // BLOCK_SIZE + 1]
+        return islice(chain.from_iterable(map(_decompress, blocks)), offset, offset + end - start)
 
     def extend(self, strings: Sequence[str]) -> None:
-        room = BLOCK - len(self._open)
-        self._open.extend(strings[:room])
-        for at in range(room, len(strings) + 1, BLOCK):
-            self._open = list(strings[at : at + BLOCK])
-            self._blocks.append(self._open)
-        if self._next < len(self._blocks) - PLAIN:
-            self._blocks[self._next] = _packed(self._blocks[self._next])
-            self._next += 1
+        free = BLOCK_SIZE - len(self._tail)
+        self._tail.extend(strings[:free])
+        for index in range(free, len(strings) + 1, BLOCK_SIZE):
+            self._tail = list(strings[index : index + BLOCK_SIZE])
+            self._blocks.append(self._tail)
+        if self._next_to_compress < len(self._blocks) - UNCOMPRESSED_BLOCKS:
+            self._blocks[self._next_to_compress] = _compress(self._blocks[self._next_to_compress])
+            self._next_to_compress += 1
 
     def drop(self, count: int) -> None:
-        """Let the first `count` go."""
-        whole, self._gone = divmod(self._gone + min(count, len(self)), BLOCK)
-        del self._blocks[:whole]
-        self._next = max(0, self._next - whole)
+        """Remove the first `count` strings."""
+        full_blocks, self._dropped = divmod(self._dropped + min(count, len(self)), BLOCK_SIZE)
+        del self._blocks[:full_blocks]
+        self._next_to_compress = max(0, self._next_to_compress - full_blocks)
 
 
-def _packed(block: Block) -> Block:
-    if isinstance(block, bytes) or sum(map(len, block)) > LARGEST:
+def _compress(block: Block) -> Block:
+    if isinstance(block, bytes) or sum(map(len, block)) > MAX_BLOCK_CHARS:
         return block
     return zlib.compress(marshal.dumps(block), 3)
 
 
-def _unpacked(block: Block) -> list[str]:
+def _decompress(block: Block) -> list[str]:
     if isinstance(block, bytes):
-        return marshal.loads(zlib.decompress(block))  # noqa: S302  # made by _packed, and never outside this process
+        return marshal.loads(zlib.decompress(block))  # noqa: S302  # written by _compress, and never leaves the process
     return block

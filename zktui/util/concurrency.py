@@ -1,8 +1,7 @@
-"""A small pool of daemon threads for calls that block.
+"""A pool of daemon threads for blocking calls, and helpers for background tasks whose errors must not be lost.
 
-Not asyncio's default pool: streams and calls that share it make each other wait, and its threads hold up the exit.
-
-Tasks that nobody awaits, and that still may not fail unheard.
+The pool replaces asyncio's default executor, in which streams and calls delay each other, and whose threads delay the
+exit.
 """
 
 from __future__ import annotations
@@ -22,108 +21,110 @@ T = TypeVar("T")
 _log = logging.getLogger(__name__)
 
 
-class Threads:
-    """At most `size` daemon threads, started when there is work for them."""
+class DaemonThreadPool:
+    """A pool of at most `size` daemon threads, which are started on demand."""
 
     def __init__(self, name: str, size: int) -> None:
         self._name = name
         self._size = size
-        self._work: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
+        self._queue: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self._lock = threading.Lock()
         self._threads: list[threading.Thread] = []
-        self._free = 0
+        self._idle = 0
         self._closed = False
 
-    async def run(self, work: Callable[[], T]) -> T:
-        """Call `work` in a thread; what it raises is raised here. Raises RuntimeError after `close`.
+    async def run(self, func: Callable[[], T]) -> T:
+        """Call `func` in a thread, and return its result or raise its exception. Raises RuntimeError after `close`.
 
-        A caller that is cancelled stops waiting; the work itself goes on to its end.
+        If the caller is cancelled, it stops waiting, but the call runs to completion.
         """
-        return await self.submit(work)
+        return await self.submit(func)
 
-    def submit(self, work: Callable[[], T]) -> asyncio.Future[T]:
-        """As `run`, for a caller who does something else meanwhile."""
+    def submit(self, func: Callable[[], T]) -> asyncio.Future[T]:
+        """Schedule `func` like `run`, and return a future without waiting."""
         loop = asyncio.get_running_loop()
-        outcome: asyncio.Future[T] = loop.create_future()
+        future: asyncio.Future[T] = loop.create_future()
         with self._lock:
             if self._closed:
                 raise RuntimeError(f"{self._name} is closed")
-            if self._free <= 0 and len(self._threads) < self._size:
-                thread = threading.Thread(target=self._serve, name=f"{self._name}-{len(self._threads)}", daemon=True)
+            if self._idle <= 0 and len(self._threads) < self._size:
+                thread = threading.Thread(
+                    target=self._run_worker, name=f"{self._name}-{len(self._threads)}", daemon=True
+                )
                 self._threads.append(thread)
                 thread.start()
             else:
-                self._free -= 1  # below zero: the threads that end their work next are already spoken for
-            self._work.put(partial(_carry, loop, outcome, work))
-        return outcome
+                self._idle -= 1  # negative: the next threads to finish already have work queued
+            self._queue.put(partial(_call_and_resolve, loop, future, func))
+        return future
 
-    def close(self, patience: float = 0.0) -> None:
-        """Let each thread end after what it does now; wait for them at most `patience` seconds in all."""
+    def close(self, timeout: float = 0.0) -> None:
+        """Stop each thread after its current work, and wait at most `timeout` seconds in total."""
         with self._lock:
             if self._closed:
                 return
             self._closed = True
             threads = list(self._threads)
         for _ in threads:
-            self._work.put(None)
-        deadline = time.monotonic() + patience
+            self._queue.put(None)
+        deadline = time.monotonic() + timeout
         for thread in threads:
             thread.join(max(0.0, deadline - time.monotonic()))
 
-    def _serve(self) -> None:
-        while (work := self._work.get()) is not None:
+    def _run_worker(self) -> None:
+        while (work := self._queue.get()) is not None:
             work()
             with self._lock:
-                self._free += 1
+                self._idle += 1
 
 
-async def aside(work: Callable[[], None], timeout: float) -> None:
-    """Call `work` in a daemon thread of its own, and wait for it at most `timeout` seconds; what it raises is lost."""
+async def run_in_daemon_thread(func: Callable[[], None], timeout: float) -> None:
+    """Call `func` in a new daemon thread, and wait at most `timeout` seconds. Its exceptions are discarded."""
     loop = asyncio.get_running_loop()
-    outcome: asyncio.Future[None] = loop.create_future()
-    threading.Thread(target=_carry, args=(loop, outcome, work), name="zk-aside", daemon=True).start()
-    await asyncio.wait({outcome}, timeout=timeout)
-    if outcome.done():
-        outcome.exception()  # looked at, so that asyncio does not print it
+    future: asyncio.Future[None] = loop.create_future()
+    threading.Thread(target=_call_and_resolve, args=(loop, future, func), name="zk-aside", daemon=True).start()
+    await asyncio.wait({future}, timeout=timeout)
+    if future.done():
+        future.exception()  # retrieved, so that asyncio does not log it
     else:
-        outcome.cancel()
+        future.cancel()
 
 
-def _carry(loop: asyncio.AbstractEventLoop, outcome: asyncio.Future[T], work: Callable[[], T]) -> None:
+def _call_and_resolve(loop: asyncio.AbstractEventLoop, future: asyncio.Future[T], func: Callable[[], T]) -> None:
     try:
-        settle = partial(_give, outcome, work())
-    except Exception as error:  # noqa: BLE001 - carried over to the one who awaits
-        settle = partial(_fail, outcome, error)
+        resolve = partial(_set_result, future, func())
+    except Exception as error:  # noqa: BLE001 - passed on to the awaiting caller
+        resolve = partial(_set_exception, future, error)
     try:
-        loop.call_soon_threadsafe(settle)
+        loop.call_soon_threadsafe(resolve)
     except RuntimeError:
         _log.debug("an answer came after the loop was closed")
 
 
-def _give(outcome: asyncio.Future[T], value: T) -> None:
-    if not outcome.done():  # it is when the caller was cancelled
-        outcome.set_result(value)
+def _set_result(future: asyncio.Future[T], value: T) -> None:
+    if not future.done():  # already done if the caller was cancelled
+        future.set_result(value)
 
 
-def _fail(outcome: asyncio.Future[T], error: Exception) -> None:
-    if not outcome.done():
-        outcome.set_exception(error)
+def _set_exception(future: asyncio.Future[T], error: Exception) -> None:
+    if not future.done():
+        future.set_exception(error)
 
 
-CONTAINED = "contained"
-"""Key of a loop's exception context: the error was dealt with where it came up."""
+HANDLED_KEY = "contained"
+"""A key in a loop's exception context. It marks an error that was handled where it occurred."""
 
 
-def begin(
-    work: Coroutine[Any, Any, None], name: str, failed: Callable[[Exception], object] | None = None
+def spawn_task(
+    coro: Coroutine[Any, Any, None], name: str, on_error: Callable[[Exception], object] | None = None
 ) -> asyncio.Task[None]:
-    """As `asyncio.create_task`, for work whose end nobody awaits: an error is told to `failed`.
+    """Start a task that is never awaited, and pass its exception to `on_error`.
 
-    Without that it is told to the loop's exception handler. asyncio does so by itself only once the task is collected,
-    which is never while somebody holds it.
+    Without `on_error`, the exception goes to the loop's exception handler. asyncio itself reports it only when the task
+    is garbage collected, which never happens while a reference to the task exists.
     """
-    task = asyncio.create_task(work, name=name)
-    task.add_done_callback(partial(_ended, failed=failed))
+    task = asyncio.create_task(coro, name=name)
+    task.add_done_callback(partial(_on_task_done, on_error=on_error))
     return task
 
 
@@ -156,27 +157,27 @@ async def await_despite_cancellation(future: asyncio.Future[T]) -> T:
     return future.result()
 
 
-def contained(error: Exception, where: str) -> str:
-    """Hand over an error that ended nothing, from any thread, so that it is kept while the program goes on.
+def report_handled_error(error: Exception, operation: str) -> str:
+    """Record an unexpected error without stopping the program, and return a message for the user.
 
-    On an event loop its exception handler learns of it, elsewhere `threading.excepthook`. Returns why there is nothing
-    to read, in words for people; they name the error's type alone, since its own words may quote anything.
+    Safe to call from any thread. The error goes to the running loop's exception handler, or else to
+    `threading.excepthook`. The message names only the error's type, because the error's text may quote anything.
     """
     try:
         loop = asyncio.get_running_loop()
     except RuntimeError:
-        told = (type(error), error, error.__traceback__, threading.current_thread())
-        threading.excepthook(threading.ExceptHookArgs(told))
+        hook_args = (type(error), error, error.__traceback__, threading.current_thread())
+        threading.excepthook(threading.ExceptHookArgs(hook_args))
     else:
-        loop.call_exception_handler({"message": f"{where} failed", "exception": error, CONTAINED: True})
+        loop.call_exception_handler({"message": f"{operation} failed", "exception": error, HANDLED_KEY: True})
     return f"zktui failed to read it ({type(error).__name__})"
 
 
-def _ended(task: asyncio.Task[None], failed: Callable[[Exception], object] | None) -> None:
+def _on_task_done(task: asyncio.Task[None], on_error: Callable[[Exception], object] | None) -> None:
     if task.cancelled() or (error := task.exception()) is None:
         return
-    if failed is not None and isinstance(error, Exception):
-        failed(error)
+    if on_error is not None and isinstance(error, Exception):
+        on_error(error)
         return
-    said = f"{task.get_name()} failed"
-    task.get_loop().call_exception_handler({"message": said, "exception": error, "task": task})
+    message = f"{task.get_name()} failed"
+    task.get_loop().call_exception_handler({"message": message, "exception": error, "task": task})

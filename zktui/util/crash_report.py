@@ -1,6 +1,7 @@
-"""A fault of zktui's own: one line on the terminal that says what and where the rest is, never a traceback there.
+"""Crash reports for bugs in zktui, and the version information for a bug report.
 
-What a bug report needs to know of this installation. It names no cluster, user or machine.
+A crash prints one line with the error and the path of its report, never a traceback. The version information names no
+cluster, user or machine.
 """
 
 from __future__ import annotations
@@ -18,122 +19,121 @@ from pathlib import Path
 from typing import Any
 
 from zktui import __version__
-from zktui.util import terminal as streams
-from zktui.util.concurrency import CONTAINED
-from zktui.util.redact import without_secrets
-from zktui.util.text import printable
+from zktui.util import terminal
+from zktui.util.concurrency import HANDLED_KEY
+from zktui.util.redact import redact_secrets
+from zktui.util.text import sanitize
 
-MOST = 200
-"""Characters of an error's own words that stand in the line."""
+MAX_MESSAGE_CHARS = 200
+"""The error message in the printed line is truncated to this length."""
 
 
-def tell(error: BaseException, state: Path) -> None:
-    """Keep the error with its traceback in a file of its own in the folder `state`, and say so on standard error.
+def report_crash(error: BaseException, state_dir: Path) -> None:
+    """Write the error's traceback to a new file in `state_dir`, and print one line about it on standard error.
 
-    The file is the user's alone (0600), since an error may quote what a server said. It holds no values of variables,
-    which may be credentials. A folder that can't be written is told in the same line.
+    The file has mode 0600, because an error may quote a server's reply. It contains no variable values, which may be
+    credentials. If the directory is not writable, the printed line says so.
     """
-    streams.put_error(_line(error, _kept(error, state)))
+    terminal.write_stderr(_format_summary(error, _write_report(error, state_dir)))
 
 
-def _line(error: BaseException, kept: str) -> str:
-    words = printable(without_secrets(f"{type(error).__name__}: {error}"))
-    if len(words) > MOST:
-        words = words[:MOST] + "…"
-    return f"zktui: a fault of zktui's own: {words.removesuffix(': ')}. {kept}\n"
+def _format_summary(error: BaseException, location: str) -> str:
+    message = sanitize(redact_secrets(f"{type(error).__name__}: {error}"))
+    if len(message) > MAX_MESSAGE_CHARS:
+        message = message[:MAX_MESSAGE_CHARS] + "…"
+    return f"zktui: a fault of zktui's own: {message.removesuffix(': ')}. {location}\n"
 
 
-def _kept(error: BaseException, state: Path) -> str:
-    """Write it down; returns the sentence that says where."""
+def _write_report(error: BaseException, state_dir: Path) -> str:
+    """Write the crash report, and return a sentence that gives its path or explains why it was not written."""
     now = datetime.now(UTC)
-    head = f"zktui {__version__}, Python {sys.version}, {sys.platform}, {now.isoformat()}\n\n"
-    path = state / f"fault-{now:%Y%m%dT%H%M%S.%f}Z-{os.getpid()}.txt"
+    header = f"zktui {__version__}, Python {sys.version}, {sys.platform}, {now.isoformat()}\n\n"
+    path = state_dir / f"fault-{now:%Y%m%dT%H%M%S.%f}Z-{os.getpid()}.txt"
     try:
-        state.mkdir(parents=True, exist_ok=True, mode=0o700)
-        handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        with os.fdopen(handle, "w", encoding="utf-8", errors="backslashreplace") as file:
-            file.write(head + without_secrets("".join(traceback.format_exception(error))))
-    except OSError as refused:
-        return f"Its details could not be kept in {printable(str(state))}: {refused.strerror}."
-    return f"Its details: {printable(str(path))}"
+        state_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+        fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        with os.fdopen(fd, "w", encoding="utf-8", errors="backslashreplace") as file:
+            file.write(header + redact_secrets("".join(traceback.format_exception(error))))
+    except OSError as exc:
+        return f"Its details could not be kept in {sanitize(str(state_dir))}: {exc.strerror}."
+    return f"Its details: {sanitize(str(path))}"
 
 
-def _places(error: BaseException) -> Hashable:
-    """What makes two errors one fault: their type, and the lines that they came through."""
+def _compute_fingerprint(error: BaseException) -> Hashable:
+    """Return the key that identifies duplicate errors: the type and the source lines in the traceback."""
     frames = traceback.walk_tb(error.__traceback__)
     return type(error), frozenset((frame.f_code.co_filename, line) for frame, line in frames)
 
 
-class Faults:
-    """The faults of one run of the program. Each is kept at once, and told once, in their order.
+class CrashReporter:
+    """Collects the crashes of one process. Each is written at once, and printed once, in order.
 
-    What is painted ten times a second may fail as often: the same fault again is neither kept nor told again.
+    Duplicates are neither written nor printed again, because a repaint can fail ten times a second.
     """
 
-    def __init__(self, state: Path) -> None:
-        self._state = state
-        self._known: dict[Hashable, str] = {}
-        self._untold: list[str] = []
+    def __init__(self, state_dir: Path) -> None:
+        self._state = state_dir
+        self._locations: dict[Hashable, str] = {}
+        self._pending: list[str] = []
 
     @property
-    def any(self) -> bool:
-        """There was one: the program may not end as if all was well."""
-        return bool(self._known)
+    def has_crashes(self) -> bool:
+        """Whether any crash was recorded. If so, the program must not exit as if it had succeeded."""
+        return bool(self._locations)
 
     def add(self, error: BaseException) -> str:
-        """Write it down. Returns the sentence that says where its details are."""
-        places = _places(error)
-        if places not in self._known:
-            self._known[places] = _kept(error, self._state)
-            self._untold.append(_line(error, self._known[places]))
-        return self._known[places]
+        """Write a crash report unless the error is a duplicate, and return a sentence that gives its path."""
+        fingerprint = _compute_fingerprint(error)
+        if fingerprint not in self._locations:
+            self._locations[fingerprint] = _write_report(error, self._state)
+            self._pending.append(_format_summary(error, self._locations[fingerprint]))
+        return self._locations[fingerprint]
 
-    def tell(self) -> None:
-        """Say what has not been said yet. Not to be called while a screen stands on the terminal."""
-        while self._untold:
-            streams.put_error(self._untold.pop(0))
+    def print_pending(self) -> None:
+        """Print the crashes that have not been printed yet. Do not call this while the TUI occupies the terminal."""
+        while self._pending:
+            terminal.write_stderr(self._pending.pop(0))
 
-    def listen(self, then: Callable[[], object] | None = None) -> None:
-        """From now on take what the running loop learns of failed callbacks, and of tasks that nobody awaits.
+    def install_hooks(self, on_crash: Callable[[], object] | None = None) -> None:
+        """Record the errors of failed callbacks and unawaited tasks on the running loop, and of threads.
 
-        What ended a thread is taken too: Python would print it over the screen.
-
-        `then` is called after each, but for those that were contained (`contained`). What asyncio says of
-        its transports is left to asyncio: a peer that went away is no fault.
+        Python would otherwise print a thread's error over the screen. `on_crash` is called after each error on the
+        loop, except those from `report_handled_error`. Transport errors are left to asyncio, because a peer that
+        disconnects is not a bug.
         """
 
-        def said(loop: asyncio.AbstractEventLoop, context: Mapping[str, Any]) -> None:
+        def on_loop_exception(loop: asyncio.AbstractEventLoop, context: Mapping[str, Any]) -> None:
             error = context.get("exception")
             if not isinstance(error, Exception) or "transport" in context:
                 loop.default_exception_handler(dict(context))
                 return
             self.add(error)
-            if then is not None and CONTAINED not in context:
-                then()
+            if on_crash is not None and HANDLED_KEY not in context:
+                on_crash()
 
-        def died(thread: threading.ExceptHookArgs) -> None:
-            if isinstance(thread.exc_value, Exception):
-                self.add(thread.exc_value)
+        def on_thread_exception(args: threading.ExceptHookArgs) -> None:
+            if isinstance(args.exc_value, Exception):
+                self.add(args.exc_value)
 
-        asyncio.get_running_loop().set_exception_handler(said)
-        threading.excepthook = died
+        asyncio.get_running_loop().set_exception_handler(on_loop_exception)
+        threading.excepthook = on_thread_exception
 
 
 LIBRARIES = ("textual", "rich", "kubernetes", "kazoo", "urllib3", "msgspec")
 
 
-def versions() -> str:
-    terminal = [f"{name}={os.environ[name]!a}" for name in ("TERM", "COLORTERM", "NO_COLOR") if name in os.environ]
-    terminal += [words for name, words in (("TMUX", "in tmux"), ("SSH_TTY", "over ssh")) if name in os.environ]
+def format_versions() -> str:
+    terminal_info = [f"{name}={os.environ[name]!a}" for name in ("TERM", "COLORTERM", "NO_COLOR") if name in os.environ]
+    terminal_info += [label for name, label in (("TMUX", "in tmux"), ("SSH_TTY", "over ssh")) if name in os.environ]
     return (
         f"zktui {__version__}\n"
         f"Python {platform.python_version()} on {platform.system()} {platform.release()}, {platform.machine()}\n"
-        f"{', '.join(map(_library, LIBRARIES))}\n"
-        f"terminal: {', '.join([*terminal, sys.stdout.encoding])}\n"
+        f"{', '.join(map(_format_library_version, LIBRARIES))}\n"
+        f"terminal: {', '.join([*terminal_info, sys.stdout.encoding])}\n"
     )
 
 
-def _library(name: str) -> str:
+def _format_library_version(name: str) -> str:
     try:
         return f"{name} {metadata.version(name)}"
     except metadata.PackageNotFoundError:

@@ -1,21 +1,21 @@
-"""The exception tree: every error that a person may see, with its exit code.
+"""The exceptions that the user can see, and their exit codes.
 
-An error's text says what happened, what was not changed, and what to do next.
+An error's text states what happened, what was not changed, and what to do next.
 """
 
 from __future__ import annotations
 
-EXIT_DONE = 0
+EXIT_OK = 0
 EXIT_FAILED = 1
 EXIT_USAGE = 2
 EXIT_BLOCKED = 3
-"""Blocked, unsafe or unknown."""
+"""The operation is blocked or unsafe, or its safety is unknown."""
 EXIT_FORBIDDEN = 4
 EXIT_INTERRUPTED = 130
 
 
 class ZktuiError(Exception):
-    """What happened, in one sentence; `hint` is what to do next."""
+    """The base of all user-facing errors. `message` is one sentence on what happened, and `hint` is the next step."""
 
     exit_code = EXIT_FAILED
 
@@ -29,36 +29,36 @@ class ZktuiError(Exception):
 
 
 class UsageError(ZktuiError):
-    """Flags or configuration that can't be followed: no kubeconfig, an unknown context, a contradiction."""
+    """The flags or the configuration are invalid, such as a missing kubeconfig, an unknown context or a conflict."""
 
     exit_code = EXIT_USAGE
 
 
-class ConnectionFailed(ZktuiError):
-    """The API server can't be reached, or does not speak as one."""
+class ConnectionFailedError(ZktuiError):
+    """The API server is unreachable, or the endpoint is not an API server."""
 
     exit_code = EXIT_FAILED
 
 
-class CredentialsRefused(ZktuiError):
-    """401: the credentials are missing, wrong or expired."""
+class CredentialsRejectedError(ZktuiError):
+    """The credentials are missing, wrong or expired (HTTP 401)."""
 
     exit_code = EXIT_FORBIDDEN
 
 
-class NotPermitted(ZktuiError):
-    """403: the user may not do this; the message names verb and resource."""
+class NotPermittedError(ZktuiError):
+    """The user lacks a permission (HTTP 403). The message names the verb and the resource."""
 
     exit_code = EXIT_FORBIDDEN
 
 
-class NoEnsemble(ZktuiError):
-    """Nothing that runs ZooKeeper was found where zktui looked."""
+class NoEnsembleError(ZktuiError):
+    """No ZooKeeper workload was found in the searched namespaces."""
 
     exit_code = EXIT_BLOCKED
 
 
-class Blocked(ZktuiError):
-    """A gate is closed, the situation unsafe, or not known."""
+class BlockedError(ZktuiError):
+    """A gate is closed, or the situation is unsafe or unknown."""
 
     exit_code = EXIT_BLOCKED

@@ -1,4 +1,4 @@
-"""The collector and the allocator, set for a program that starts in a hurry and may run all night."""
+"""Tunes the garbage collector and the allocator for a fast start and for long runs."""
 
 from __future__ import annotations
 
@@ -6,34 +6,35 @@ import gc
 import sys
 from contextlib import suppress
 
-STARTING, RUNNING = 300_000, 3_000
-"""New objects between two collections. Python's 700 searches what imports create a hundred times and finds nothing."""
+STARTUP_THRESHOLD, RUNNING_THRESHOLD = 300_000, 3_000
+"""The allocations between collections. At Python's 700, imports trigger a hundred that free nothing."""
 _M_ARENA_MAX = -8
 
 
-def start() -> None:
-    """Before anything is imported: the first collection comes late, the others as usual."""
+def defer_collection() -> None:
+    """Delay the first garbage collection, and run later ones normally. Call this before the other imports."""
 
-    def collected(phase: str, _info: object) -> None:
+    def on_collection(phase: str, _info: object) -> None:
         if phase == "stop":
-            gc.set_threshold(RUNNING, 3, 3)  # a full one is cheap once the modules are frozen
-            gc.callbacks.remove(collected)
+            gc.set_threshold(RUNNING_THRESHOLD, 3, 3)  # a full collection is cheap once modules are frozen
+            gc.callbacks.remove(on_collection)
 
-    gc.set_threshold(STARTING)
-    gc.callbacks.append(collected)
+    gc.set_threshold(STARTUP_THRESHOLD)
+    gc.callbacks.append(on_collection)
 
 
-def started() -> None:
-    """What is loaded stays, so no collection need search it. Does nothing without `start`, or a second time."""
-    if gc.get_threshold()[0] == STARTING:
+def freeze_startup_objects() -> None:
+    """Exclude everything loaded so far from collections. Does nothing without `defer_collection`, or if repeated."""
+    if gc.get_threshold()[0] == STARTUP_THRESHOLD:
         gc.freeze()
         gc.collect(0)
 
 
-def use_one_heap() -> None:
-    """Before threads start. glibc gives threads heaps of their own, and each keeps the most that it ever held.
+def use_single_malloc_arena() -> None:
+    """Limit glibc to one malloc arena. Call this before any thread starts.
 
-    With a new thread for each connection, resident memory grows for hours while the memory in use does not.
+    glibc gives threads separate arenas, and each keeps its peak size. With a new thread for each connection, resident
+    memory grows for hours although the memory in use does not.
     """
     if sys.platform == "linux":
         with suppress(ImportError, OSError, AttributeError):  # another C library, or a Python without ctypes

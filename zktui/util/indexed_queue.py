@@ -1,4 +1,4 @@
-"""A queue whose items can be had by their place at once, however many there are."""
+"""FIFO queues with constant-time access by index."""
 
 from __future__ import annotations
 
@@ -9,84 +9,84 @@ from contextlib import suppress
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
-SLACK = 16
-"""What was dropped is let go once it is one part in so many."""
+COMPACTION_RATIO = 16
+"""The storage is compacted once more than one in this many of its items have been dropped."""
 
 
-class Fifo(Generic[T]):
-    """Items come at the end and go at the beginning; some may be put before the first."""
+class IndexedQueue(Generic[T]):
+    """A FIFO queue with access by index. Items can also be prepended."""
 
     def __init__(self, items: MutableSequence[T]) -> None:
-        """`items` is an empty list or array."""
+        """Use `items`, an empty list or array, as the storage."""
         self._items = items
-        self._gone = 0
+        self._dropped = 0
 
     def __len__(self) -> int:
-        return len(self._items) - self._gone
+        return len(self._items) - self._dropped
 
-    def __getitem__(self, at: int) -> T:
-        if not 0 <= at < len(self):
-            raise IndexError(at)
-        return self._items[self._gone + at]
+    def __getitem__(self, index: int) -> T:
+        if not 0 <= index < len(self):
+            raise IndexError(index)
+        return self._items[self._dropped + index]
 
-    def part(self, start: int, end: int) -> MutableSequence[T]:
-        """Those from place `start` up to `end`."""
-        return self._items[self._gone + max(0, start) : self._gone + max(0, end)]
+    def slice(self, start: int, end: int) -> MutableSequence[T]:
+        """Return the items at indexes `start` to `end` (exclusive)."""
+        return self._items[self._dropped + max(0, start) : self._dropped + max(0, end)]
 
-    def places(self, item: T) -> Iterator[int]:
-        """Where it is, in order."""
-        at = self._gone - 1
+    def find_indexes(self, item: T) -> Iterator[int]:
+        """Yield each index at which `item` occurs, in ascending order."""
+        index = self._dropped - 1
         with suppress(ValueError):
             while True:
-                at = self._items.index(item, at + 1)
-                yield at - self._gone
+                index = self._items.index(item, index + 1)
+                yield index - self._dropped
 
     def extend(self, items: Iterable[T]) -> None:
         self._items.extend(items)
 
     def drop(self, count: int) -> None:
-        """Let the first `count` go."""
-        self._gone += min(count, len(self))
-        if self._gone * SLACK > len(self._items):
-            del self._items[: self._gone]
-            self._gone = 0
+        """Remove the first `count` items."""
+        self._dropped += min(count, len(self))
+        if self._dropped * COMPACTION_RATIO > len(self._items):
+            del self._items[: self._dropped]
+            self._dropped = 0
 
-    def cut(self, at: int) -> None:
-        """Let those from place `at` on go."""
-        del self._items[self._gone + max(0, at) :]
+    def truncate(self, index: int) -> None:
+        """Remove the items from `index` on."""
+        del self._items[self._dropped + max(0, index) :]
 
     def prepend(self, items: MutableSequence[T]) -> None:
-        """Put these, which are of the same kind of sequence, before the first."""
-        self._items[: self._gone] = items
-        self._gone = 0
+        """Insert `items` at the front. They must be the same type of sequence as the storage."""
+        self._items[: self._dropped] = items
+        self._dropped = 0
 
     def clear(self) -> None:
         del self._items[:]
-        self._gone = 0
+        self._dropped = 0
 
 
-class Numbers(Fifo[int]):
-    """Whole numbers that rise, in eight bytes each."""
+class SortedIntQueue(IndexedQueue[int]):
+    """A queue of ascending integers, stored in eight bytes each."""
 
     def __init__(self) -> None:
         super().__init__(array("q"))
 
-    def place_of(self, number: int) -> int:
-        """Where this number is, or the next higher one; len(self) where there is none."""
-        return bisect_left(self._items, number, self._gone) - self._gone
+    def bisect(self, number: int) -> int:
+        """Return the index of `number` or of the next higher one, or the queue's length if there is neither."""
+        return bisect_left(self._items, number, self._dropped) - self._dropped
 
     def drop_below(self, number: int) -> int:
-        """Let all lower ones go; returns how many that were."""
+        """Remove all numbers below `number`, and return how many were removed."""
         if not len(self) or self[0] >= number:
             return 0
-        count = self.place_of(number)
+        count = self.bisect(number)
         self.drop(count)
         return count
 
-    def put_before(self, numbers: Iterable[int]) -> None:
+    def prepend_numbers(self, numbers: Iterable[int]) -> None:
         self.prepend(array("q", numbers))
 
 
-def small_numbers() -> Fifo[int]:
-    """For whole numbers from 0 to four billion, in four bytes each."""
-    return Fifo(array("I"))
+def make_uint32_queue() -> IndexedQueue[int]:
+    """Return a queue for integers from 0 to four billion, stored in four bytes each."""
+    return IndexedQueue(array("I"))

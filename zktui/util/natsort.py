@@ -1,4 +1,4 @@
-"""Orders of names, made in threads that keep no other one waiting."""
+"""Sorts names in chunks, so that a large sort does not block other threads."""
 
 from __future__ import annotations
 
@@ -7,69 +7,75 @@ import re
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-LONG = 20_000
-"""Names sorted at a time: one `sort` of a million keeps every other thread waiting for its whole length. In a longer
-list than this only the number at a name's end is compared as a number."""
-_FIGURES = "0123456789"
-_NUMBER = re.compile("[0-9]+")
+SORT_CHUNK_SIZE = 20_000
+"""The number of names that are sorted at a time, because one `sort` of a million blocks every other thread.
+
+In a longer list, only the number at the end of a name is compared numerically.
+"""
+_DIGITS = "0123456789"
+_NUMBER_PATTERN = re.compile("[0-9]+")
 
 
-def in_order(names: list[str]) -> Iterator[str]:
-    """By their characters."""
-    return heapq.merge(*_runs(names))
+def sort_lexically(names: list[str]) -> Iterator[str]:
+    """Return the names in code point order."""
+    return heapq.merge(*_sort_chunks(names))
 
 
-def order_of(count: int) -> Callable[[str], str]:
-    """What so many names are sorted by. Different names never tie."""
-    return _by_every_number if count <= LONG else _by_last_number
+def choose_sort_key(count: int) -> Callable[[str], str]:
+    """Return the natural sort key for a list of `count` names. Different names never compare equal."""
+    return _all_numbers_key if count <= SORT_CHUNK_SIZE else _last_number_key
 
 
-def naturally(names: Iterable[str]) -> tuple[str, ...]:
-    """As people expect them: 1, 9, 10. Sorted by `order_of` their number."""
-    plain = list(names)
-    key = order_of(len(plain))
-    runs = _runs(plain)
-    if _alike(runs):
+def sort_naturally(names: Iterable[str]) -> tuple[str, ...]:
+    """Return the names in natural order (1, 9, 10), using the key from `choose_sort_key`."""
+    all_names = list(names)
+    key = choose_sort_key(len(all_names))
+    runs = _sort_chunks(all_names)
+    if _is_text_order_natural(runs):
         return tuple(heapq.merge(*runs))
-    runs = [_pausing(sorted(run, key=key)) for run in runs]
+    runs = [_release_gil(sorted(run, key=key)) for run in runs]
     return tuple(heapq.merge(*runs, key=key) if len(runs) > 1 else runs[0])
 
 
-def _by_every_number(name: str) -> str:
-    return f"{_NUMBER.sub(lambda found: _weighed(found[0]), name)}\0{name}"
+def _all_numbers_key(name: str) -> str:
+    return f"{_NUMBER_PATTERN.sub(lambda match: _encode_number(match[0]), name)}\0{name}"
 
 
-def _by_last_number(name: str) -> str:
-    head = name.rstrip(_FIGURES)
-    return f"{head}{_weighed(name[len(head) :])}\0{name}"
+def _last_number_key(name: str) -> str:
+    head = name.rstrip(_DIGITS)
+    return f"{head}{_encode_number(name[len(head) :])}\0{name}"
 
 
-def _weighed(digits: str) -> str:
-    """A number that compares as text: how many figures it has comes first."""
-    figures = digits.lstrip("0")
-    return f"0{chr(0x30 + min(len(figures), 0xD000))}{figures}" if digits else ""
+def _encode_number(digits: str) -> str:
+    """Prefix a number with its digit count, so that it sorts correctly as text."""
+    significant = digits.lstrip("0")
+    return f"0{chr(0x30 + min(len(significant), 0xD000))}{significant}" if digits else ""
 
 
-def _alike(runs: Sequence[Sequence[str]]) -> bool:
-    """They differ in the digits at their end alone, and are of one length, as the names that ZooKeeper numbers: then
-    text sorts as numbers do. Each run is sorted as text."""
+def _is_text_order_natural(runs: Sequence[Sequence[str]]) -> bool:
+    """Return whether the names have one length and differ only in trailing digits, like sequential znodes.
+
+    Such names sort the same as text and as numbers. Each run must already be sorted as text.
+    """
     if not runs:
         return True
     ends = [name for run in runs for name in (run[0], run[-1])]
     pairs = enumerate(zip(min(ends), max(ends), strict=False))
-    shared = next((at for at, (one, other) in pairs if one != other), len(min(ends)))
+    prefix_length = next((i for i, (low, high) in pairs if low != high), len(min(ends)))
     length = len(runs[0][0])
-    numbers = ("".join([name[shared:] for name in run]) for run in runs)
+    numbers = ("".join([name[prefix_length:] for name in run]) for run in runs)
     return all({len(name) for name in run} == {length} for run in runs) and all(
         number.isascii() and (number.isdecimal() or not number) for number in numbers
     )
 
 
-def _runs(names: Sequence[str]) -> list[list[str]]:
-    return [_pausing(sorted(names[start : start + LONG])) for start in range(0, len(names), LONG)]
+def _sort_chunks(names: Sequence[str]) -> list[list[str]]:
+    return [
+        _release_gil(sorted(names[start : start + SORT_CHUNK_SIZE])) for start in range(0, len(names), SORT_CHUNK_SIZE)
+    ]
 
 
-def _pausing(run: list[str]) -> list[str]:
-    """Others have their turn."""
+def _release_gil(run: list[str]) -> list[str]:
+    """Let other threads run, and return `run` unchanged."""
     time.sleep(0)
     return run

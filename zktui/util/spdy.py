@@ -1,7 +1,7 @@
-"""The frames of SPDY/3.1, as kubectl, kubelets and container runtimes speak it for ports and commands.
+"""Encodes and decodes the SPDY/3.1 frames of port-forward and exec.
 
-Nothing here reads or writes a connection. There is no flow control, as there is none in the library (moby/spdystream)
-that they are built with.
+This module does no I/O. It has no flow control, because moby/spdystream, the library of kubectl, kubelets and container
+runtimes, has none.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from dataclasses import dataclass, field
 
 DATA, SYN_STREAM, SYN_REPLY, RST_STREAM, PING, GOAWAY, HEADERS = 0, 1, 2, 3, 6, 7, 8
 _FIN = 1
-_LARGEST_HEADERS = 65536
-_CONTROL = 0x8003
+_MAX_HEADER_BYTES = 65536
+_CONTROL_PREFIX = 0x8003
 """The first two bytes of a control frame: the control bit and version 3."""
 
-_NAMES = (
+_DICTIONARY_WORDS = (
     "options head post put delete trace accept accept-charset accept-encoding accept-language accept-ranges age allow "
     "authorization cache-control connection content-base content-encoding content-language content-length "
     "content-location content-md5 content-range content-type date etag expect expires from host if-match "
@@ -26,7 +26,7 @@ _NAMES = (
     "user-agent vary via warning www-authenticate method get status 200_OK version HTTP/1.1 url public set-cookie "
     "keep-alive origin"
 )
-_REST = (
+_DICTIONARY_TAIL = (
     "100101201202205206300302303304305306307402405406407408409410411412413414415416417502504505203 Non-Authoritative "
     "Information204 No Content301 Moved Permanently400 Bad Request401 Unauthorized403 Forbidden404 Not Found500 "
     "Internal Server Error501 Not Implemented503 Service UnavailableJan Feb Mar Apr May Jun Jul Aug Sept Oct Nov Dec "
@@ -36,36 +36,38 @@ _REST = (
 )
 
 
-def _sized(text: str) -> bytes:
+def _encode_string(text: str) -> bytes:
     return struct.pack(">I", len(text)) + text.encode()
 
 
-_DICTIONARY = b"".join(_sized(name.replace("_", " ")) for name in _NAMES.split()) + _REST.encode()
-"""What headers are compressed with (SPDY draft 3, section 2.6.10.1)."""
-_FIXED = {SYN_STREAM: 10, SYN_REPLY: 4, HEADERS: 4}
-"""Bytes before the headers."""
+_DICTIONARY = (
+    b"".join(_encode_string(name.replace("_", " ")) for name in _DICTIONARY_WORDS.split()) + _DICTIONARY_TAIL.encode()
+)
+"""The zlib dictionary for header compression (SPDY draft 3, section 2.6.10.1)."""
+_HEADER_OFFSETS = {SYN_STREAM: 10, SYN_REPLY: 4, HEADERS: 4}
+"""The number of bytes before the header block, by frame type."""
 
 
-class Malformed(Exception):
-    """The peer does not speak SPDY/3.1."""
+class MalformedFrameError(Exception):
+    """The peer sent data that is not valid SPDY/3.1."""
 
 
 @dataclass(frozen=True, slots=True)
 class Frame:
-    """What came: data, or a control frame."""
+    """A received data frame or control frame."""
 
     kind: int
     stream: int
-    """Of a ping: its id."""
+    """The stream id, or the ping id in a PING frame."""
     data: bytes = b""
     headers: Mapping[str, str] = field(default_factory=dict[str, str])
-    """By lower-case name."""
-    last: bool = False
-    """The peer sends nothing more on this stream."""
+    """The headers, by lowercase name."""
+    fin: bool = False
+    """Whether this is the peer's last frame on the stream."""
 
 
 class Framer:
-    """One side of a connection: all its headers share one compression."""
+    """Encodes and decodes the frames at one end of a connection, whose header blocks share a compression context."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
@@ -73,69 +75,71 @@ class Framer:
         self._deflate = zlib.compressobj(zdict=_DICTIONARY)
 
     def feed(self, data: bytes) -> list[Frame]:
-        """The frames now complete. Raises Malformed."""
+        """Buffer `data`, and return the frames that are now complete. Raises `MalformedFrameError`."""
         self._buffer += data
-        found: list[Frame] = []
+        frames: list[Frame] = []
         while len(self._buffer) >= 8:
             first, second, length = struct.unpack(">HHI", self._buffer[:8])
             size = length & 0xFFFFFF
-            if first & 0x8000 and first != _CONTROL:
-                raise Malformed(f"version {first & 0x7FFF} of SPDY")
+            if first & 0x8000 and first != _CONTROL_PREFIX:
+                raise MalformedFrameError(f"version {first & 0x7FFF} of SPDY")
             if len(self._buffer) < 8 + size:
                 break
-            body, last = bytes(self._buffer[8 : 8 + size]), bool(length >> 24 & _FIN)
+            body, fin = bytes(self._buffer[8 : 8 + size]), bool(length >> 24 & _FIN)
             del self._buffer[: 8 + size]
-            if first == _CONTROL:
-                found.append(self._control(second, body, last))
+            if first == _CONTROL_PREFIX:
+                frames.append(self._decode_control(second, body, fin))
             else:
-                found.append(Frame(DATA, first << 16 | second, body, last=last))
-        return found
+                frames.append(Frame(DATA, first << 16 | second, body, fin=fin))
+        return frames
 
-    def open(self, stream: int, headers: Mapping[str, str]) -> bytes:
-        """A stream of ours."""
-        return _control(SYN_STREAM, struct.pack(">IIH", stream, 0, 0) + self._packed(headers))
+    def encode_syn_stream(self, stream: int, headers: Mapping[str, str]) -> bytes:
+        """Return the frame that opens a stream."""
+        return _encode_control(SYN_STREAM, struct.pack(">IIH", stream, 0, 0) + self._encode_headers(headers))
 
-    def accept(self, stream: int) -> bytes:
-        """The answer to a stream of theirs."""
-        return _control(SYN_REPLY, struct.pack(">I", stream) + self._packed({}))
+    def encode_syn_reply(self, stream: int) -> bytes:
+        """Return the frame that accepts a stream that the peer opened."""
+        return _encode_control(SYN_REPLY, struct.pack(">I", stream) + self._encode_headers({}))
 
-    def _control(self, kind: int, body: bytes, last: bool) -> Frame:
+    def _decode_control(self, kind: int, body: bytes, fin: bool) -> Frame:
         if kind not in (SYN_STREAM, SYN_REPLY, RST_STREAM, PING, GOAWAY, HEADERS):
             return Frame(kind, 0)
-        if len(body) < max(4, _FIXED.get(kind, 0)):
-            raise Malformed("a frame that is too short")
-        # All headers are read, also those that nobody needs: the compression goes on from them.
-        headers = self._unpacked(body[_FIXED[kind] :]) if kind in _FIXED else {}
+        if len(body) < max(4, _HEADER_OFFSETS.get(kind, 0)):
+            raise MalformedFrameError("a frame that is too short")
+        # Unused headers are decoded too, because later blocks depend on the compression state.
+        headers = self._decode_headers(body[_HEADER_OFFSETS[kind] :]) if kind in _HEADER_OFFSETS else {}
         number = int.from_bytes(body[:4], "big")
-        return Frame(kind, number if kind == PING else number & 0x7FFFFFFF, headers=headers, last=last)
+        return Frame(kind, number if kind == PING else number & 0x7FFFFFFF, headers=headers, fin=fin)
 
-    def _packed(self, headers: Mapping[str, str]) -> bytes:
-        block = struct.pack(">I", len(headers)) + b"".join(_sized(text) for pair in headers.items() for text in pair)
+    def _encode_headers(self, headers: Mapping[str, str]) -> bytes:
+        block = struct.pack(">I", len(headers)) + b"".join(
+            _encode_string(text) for pair in headers.items() for text in pair
+        )
         return self._deflate.compress(block) + self._deflate.flush(zlib.Z_SYNC_FLUSH)
 
-    def _unpacked(self, block: bytes) -> dict[str, str]:
+    def _decode_headers(self, block: bytes) -> dict[str, str]:
         try:
-            plain = self._inflate.decompress(block, _LARGEST_HEADERS)
+            plain = self._inflate.decompress(block, _MAX_HEADER_BYTES)
             if self._inflate.unconsumed_tail:
-                raise Malformed("headers without end")
-            (count,), at, words = struct.unpack(">I", plain[:4]), 4, list[str]()
+                raise MalformedFrameError("headers without end")
+            (count,), offset, strings = struct.unpack(">I", plain[:4]), 4, list[str]()
             for _ in range(2 * count):
-                size = struct.unpack(">I", plain[at : at + 4])[0]
-                words.append(plain[at + 4 : at + 4 + size].decode())
-                at += 4 + size
-        except (zlib.error, struct.error, UnicodeDecodeError) as why:
-            raise Malformed(f"headers: {why}") from why
-        return {name.lower(): value for name, value in zip(words[::2], words[1::2], strict=True)}
+                size = struct.unpack(">I", plain[offset : offset + 4])[0]
+                strings.append(plain[offset + 4 : offset + 4 + size].decode())
+                offset += 4 + size
+        except (zlib.error, struct.error, UnicodeDecodeError) as error:
+            raise MalformedFrameError(f"headers: {error}") from error
+        return {name.lower(): value for name, value in zip(strings[::2], strings[1::2], strict=True)}
 
 
-def data(stream: int, payload: bytes, *, last: bool = False) -> bytes:
-    return struct.pack(">II", stream, (_FIN if last else 0) << 24 | len(payload)) + payload
+def encode_data(stream: int, payload: bytes, *, fin: bool = False) -> bytes:
+    return struct.pack(">II", stream, (_FIN if fin else 0) << 24 | len(payload)) + payload
 
 
-def ping(number: int) -> bytes:
-    """The peer sends it back."""
-    return _control(PING, struct.pack(">I", number))
+def encode_ping(ping_id: int) -> bytes:
+    """Return a PING frame, which the peer echoes."""
+    return _encode_control(PING, struct.pack(">I", ping_id))
 
 
-def _control(kind: int, body: bytes) -> bytes:
-    return struct.pack(">HHI", _CONTROL, kind, len(body)) + body
+def _encode_control(kind: int, body: bytes) -> bytes:
+    return struct.pack(">HHI", _CONTROL_PREFIX, kind, len(body)) + body

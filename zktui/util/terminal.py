@@ -1,6 +1,6 @@
-"""Standard input, output and error, whatever they lead to: a terminal that lacks signs, a full disk, or nothing.
+"""Access to the standard streams that tolerates a limited encoding, a full disk and a closed stream.
 
-What stands for a sign that an encoding lacks: ASCII and Latin-1 have no arrows, ticks and lines.
+Symbols that the encoding lacks are replaced. ASCII and Latin-1 have no arrows, check marks or box-drawing characters.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from typing import TextIO, cast
 
 from zktui.util.errors import UsageError
 
-TEXT, SCREEN = "zktui-text", "zktui-screen"
-"""How an encoding does without a sign: by words, or in as many columns as the sign itself takes."""
+TEXT_FALLBACK, SCREEN_FALLBACK = "zktui-text", "zktui-screen"
+"""The codec error handlers. One replaces a symbol with readable text, and the other preserves its width."""
 
-_SIGNS = {
+_SYMBOL_FALLBACKS = {
     **dict.fromkeys("–—─━‐‑‒−╸╺╴╶", ("-", "-")),
     **dict.fromkeys("│┃‖╎╏╹╻", ("|", "|")),
     **dict.fromkeys("“”„", ('"', '"')),
@@ -44,79 +44,85 @@ _SIGNS = {
     "\u00a0": (" ", " "),
 }
 
-PLAIN = {
+PLAIN_TRANSLATION = {
     **dict.fromkeys(range(0x2500, 0x25A0), " "),
-    **{ord(sign): words for sign, (words, _) in _SIGNS.items() if not 0x2500 <= ord(sign) < 0x25A0},
+    **{ord(symbol): text for symbol, (text, _) in _SYMBOL_FALLBACKS.items() if not 0x2500 <= ord(symbol) < 0x25A0},
 }
-"""For str.translate: no lines or blocks, and ASCII for marks. Letters stay."""
+"""A `str.translate` table that blanks lines and blocks, and turns symbols into ASCII. Letters are unchanged."""
 
 
-def _by_words(error: UnicodeError) -> tuple[str, int]:
-    return _instead(error, 0)
+def _replace_for_text(error: UnicodeError) -> tuple[str, int]:
+    return _replace_unencodable(error, 0)
 
 
-def _by_columns(error: UnicodeError) -> tuple[str, int]:
-    return _instead(error, 1)
+def _replace_for_screen(error: UnicodeError) -> tuple[str, int]:
+    return _replace_unencodable(error, 1)
 
 
-def _instead(error: UnicodeError, way: int) -> tuple[str, int]:
+def _replace_unencodable(error: UnicodeError, variant: int) -> tuple[str, int]:
     if not isinstance(error, UnicodeEncodeError):
         raise error
-    lacking = error.object[error.start : error.end]
-    return "".join(_SIGNS[c][way] if c in _SIGNS else (_exact, _narrow)[way](c) for c in lacking), error.end
+    unencodable = error.object[error.start : error.end]
+    return "".join(
+        _SYMBOL_FALLBACKS[c][variant] if c in _SYMBOL_FALLBACKS else (_escape_char, _approximate_char)[variant](c)
+        for c in unencodable
+    ), error.end
 
 
-def _exact(char: str) -> str:
-    """Letters of names stay what they are, since a path without its umlaut is another one."""
+def _escape_char(char: str) -> str:
+    """Escape a character losslessly, because a path without its umlaut is a different path."""
     code = ord(char)
-    if 0x2400 <= code < 0x2420:  # how `printable` shows a control character
+    if 0x2400 <= code < 0x2420:  # a control picture from `sanitize`
         return f"^{chr(code - 0x2400 + 0x40)}"
-    if 0xDC80 <= code < 0xDD00:  # a byte of a file name that is no text
+    if 0xDC80 <= code < 0xDD00:  # an undecodable byte in a file name
         return f"\\x{code - 0xDC00:02x}"
     return char.encode("ascii", "backslashreplace").decode()
 
 
-def _narrow(char: str) -> str:
+def _approximate_char(char: str) -> str:
     if 0x2500 <= ord(char) < 0x2580:
-        return "+"  # corners and crossings of lines
+        return "+"  # box-drawing corners and crossings
     if 0x2580 <= ord(char) < 0x25A0:
-        return " "  # parts of a block: the colours behind them stay
+        return " "  # block elements: the background color remains
     plain = unicodedata.normalize("NFKD", char)[0]
     return (plain if plain.isascii() and plain.isprintable() else "?") * (
         2 if unicodedata.east_asian_width(char) in "WF" else 0 if unicodedata.combining(char) else 1
     )
 
 
-codecs.register_error(TEXT, _by_words)
-codecs.register_error(SCREEN, _by_columns)
+codecs.register_error(TEXT_FALLBACK, _replace_for_text)
+codecs.register_error(SCREEN_FALLBACK, _replace_for_screen)
 
 
 STDIN, STDOUT, STDERR = range(3)
 
-_lost = _plain = False
+_stdout_lost = _plain = False
 
 
-def set_up() -> None:
-    """Before anything is printed. A stream that was closed leads nowhere, and no file takes its place."""
-    global _lost, _plain  # noqa: PLW0603  # as below
-    _lost = _plain = False
+def init_streams() -> None:
+    """Prepare the standard streams before anything is printed.
+
+    A closed stream is opened on /dev/null, so that no other file takes its descriptor.
+    """
+    global _stdout_lost, _plain  # noqa: PLW0603  # as below
+    _stdout_lost = _plain = False
     for descriptor, name in enumerate(("stdin", "stdout", "stderr")):
         if getattr(sys, name) is None:
-            nowhere = open(os.devnull, "w" if descriptor else "r", encoding="utf-8")  # noqa: PTH123, SIM115
-            setattr(sys, name, nowhere)
-            setattr(sys, f"__{name}__", nowhere)
-            if nowhere.fileno() == descriptor:
+            devnull = open(os.devnull, "w" if descriptor else "r", encoding="utf-8")  # noqa: PTH123, SIM115
+            setattr(sys, name, devnull)
+            setattr(sys, f"__{name}__", devnull)
+            if devnull.fileno() == descriptor:
                 os.set_inheritable(descriptor, True)
     for descriptor in (STDOUT, STDERR):
-        # Another program of this terminal may have left it so; what does not fit at once would be lost.
+        # Another program may have left the terminal non-blocking, which would lose output that does not fit at once.
         with suppress(OSError):
             os.set_blocking(descriptor, True)
     for stream in (sys.stdout, sys.stderr):
-        _encode(stream, TEXT)
+        _set_error_handler(stream, TEXT_FALLBACK)
 
 
-def be_plain() -> None:
-    """From now on a terminal gets linear text without colour or drawing. Pipes and files get what they always do."""
+def enable_plain_mode() -> None:
+    """Print linear text without color or drawing on a terminal. Output to pipes and files is unchanged."""
     global _plain  # noqa: PLW0603  # there is one standard output
     _plain = sys.stdout.isatty()
     os.environ["NO_COLOR"] = "1"
@@ -127,24 +133,24 @@ def is_plain() -> bool:
 
 
 @contextmanager
-def screen() -> Generator[None]:
-    """While a screen is drawn on standard error every sign keeps its width, and SIGHUP tells that the terminal is gone.
+def screen_mode() -> Generator[None]:
+    """Prepare standard error for drawing a screen: symbols keep their width, and a failed write raises SIGHUP.
 
-    By itself a terminal tells that to its own session alone.
+    A terminal that closes sends SIGHUP only to its own session.
     """
     terminal = sys.__stderr__
     assert terminal is not None, "there is a screen"
-    _encode(terminal, SCREEN)
-    sys.__stderr__ = cast("TextIO", _Screen(terminal))
+    _set_error_handler(terminal, SCREEN_FALLBACK)
+    sys.__stderr__ = cast("TextIO", _GuardedStderr(terminal))
     try:
         yield
     finally:
         sys.__stderr__ = terminal
-        _encode(terminal, TEXT)
+        _set_error_handler(terminal, TEXT_FALLBACK)
 
 
-class _Screen:
-    """Standard error for a thread that must not die of it: who draws would wait for that thread for ever."""
+class _GuardedStderr:
+    """A standard error that never raises OSError. If the writer thread died, the TUI would wait for it forever."""
 
     def __init__(self, terminal: TextIO) -> None:
         self._terminal = terminal
@@ -166,55 +172,55 @@ class _Screen:
             self._hang_up()
 
     def _hang_up(self) -> None:
-        _lead_nowhere(STDERR)  # so that it is said once
+        _redirect_to_devnull(STDERR)  # so that the signal is sent only once
         os.kill(os.getpid(), signal.SIGHUP)
 
 
-def _encode(stream: object, errors: str) -> None:
+def _set_error_handler(stream: object, errors: str) -> None:
     if isinstance(stream, io.TextIOWrapper):
         stream.reconfigure(errors=errors)
 
 
-def put(text: str) -> None:
-    """To standard output, at once. Raises nothing where it can't be written: a change that is on its way must go on.
+def write_stdout(text: str) -> None:
+    """Write to standard output and flush. Never raises OSError, because a change in progress must continue.
 
-    `is_lost` tells of that, for what would print for ever and for the exit code.
+    `is_stdout_lost` reports a failure, for commands that print indefinitely and for the exit code.
     """
     try:
-        sys.stdout.write(text.translate(PLAIN) if _plain else text)
+        sys.stdout.write(text.translate(PLAIN_TRANSLATION) if _plain else text)
         sys.stdout.flush()
     except OSError as error:
-        _lose(error)
+        _on_stdout_error(error)
 
 
-def put_raw(data: bytes) -> None:
-    """As `put`, whatever the bytes are."""
+def write_stdout_bytes(data: bytes) -> None:
+    """Write raw bytes like `write_stdout`."""
     try:
         sys.stdout.flush()
         sys.stdout.buffer.write(data)
         sys.stdout.buffer.flush()
     except OSError as error:
-        _lose(error)
+        _on_stdout_error(error)
 
 
-def put_error(text: str) -> None:
-    """To standard error, behind what was printed before. Where that can't be written there is nobody to tell."""
-    put("")
+def write_stderr(text: str) -> None:
+    """Write to standard error after flushing standard output. A failure is ignored, because it cannot be reported."""
+    write_stdout("")
     try:
         sys.stderr.write(text)
         sys.stderr.flush()
     except OSError:
-        _lead_nowhere(STDERR)
+        _redirect_to_devnull(STDERR)
 
 
-def need_screen(instead: str) -> None:
-    """Raises UsageError where no program of whole screens can run, with what to do `instead`."""
-    if why := no_screen():
-        raise UsageError(why, instead)
+def require_terminal(hint: str) -> None:
+    """Raise `UsageError` with `hint` if a full-screen program cannot run here."""
+    if error := find_terminal_error():
+        raise UsageError(error, hint)
 
 
-def no_screen() -> str:
-    """Why no program of whole screens can run here, in one sentence; empty where one can."""
+def find_terminal_error() -> str:
+    """Return one sentence on why a full-screen program cannot run here, or "" if it can."""
     for stream, name in ((sys.stdin, "input"), (sys.stdout, "output"), (sys.stderr, "error")):
         if not stream.isatty():
             return f"Standard {name} is no terminal, and the interactive program needs one."
@@ -224,38 +230,38 @@ def no_screen() -> str:
     return ""
 
 
-def is_lost() -> bool:
-    """Something that was to be printed could not be: who read it has gone, or the disk is full."""
-    return _lost
+def is_stdout_lost() -> bool:
+    """Return whether a write to standard output failed, because the reader exited or the disk is full."""
+    return _stdout_lost
 
 
-def _lose(error: OSError) -> None:
-    global _lost  # noqa: PLW0603  # there is one standard output
-    _lost = True
-    # What is in the buffer must not fail once more at the very end.
-    _lead_nowhere(STDOUT)
+def _on_stdout_error(error: OSError) -> None:
+    global _stdout_lost  # noqa: PLW0603  # there is one standard output
+    _stdout_lost = True
+    # The buffered output must not fail again at exit.
+    _redirect_to_devnull(STDOUT)
     if not isinstance(error, BrokenPipeError):
-        put_error(f"zktui: standard output can't be written: {error.strerror}.\n")
+        write_stderr(f"zktui: standard output can't be written: {error.strerror}.\n")
 
 
-def _lead_nowhere(descriptor: int) -> None:
-    nowhere = os.open(os.devnull, os.O_WRONLY)
-    os.dup2(nowhere, descriptor)
-    os.close(nowhere)
+def _redirect_to_devnull(descriptor: int) -> None:
+    devnull = os.open(os.devnull, os.O_WRONLY)
+    os.dup2(devnull, descriptor)
+    os.close(devnull)
 
 
-def width(text: str) -> int:
-    """Columns that the text takes on standard output."""
+def display_width(text: str) -> int:
+    """Return the number of columns that the text occupies on standard output."""
     if text.isascii():
         return len(text)
-    text = _as_written(text)
+    text = _apply_fallbacks(text)
     return sum(0 if unicodedata.combining(c) else 2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in text)
 
 
-def _as_written(text: str) -> str:
+def _apply_fallbacks(text: str) -> str:
     encoding = sys.stdout.encoding or "utf-8"
-    return text.encode(encoding, TEXT).decode(encoding, "replace") if not speaks_unicode() else text
+    return text.encode(encoding, TEXT_FALLBACK).decode(encoding, "replace") if not supports_unicode() else text
 
 
-def speaks_unicode() -> bool:
+def supports_unicode() -> bool:
     return codecs.lookup(sys.stdout.encoding or "utf-8").name == "utf-8"

@@ -1,4 +1,4 @@
-"""Words and figures for people, and text from outside made fit for a terminal."""
+"""Formats numbers, times and lists for display, and sanitizes untrusted text for a terminal."""
 
 from __future__ import annotations
 
@@ -9,18 +9,18 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 _CONTROL_PICTURES = 0x2400
-_HIDDEN = frozenset({"Cc", "Cf", "Cs", "Cn", "Zl", "Zp"})
+_INVISIBLE_CATEGORIES = frozenset({"Cc", "Cf", "Cs", "Cn", "Zl", "Zp"})
 
 
-class _Visible(dict[int, str]):
-    """A table for str.translate that learns each code point at its first sight."""
+class _EscapeTable(dict[int, str]):
+    """A `str.translate` table that computes and caches each code point's replacement on first use."""
 
     def __missing__(self, code: int) -> str:
-        shown = self[code] = _visible(code)
-        return shown
+        escaped = self[code] = _escape_code_point(code)
+        return escaped
 
 
-def _visible(code: int) -> str:
+def _escape_code_point(code: int) -> str:
     char = chr(code)
     if code < 0x20:
         return chr(_CONTROL_PICTURES + code)
@@ -29,33 +29,33 @@ def _visible(code: int) -> str:
     if 0xFE00 <= code <= 0xFE0F:
         # Variation selectors: terminals disagree on the width they give to the character before.
         return ""
-    if unicodedata.category(char) in _HIDDEN:
+    if unicodedata.category(char) in _INVISIBLE_CATEGORIES:
         return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
     return char
 
 
-_TABLE = _Visible()
+_ESCAPE_TABLE = _EscapeTable()
 
 
-def printable(raw: str, tab: int = 0) -> str:
-    """`raw` as one line that a terminal shows as it is, and in which nothing is obeyed or hidden.
+def sanitize(raw: str, tab_size: int = 0) -> str:
+    """Return `raw` as one line that a terminal displays literally, with nothing interpreted or hidden.
 
-    Control characters, bidirectional overrides, zero-width and unassigned characters become visible. With `tab` above 0
-    tabs are expanded to stops of that many columns; otherwise they are shown as ␉.
+    Control characters, bidirectional overrides, and zero-width and unassigned characters become visible. If `tab_size`
+    is above 0, tabs are expanded to stops of that many columns. Otherwise they are shown as ␉.
     """
     if raw.isascii() and raw.isprintable():
         return raw
-    if tab > 0:
-        raw = raw.expandtabs(tab)
-    return raw.translate(_TABLE)
+    if tab_size > 0:
+        raw = raw.expandtabs(tab_size)
+    return raw.translate(_ESCAPE_TABLE)
 
 
 def format_age(seconds: float) -> str:
     """Format a duration like kubectl's AGE column: 42s, 3m12s, 5h, 2d."""
-    whole = max(0, int(seconds))
-    if whole < 120:
-        return f"{whole}s"
-    minutes, rest = divmod(whole, 60)
+    total_seconds = max(0, int(seconds))
+    if total_seconds < 120:
+        return f"{total_seconds}s"
+    minutes, rest = divmod(total_seconds, 60)
     if minutes < 10:
         return f"{minutes}m{rest}s" if rest else f"{minutes}m"
     if minutes < 180:
@@ -69,30 +69,30 @@ def format_age(seconds: float) -> str:
     return f"{days}d{rest}h" if days < 8 and rest else f"{days}d"
 
 
-def homely(path: Path) -> str:
-    """The path as people know it: with ~ for the home folder."""
+def format_path(path: Path) -> str:
+    """Return the path with the home directory abbreviated to ~."""
     try:
         return str("~" / path.relative_to(Path.home()))
     except (ValueError, RuntimeError):
         return str(path)
 
 
-def count(number: int, singular: str, plural: str = "") -> str:
-    """`no nodes`, `1 node`, `2 nodes`."""
+def format_count(number: int, singular: str, plural: str = "") -> str:
+    """Format a count with its noun: `no nodes`, `1 node`, `2 nodes`."""
     return f"{number or 'no'} {singular if number == 1 else plural or singular + 's'}"
 
 
-def listed(names: Iterable[str], none: str = "–") -> str:
-    """`a`, `a and b`, `a, b and c`."""
-    known = list(names)
-    if len(known) < 2:
-        return known[0] if known else none
-    return f"{', '.join(known[:-1])} and {known[-1]}"
+def join_names(names: Iterable[str], empty: str = "–") -> str:
+    """Join names as in a sentence: `a`, `a and b`, `a, b and c`. Return `empty` if there are none."""
+    items = list(names)
+    if len(items) < 2:
+        return items[0] if items else empty
+    return f"{', '.join(items[:-1])} and {items[-1]}"
 
 
-def clock(wall: float, *, seconds: bool = True) -> str:
-    """Local time of day of an instant in seconds since the epoch."""
-    return time.strftime("%H:%M:%S" if seconds else "%H:%M", time.localtime(wall))
+def format_time(timestamp: float, *, seconds: bool = True) -> str:
+    """Format seconds since the epoch as a local time of day."""
+    return time.strftime("%H:%M:%S" if seconds else "%H:%M", time.localtime(timestamp))
 
 
 def format_datetime(timestamp: float) -> str:

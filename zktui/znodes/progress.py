@@ -11,7 +11,7 @@ from collections.abc import AsyncGenerator, Callable, Iterator
 from functools import partial
 from typing import TypeVar
 
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 
 RATE = 50_000.0
 """Znodes a second. A server answers several times as many; its clients need the rest."""
@@ -64,7 +64,7 @@ T = TypeVar("T")
 
 
 async def stream(
-    threads: Threads, pace: Pace, begin: Callable[[], Iterator[T]], every: float = 0.1
+    threads: DaemonThreadPool, pace: Pace, begin: Callable[[], Iterator[T]], every: float = 0.1
 ) -> AsyncGenerator[list[T]]:
     """What the iterator gives, in lists, some `every` seconds. It runs in a thread and only while it is awaited.
 

@@ -10,7 +10,7 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import Tree, TreeError, Trees, Znode
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Children, Mode
-from zktui.util.concurrency import begin
+from zktui.util.concurrency import spawn_task
 
 T = TypeVar("T")
 
@@ -104,6 +104,6 @@ class Reader:
     def _drop(self) -> None:
         tree, self._tree = self._tree, None
         if tree is not None:
-            task = begin(tree.close(), "close znode session", self._on_fault)
+            task = spawn_task(tree.close(), "close znode session", self._on_fault)
             self._closing.add(task)
             task.add_done_callback(self._closing.discard)

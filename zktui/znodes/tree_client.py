@@ -11,8 +11,8 @@ from zktui.core.interfaces import Tree, TreeError, Znode
 from zktui.core.interfaces.znodes import Access, Acls, Link, LinkLost, Links, ZnodeError
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Children, Ensemble
-from zktui.util.concurrency import Threads, aside
-from zktui.util.natsort import naturally
+from zktui.util.concurrency import DaemonThreadPool, run_in_daemon_thread
+from zktui.util.natsort import sort_naturally
 from zktui.znodes.acl import format_entry
 
 T = TypeVar("T")
@@ -46,7 +46,7 @@ class LinkTree:
     def __init__(self, open_link: Callable[[Collection[str]], Link]) -> None:
         """`open_link` gets the names of the members that have just failed, and should try the others first."""
         self._open_link = open_link
-        self._threads = Threads("zk-tree", 3)
+        self._threads = DaemonThreadPool("zk-tree", 3)
         self._lock = threading.Lock()
         self._link: Link | None = None
         self._closed = False
@@ -65,7 +65,7 @@ class LinkTree:
             # The stat comes first, so a list that changes in between looks outdated and is read again.
             stat = _unwrap(link.stats([path], timeout=READ_TIMEOUT))
             _, lists = link.read((), [path], timeout=READ_TIMEOUT + stat.children * _SECONDS_PER_CHILD)
-            return Children(path, naturally(_unwrap(lists)), stat)
+            return Children(path, sort_naturally(_unwrap(lists)), stat)
 
         return await self._run(read)
 
@@ -88,7 +88,7 @@ class LinkTree:
         self._closed = True
         self._threads.close()
         if self._link is not None:
-            await aside(self._link.close, _CLOSE_TIMEOUT)
+            await run_in_daemon_thread(self._link.close, _CLOSE_TIMEOUT)
 
     async def _run(self, read: Callable[[Link], T]) -> T:
         try:

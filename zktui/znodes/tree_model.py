@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from msgspec import Struct
 
 from zktui.core.zookeeper.types import Stat
-from zktui.util.natsort import order_of
+from zktui.util.natsort import choose_sort_key
 
 
 def join(parent: str, name: str) -> str:
@@ -55,7 +55,7 @@ class Branch:
         """Sorted as core.ordering has it. Never changed in place."""
         self.gone: frozenset[str] = frozenset()
         """Those of `names` that were deleted and are still shown."""
-        self._key: Callable[[str], str] = order_of(0)
+        self._key: Callable[[str], str] = choose_sort_key(0)
         self.filter = ""
         self._shown: array[int] | None = None
         self._open: dict[str, Branch] = {}
@@ -116,7 +116,7 @@ class Branch:
         self.stat = stat or self.stat
         if names is not None:
             known = [name for name in {*shown, *self.gone} if self._at(name) is not None]
-            self.names, self._key = names, order_of(len(names))
+            self.names, self._key = names, choose_sort_key(len(names))
             self.gone = frozenset(name for name in known if self._at(name) is None)
             self._add(self.gone)
             self._settled()

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from zktui.core.interfaces.znodes import Link, Why, ZnodeError
-from zktui.util.natsort import in_order
+from zktui.util.natsort import sort_lexically
 from zktui.znodes.acl import is_world_readable
 from zktui.znodes.fetch import MAX_BATCH, REPLY_BUDGET, ChildLister, ZnodeState, fetch_acls, fetch_stats, fetch_values
 from zktui.znodes.progress import Pace
@@ -168,5 +168,5 @@ class _Walker:
                 raise names
             return
         if names:
-            self._stack.append(_Siblings(znode.path.rstrip("/") + "/", list(in_order(names)), parent.depth + 1))
+            self._stack.append(_Siblings(znode.path.rstrip("/") + "/", list(sort_lexically(names)), parent.depth + 1))
         self._stack.append(znode)

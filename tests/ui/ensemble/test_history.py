@@ -7,7 +7,7 @@ from dataclasses import replace
 from tests.ui.maintenance.test_wizard import opened
 from tests.ui.pane_app import PaneApp, line, seen
 from tests.ui.pilots import painted, screen_text, until
-from zktui.config.settings import Config, Looks
+from zktui.config.settings import ScreenSettings, UserConfig
 from zktui.core.zookeeper.types import Mode
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.history import Sample, peaks, sparkline
@@ -39,7 +39,7 @@ def test_a_spike_is_not_averaged_away():
 
 
 async def test_one_key_turns_the_clock(world, session):
-    east = replace(session, config=Config(screen=Looks(time_zone="JST-9")))
+    east = replace(session, config=UserConfig(screen=ScreenSettings(time_zone="JST-9")))
     try:
         async with ZktuiApp(east).run_test(size=WIDE) as pilot:
             world.logs.write(world.store.view().pods[0].key, "hello")

@@ -105,7 +105,7 @@ async def rehearsal(folder: Path, seed: int = 1) -> AsyncGenerator[Rehearsal]:
         store=store,
         cluster=made.cluster,
         members=made.members,
-        make_desk=lambda: made.desk,
+        make_maintenance=lambda: made.desk,
     )
     app = ZktuiApp(session)
     async with app.run_test(size=WIDE) as pilot:

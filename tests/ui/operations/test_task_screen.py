@@ -27,7 +27,7 @@ from zktui.tui.operations.task_screen import WorkScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.widgets.confirm import Confirm
 from zktui.tui.widgets.page import row
-from zktui.util.crash_report import Faults
+from zktui.util.crash_report import CrashReporter
 
 WIDE, NARROW = (120, 36), (80, 24)
 
@@ -309,7 +309,7 @@ async def test_the_palette_opens_them_and_asks_for_amounts(session: Session) -> 
 
 
 async def test_one_that_fails_unexpectedly_is_over_and_says_what_is_not_known(session: Session) -> None:
-    faults = Faults(session.settings.state)
+    faults = CrashReporter(session.settings.state_dir)
 
     class Broken(Toil):
         async def carry_out(self, typed: str, tell: Tell) -> Ending:
@@ -323,4 +323,4 @@ async def test_one_that_fails_unexpectedly_is_over_and_says_what_is_not_known(se
         assert app_of(pilot).works.under_way is None
         assert "may have been carried out" in " ".join(screen_text(pilot).split())
         assert "hunter2" not in screen_text(pilot)
-    assert len(list(session.settings.state.glob("fault-*.txt"))) == 1
+    assert len(list(session.settings.state_dir.glob("fault-*.txt"))) == 1

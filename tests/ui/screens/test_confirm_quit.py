@@ -25,7 +25,7 @@ WIDE = (120, 36)
 @pytest.fixture
 def engine(session: Session) -> states.StillEngine:
     made = states.engine(states.waiting())
-    session.desk.engine = cast(Engine, made)
+    session.maintenance.engine = cast(Engine, made)
     return made
 
 

@@ -11,7 +11,7 @@ from textual.pilot import Pilot
 
 from tests.ui.fakes import WALL, World, node
 from tests.ui.pilots import app_of, main_screen, painted, screen_text, until
-from zktui.config.settings import Config
+from zktui.config.settings import UserConfig
 from zktui.core.deltas import Kind, Reset
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.types import Mode
@@ -52,7 +52,7 @@ async def test_the_streams_begin_once_and_only_after_the_first_frame(world: Worl
 
 
 async def test_mistakes_in_the_configuration_file_are_told(session: Session) -> None:
-    wrong = Config(warnings=("config.toml line 3: [red]", "config.toml line 7: oops"))
+    wrong = UserConfig(warnings=("config.toml line 3: [red]", "config.toml line 7: oops"))
     app = ZktuiApp(dataclasses.replace(session, config=wrong))
     async with app.run_test(size=WIDE, notifications=True) as pilot:
         await until(pilot, lambda: "config.toml line 3: [red]" in screen_text(pilot))

@@ -10,7 +10,7 @@ from textual.color import BLACK, WHITE, Color
 from tests.ui.pilots import painted, screen_text, until
 from tests.ui.znodes.memory_tree import Shared, session_over
 from zktui.config.loader import read_config
-from zktui.config.settings import Care, Looks
+from zktui.config.settings import ContextSettings, ScreenSettings
 from zktui.tui.app import ZktuiApp
 from zktui.tui.support.theme import ratio
 from zktui.tui.widgets.confirm import Confirm
@@ -52,7 +52,7 @@ async def test_every_word_on_screen_is_readable_in_every_theme(session):
 
 async def test_a_chosen_theme_stays_until_the_file_names_another(configured):
     session = configured('[screen]\ntheme = "zktui-light"')
-    app, kept = ZktuiApp(session), session.settings.state / "theme"
+    app, kept = ZktuiApp(session), session.settings.state_dir / "theme"
     async with app.run_test(size=WIDE) as pilot:
         await painted(pilot)
         assert app.theme == "zktui-light"
@@ -105,9 +105,9 @@ async def test_a_wrong_line_is_named_and_never_takes_a_guard_away(configured):
         '[screen]\ntime_zone = "Mars/Base"\nthem = 1\ntheme = "nord"\n[keys]\nf2 = "m"\nf3 = "maintain"\n'
     ).config
     assert [int(each.split(" line ")[1].split(":")[0]) for each in config.warnings] == [3, 4, 5, 10, 11, 15]
-    assert config.care("prod") == Care("prod", read_only=True, confirm=True)
-    assert config.care("test") == Care("test")
-    assert (config.screen, config.keys) == (Looks(theme="nord"), (("f2", "m"),))
+    assert config.resolve_context("prod") == ContextSettings("prod", read_only=True, confirm=True)
+    assert config.resolve_context("test") == ContextSettings("test")
+    assert (config.screen, config.keys) == (ScreenSettings(theme="nord"), (("f2", "m"),))
 
 
 async def test_the_screen_explains_an_error_that_disables_changes(configured):

@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 from rich.style import Style
 
-from zktui.tui.support.text import Piece, content, fit, printable, segments, width
+from zktui.tui.support.text import Piece, content, fit, sanitize, segments, width
 from zktui.tui.support.theme import Tone
 
 STYLES = {tone: Style() for tone in Tone}
@@ -25,11 +25,11 @@ STYLES = {tone: Style() for tone in Tone}
     ],
 )
 def test_what_a_terminal_would_obey_or_hide_is_shown(raw: str, shown: str) -> None:
-    assert printable(raw) == shown
+    assert sanitize(raw) == shown
 
 
 def test_tabs_are_expanded_only_when_asked() -> None:
-    assert printable("a\tbé", tab=4) == "a   bé"
+    assert sanitize("a\tbé", tab_size=4) == "a   bé"
 
 
 def test_wide_characters_count_two() -> None:

@@ -42,7 +42,7 @@ from zktui.tui.widgets.table import Grid
 from zktui.tui.znodes import pane as znodes
 from zktui.tui.znodes.pane import ZnodePane
 from zktui.tui.znodes.tree import ZnodeTree
-from zktui.util.crash_report import Faults
+from zktui.util.crash_report import CrashReporter
 
 SECRET = "hunter2"
 WORDS = f"[bold]password='{SECRET}'[/] \x1b[2J"
@@ -86,8 +86,8 @@ def ill() -> Ill:
 
 
 @pytest.fixture
-def faults(session: Session) -> Faults:
-    return Faults(session.settings.state)
+def faults(session: Session) -> CrashReporter:
+    return CrashReporter(session.settings.state_dir)
 
 
 def notes(pilot: Pilot[None], pane: type[Widget]) -> list[str]:
@@ -98,7 +98,7 @@ def notes(pilot: Pilot[None], pane: type[Widget]) -> list[str]:
 
 
 def kept(session: Session) -> list[str]:
-    return [file.read_text() for file in session.settings.state.glob("fault-*.txt")]
+    return [file.read_text() for file in session.settings.state_dir.glob("fault-*.txt")]
 
 
 def drawn_anew(pilot: Pilot[None]) -> bool:
@@ -130,7 +130,7 @@ PAINTED: dict[str, tuple[type[object], str, type[Widget]]] = {
 
 @pytest.mark.parametrize("what", PAINTED)
 async def test_what_fails_while_it_is_painted_is_told_in_its_pane_until_it_works_again(
-    world: World, session: Session, faults: Faults, ill: Ill, monkeypatch: pytest.MonkeyPatch, what: str
+    world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch, what: str
 ) -> None:
     owner, name, pane = PAINTED[what]
     ill.make(monkeypatch, owner, name)
@@ -156,7 +156,7 @@ async def test_what_fails_while_it_is_painted_is_told_in_its_pane_until_it_works
 
 
 async def test_a_read_that_fails_is_told_where_its_answer_would_stand_and_r_reads_again(
-    world: World, session: Session, faults: Faults
+    world: World, session: Session, faults: CrashReporter
 ) -> None:
     world.trees.put("/a", b"data")
     world.trees.errors["/a"] = cast("Any", LookupError(WORDS))
@@ -177,7 +177,7 @@ async def test_a_read_that_fails_is_told_where_its_answer_would_stand_and_r_read
 
 
 async def test_checks_that_fail_can_be_run_again(
-    world: World, session: Session, faults: Faults, ill: Ill, monkeypatch: pytest.MonkeyPatch
+    world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ill.make(monkeypatch, type(world.inspector), "inspect")
     ill.on = True
@@ -194,7 +194,7 @@ async def test_checks_that_fail_can_be_run_again(
 
 
 async def test_the_log_of_one_member_fails_and_the_others_are_followed(
-    world: World, session: Session, faults: Faults, monkeypatch: pytest.MonkeyPatch
+    world: World, session: Session, faults: CrashReporter, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     zero, one, _ = (member.pod for member in world.store.view().ensembles[0].members)
     real = world.logs.follow
@@ -215,7 +215,7 @@ async def test_the_log_of_one_member_fails_and_the_others_are_followed(
 
 
 async def test_log_lines_that_cannot_be_taken_in_are_told_in_the_log_pane(
-    world: World, session: Session, faults: Faults, ill: Ill, monkeypatch: pytest.MonkeyPatch
+    world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ill.make(monkeypatch, LogView, "extend")
     ill.on = True
@@ -231,7 +231,7 @@ async def test_log_lines_that_cannot_be_taken_in_are_told_in_the_log_pane(
 
 @pytest.mark.parametrize("name", ["action_move", "check_action"])
 async def test_a_key_that_fails_is_told_in_its_pane_and_the_pane_takes_the_next_one(
-    world: World, session: Session, faults: Faults, ill: Ill, monkeypatch: pytest.MonkeyPatch, name: str
+    world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     ill.make(monkeypatch, ZnodeTree, name)
     world.trees.put("/a", b"data")
@@ -249,7 +249,7 @@ async def test_a_key_that_fails_is_told_in_its_pane_and_the_pane_takes_the_next_
 
 WIZARD: dict[str, tuple[type[object], str, Callable[[Session, World], Screen[Any]]]] = {
     "the choice of nodes": (ChooseScreen, "_paint", lambda session, world: ChooseScreen(session, world.key)),
-    "a run": (RunScreen, "_head", lambda session, _: RunScreen(session, cast(Any, session.desk.engine))),
+    "a run": (RunScreen, "_head", lambda session, _: RunScreen(session, cast(Any, session.maintenance.engine))),
     "unfinished runs": (Desk, "unfinished", lambda session, _: UnfinishedScreen(session, ())),
     "past runs": (RunsScreen, "_show", lambda session, _: RunsScreen(session)),
 }
@@ -257,14 +257,14 @@ WIZARD: dict[str, tuple[type[object], str, Callable[[Session, World], Screen[Any
 
 @pytest.mark.parametrize("what", WIZARD)
 async def test_a_screen_whose_reader_fails_says_so_and_reads_on(
-    world: World, session: Session, faults: Faults, ill: Ill, monkeypatch: pytest.MonkeyPatch, what: str
+    world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch, what: str
 ) -> None:
     owner, name, make = WIZARD[what]
     monkeypatch.setattr(select_nodes, "EVERY", 0.0)
     monkeypatch.setattr(run_screen, "PAINTS_A_SECOND", float("inf"))
     ill.make(monkeypatch, owner, name)
     engine = states.engine(states.waiting())
-    session.desk.engine = cast(Engine, engine)
+    session.maintenance.engine = cast(Engine, engine)
     async with ZktuiApp(session, faults.add).run_test(size=SIZE) as pilot:
         await painted(pilot)
         ill.on = True

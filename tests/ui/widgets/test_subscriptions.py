@@ -93,7 +93,7 @@ def facts(world: World) -> Callable[[], None]:
 @pytest.fixture
 def engine(session: Session) -> states.StillEngine:
     made = states.engine(states.ended(RunStatus.DONE))
-    session.desk.engine = cast(Engine, made)
+    session.maintenance.engine = cast(Engine, made)
     return made
 
 
@@ -124,7 +124,7 @@ async def test_a_review_is_left_just_when_it_is_answered(
         await answer.wait()
         return plan
 
-    monkeypatch.setattr(session.desk, "review", review)
+    monkeypatch.setattr(session.maintenance, "review", review)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = ReviewScreen(session, ["node-1"], Wanted())
         await pilot.app.push_screen(screen)
@@ -167,7 +167,7 @@ async def test_the_program_is_left_while_everything_comes(world: World, tmp_path
     """By the keys and in the order of the real program, which `run_test` does not keep."""
     session = world.session(tmp_path)
     engine = states.engine(states.ended(RunStatus.DONE))
-    session.desk.engine = cast(Engine, engine)
+    session.maintenance.engine = cast(Engine, engine)
     pods = [member.pod.key for member in world.store.view().ensembles[0].members]
     for number in range(30):
         world.trees.put(f"/a{number}", b"data")

@@ -13,7 +13,7 @@ from zktui.core.interfaces.znodes import Access, Change, Happening, Link, Listen
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, Stat
 from zktui.session import Session
-from zktui.util.natsort import naturally
+from zktui.util.natsort import sort_naturally
 
 
 class Shared(Memory):
@@ -56,7 +56,7 @@ class MemoryTrees(FakeTrees):
     def data(self, _: dict[str, bytes | None]) -> None: ...
 
     def names(self, path: str) -> tuple[str, ...]:
-        return naturally(self._memory.below.get(path, ()))
+        return sort_naturally(self._memory.below.get(path, ()))
 
     def stat_of(self, path: str) -> Stat:
         if path not in self._memory.nodes:
@@ -66,4 +66,4 @@ class MemoryTrees(FakeTrees):
 
 def session_over(world: World, memory: Shared, state: Path, *, read_only: bool = False) -> Session:
     world.trees = MemoryTrees(world, memory)
-    return replace(world.session(state, read_only=read_only), make_links=lambda: memory)
+    return replace(world.session(state, read_only=read_only), make_znode_connector=lambda: memory)

@@ -46,7 +46,7 @@ def server(distribution, tmp_path_factory):  # noqa: F811
 )
 @pytest.mark.sample
 async def test_only_its_owner_reads_a_znode(world, session, server, authority, mine, tmp_path, login, connected, read):  # noqa: F811
-    session = replace(session, make_links=lambda: PodLinks(LoopbackDialer({}), LoopbackDialer({}), ""))
+    session = replace(session, make_znode_connector=lambda: PodLinks(LoopbackDialer({}), LoopbackDialer({}), ""))
     with closing(Front(server, tmp_path, authority)) as front:
         async with desk(world, session, size=(200, 30)) as (at, pilot):
             burst(pilot, "L")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zktui import __version__
 from zktui.cli import main
-from zktui.util.crash_report import Faults
+from zktui.util.crash_report import CrashReporter
 
 
 def test_it_has_types_and_places_and_no_message(tmp_path, monkeypatch, capsys):
@@ -15,7 +15,7 @@ def test_it_has_types_and_places_and_no_message(tmp_path, monkeypatch, capsys):
         except KeyError as cause:
             raise ValueError("of prod.example.com\nhunter2") from cause
     except ValueError as error:
-        Faults(tmp_path / "zktui").add(error)
+        CrashReporter(tmp_path / "zktui").add(error)
     assert main.main(["report-fault"]) == 0
     said = capsys.readouterr().out
     for wanted in (f"zktui {__version__}\nPython 3.", "textual 8", "\nKeyError\n", "\nValueError\n", "  cli/test_rep"):

@@ -12,7 +12,7 @@ from zktui.cli import bootstrap
 from zktui.core.cache.store import Store
 from zktui.core.cache.view import SourceState
 from zktui.core.deltas import Batch, Kind, Reset
-from zktui.util.concurrency import CONTAINED
+from zktui.util.concurrency import HANDLED_KEY
 
 
 class Nodes:
@@ -49,4 +49,4 @@ async def test_it_is_stale_until_it_was_opened_again() -> None:
         assert [each.name for each in view.nodes] == ["node-2"]
     finally:
         await feeds.stop()
-    assert [context[CONTAINED] for context in told] == [True]
+    assert [context[HANDLED_KEY] for context in told] == [True]

@@ -13,8 +13,8 @@ import pytest
 from tests.deadline import DEADLINE
 from zktui.cli.commands import status
 from zktui.cli.main import main
-from zktui.util.concurrency import begin
-from zktui.util.crash_report import Faults, tell
+from zktui.util.concurrency import spawn_task
+from zktui.util.crash_report import CrashReporter, report_crash
 
 
 @pytest.fixture
@@ -56,7 +56,7 @@ def test_an_unexpected_error_is_one_line_and_a_file(
 
 def test_a_fault_that_can_not_be_kept_is_told_all_the_same(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "file").write_text("")
-    tell(ValueError("x" * 500), tmp_path / "file" / "zktui")
+    report_crash(ValueError("x" * 500), tmp_path / "file" / "zktui")
     said = capsys.readouterr().err
     assert said.startswith(f"zktui: a fault of zktui's own: ValueError: {'x' * 188}…. Its details could not be kept")
     assert said.endswith(": Not a directory.\n")
@@ -93,34 +93,34 @@ async def test_a_task_that_nobody_awaits_is_heard_at_once_even_while_it_is_held(
     async def fail() -> None:
         raise LookupError("gone")
 
-    faults, ended = Faults(tmp_path), asyncio.Event()
-    faults.listen(ended.set)
-    held = begin(fail(), "a stream")
+    faults, ended = CrashReporter(tmp_path), asyncio.Event()
+    faults.install_hooks(ended.set)
+    held = spawn_task(fail(), "a stream")
     async with asyncio.timeout(DEADLINE):
         await ended.wait()
     assert held.done()
-    assert faults.any
+    assert faults.has_crashes
 
 
 async def test_a_task_that_is_cancelled_or_done_is_no_fault(tmp_path: Path) -> None:
-    faults = Faults(tmp_path)
-    faults.listen()
-    done, cancelled = begin(asyncio.sleep(0), "done"), begin(asyncio.sleep(60), "cancelled")
+    faults = CrashReporter(tmp_path)
+    faults.install_hooks()
+    done, cancelled = spawn_task(asyncio.sleep(0), "done"), spawn_task(asyncio.sleep(60), "cancelled")
     await done
     cancelled.cancel()
     await asyncio.gather(cancelled, return_exceptions=True)
     await asyncio.sleep(0)
-    assert not faults.any
+    assert not faults.has_crashes
 
 
 async def test_each_fault_is_told_once(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    faults = Faults(tmp_path)
-    faults.listen()
+    faults = CrashReporter(tmp_path)
+    faults.install_hooks()
     asyncio.get_running_loop().call_soon(lambda: 1 // 0)
     await asyncio.sleep(0)
     faults.add(KeyError("second"))
-    faults.tell()
-    faults.tell()
+    faults.print_pending()
+    faults.print_pending()
     first, second = capsys.readouterr().err.splitlines()
     assert "ZeroDivisionError" in first
     assert "KeyError: 'second'" in second
@@ -128,8 +128,8 @@ async def test_each_fault_is_told_once(tmp_path: Path, capsys: pytest.CaptureFix
 
 
 async def test_what_asyncio_says_of_a_transport_is_no_fault(tmp_path: Path) -> None:
-    faults = Faults(tmp_path)
-    faults.listen()
+    faults = CrashReporter(tmp_path)
+    faults.install_hooks()
     loop = asyncio.get_running_loop()
     loop.call_exception_handler({"message": "peer", "exception": ConnectionResetError(), "transport": object()})
-    assert not faults.any
+    assert not faults.has_crashes

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from zktui.cli import main, registry
-from zktui.config.loader import LARGEST, read_config
-from zktui.config.settings import READ_ONLY_REASON_VARIABLE, Config, Settings
+from zktui.config.loader import MAX_CONFIG_BYTES, read_config
+from zktui.config.settings import READ_ONLY_REASON_VARIABLE, Settings, UserConfig
 
 GUARD = '[[context]]\nname = "prod-*"\nread_only = true\n'
 PROD = '[[context]]\nname = "prod-*"\n'
@@ -24,7 +24,7 @@ def path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "zktui" / "config.toml"
 
 
-def load(path: Path, content: str | bytes) -> Config:
+def load(path: Path, content: str | bytes) -> UserConfig:
     path.write_bytes(content.encode() if isinstance(content, str) else content)
     return read_config(path)
 
@@ -37,9 +37,9 @@ def capture_settings(monkeypatch: pytest.MonkeyPatch, *flags: str) -> Settings:
     return received[0]
 
 
-def assert_refuses(config: Config, context: str, *fragments: str) -> None:
+def assert_refuses(config: UserConfig, context: str, *fragments: str) -> None:
     reason = config.read_only_reason(context)
-    assert config.care(context).read_only
+    assert config.resolve_context(context).read_only
     assert config.warnings
     assert "config.toml" in reason and reason.endswith(" to make changes.")
     assert "--read-only" not in reason
@@ -117,7 +117,7 @@ def test_an_error_without_a_clear_scope_blocks_every_context(path: Path, text: s
         (b"\xef\xbb\xbf\n\n\xfc", "line 3 is not UTF-8"),
         (GUARD.encode("utf-16"), "line 1 is not UTF-8"),
         (GUARD.encode("utf-16-le"), "line 1 is not UTF-8"),
-        pytest.param(b"#" * (LARGEST + 1), "larger than 64 KiB", id="too large"),
+        pytest.param(b"#" * (MAX_CONFIG_BYTES + 1), "larger than 64 KiB", id="too large"),
     ],
 )
 def test_an_undecodable_file_blocks_every_context(path: Path, content: bytes, problem: str) -> None:
@@ -175,7 +175,7 @@ def test_a_missing_file_blocks_nothing(path: Path, monkeypatch: pytest.MonkeyPat
 def test_an_unrelated_error_only_warns(path: Path, text: str) -> None:
     config = load(path, f"{text}\n{GUARD}")
     assert config.warnings and not config.guard_errors
-    assert config.care("prod-eu").read_only and not config.care("staging").read_only
+    assert config.resolve_context("prod-eu").read_only and not config.resolve_context("staging").read_only
 
 
 @pytest.mark.parametrize(
@@ -199,7 +199,7 @@ def test_damaging_one_character_of_a_header_or_key_never_removes_the_guard(path:
         for index in set(range(len(GUARD))) - set(value):
             for replacement in ("", "x", " ", "\n", '"', "[", "=", "."):
                 text = before + GUARD[:index] + replacement + GUARD[index + 1 :]
-                assert load(path, text).care("prod-eu").read_only, text
+                assert load(path, text).resolve_context("prod-eu").read_only, text
 
 
 def test_a_reason_repeats_no_secret_and_no_escape_sequence(path: Path) -> None:

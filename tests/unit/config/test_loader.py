@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from zktui.config.loader import LARGEST, read_config
-from zktui.config.settings import Config, config_file
+from zktui.config.loader import MAX_CONFIG_BYTES, read_config
+from zktui.config.settings import UserConfig, get_config_path
 
 READ_ONLY = "Every context is read-only until this is fixed"
 GOOD = """
@@ -29,7 +29,7 @@ client-port = 2282
 """
 
 
-def read(folder: Path, text: str | bytes) -> Config:
+def read(folder: Path, text: str | bytes) -> UserConfig:
     file = folder / "config.toml"
     file.write_bytes(text if isinstance(text, bytes) else text.encode())
     return read_config(file)
@@ -95,7 +95,7 @@ def test_no_secret_and_no_escape_sequence_is_repeated(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("data", "why"),
-    [(b"\xff\xfe", "line 1 is not UTF-8 text"), (b"#" * (LARGEST + 1), "it is larger than 64 KiB")],
+    [(b"\xff\xfe", "line 1 is not UTF-8 text"), (b"#" * (MAX_CONFIG_BYTES + 1), "it is larger than 64 KiB")],
 )
 def test_a_file_that_is_none(tmp_path: Path, data: bytes, why: str) -> None:
     assert read(tmp_path, data).warnings == (f"{tmp_path}/config.toml is not used: {why}. {READ_ONLY}",)
@@ -103,7 +103,7 @@ def test_a_file_that_is_none(tmp_path: Path, data: bytes, why: str) -> None:
 
 def test_a_folder_in_its_place_and_no_file_at_all(tmp_path: Path) -> None:
     assert read_config(tmp_path).warnings == (f"{tmp_path} is not used: Is a directory. {READ_ONLY}",)
-    assert read_config(tmp_path / "none") == Config()
+    assert read_config(tmp_path / "none") == UserConfig()
 
 
 def test_windows_line_ends_and_a_byte_order_mark(tmp_path: Path) -> None:
@@ -112,9 +112,9 @@ def test_windows_line_ends_and_a_byte_order_mark(tmp_path: Path) -> None:
 
 def test_where_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/me")
-    assert config_file({}) == Path("/home/me/.config/zktui/config.toml")
-    assert config_file({"XDG_CONFIG_HOME": "/etc/x"}) == Path("/etc/x/zktui/config.toml")
-    assert config_file({"XDG_CONFIG_HOME": "relative"}) == Path("/home/me/.config/zktui/config.toml")
+    assert get_config_path({}) == Path("/home/me/.config/zktui/config.toml")
+    assert get_config_path({"XDG_CONFIG_HOME": "/etc/x"}) == Path("/etc/x/zktui/config.toml")
+    assert get_config_path({"XDG_CONFIG_HOME": "relative"}) == Path("/home/me/.config/zktui/config.toml")
 
 
 @pytest.mark.parametrize("seed", range(200))

@@ -170,7 +170,7 @@ def test_the_interactive_demo_writes_a_kubeconfig_for_others_too(
         asked.append(options)
         return 0
 
-    monkeypatch.setattr(terminal, "no_screen", str)
+    monkeypatch.setattr(terminal, "find_terminal_error", str)
     monkeypatch.setattr(bootstrap, "run_demo", run)
     kubeconfig = tmp_path / "for-kubectl"
     assert main.main(["demo", "--nodes", "1", "--members", "0", "--write-kubeconfig", str(kubeconfig)]) == 0

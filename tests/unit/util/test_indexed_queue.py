@@ -5,13 +5,13 @@ from collections import deque
 
 import pytest
 
-from zktui.util.indexed_queue import Fifo, Numbers
+from zktui.util.indexed_queue import IndexedQueue, SortedIntQueue
 
 
 @pytest.mark.parametrize("seed", range(10))
 def test_numbers_behave_like_a_deque(seed: int) -> None:
     chance = random.Random(seed)
-    made, like = Numbers(), deque[int]()
+    made, like = SortedIntQueue(), deque[int]()
     low, high = 0, 0
     for _ in range(300):
         match chance.randrange(5):
@@ -30,20 +30,20 @@ def test_numbers_behave_like_a_deque(seed: int) -> None:
                 older = sorted(chance.sample(range(low - 50, low), 3))
                 low -= 50
                 if not like or older[-1] < like[0]:
-                    made.put_before(older)
+                    made.prepend_numbers(older)
                     like.extendleft(reversed(older))
             case _:
                 at = chance.randrange(len(like) + 1)
-                made.cut(at)
+                made.truncate(at)
                 like = deque([*like][:at])
-        assert [*made.part(0, len(made))] == [*like]
+        assert [*made.slice(0, len(made))] == [*like]
         assert [made[at] for at in range(len(made))] == [*like]
         wanted = chance.randrange(low, high + 2)
-        assert made.place_of(wanted) == sum(number < wanted for number in like)
+        assert made.bisect(wanted) == sum(number < wanted for number in like)
 
 
 def test_what_was_dropped_is_let_go() -> None:
-    kept = Fifo(list[str]())
+    kept = IndexedQueue(list[str]())
     for n in range(1000):
         kept.extend([str(n)])
         kept.drop(len(kept) - 10)

@@ -14,7 +14,7 @@ import pytest
 
 from zktui.cli.handlers.output import TextColumn, say_json, table
 from zktui.core.kube.unstructured import as_json
-from zktui.util.terminal import SCREEN, TEXT
+from zktui.util.terminal import SCREEN_FALLBACK, TEXT_FALLBACK
 
 
 @pytest.mark.parametrize(
@@ -30,27 +30,27 @@ from zktui.util.terminal import SCREEN, TEXT
     ],
 )
 def test_what_stands_for_signs_that_an_encoding_lacks(encoding: str, text: str, written: str) -> None:
-    assert text.encode(encoding, TEXT).decode(encoding) == written
+    assert text.encode(encoding, TEXT_FALLBACK).decode(encoding) == written
 
 
 @pytest.mark.parametrize("text", ["→…⚠✓", "┏━┓┃▁▔▊", "jürgen", "a日本b", "e\u0301"])
 def test_on_a_screen_every_sign_keeps_its_width(text: str) -> None:
     columns = sum(2 if c in "日本" else 0 if c == "\u0301" else 1 for c in text)
-    assert len(text.encode("ascii", SCREEN)) == columns
+    assert len(text.encode("ascii", SCREEN_FALLBACK)) == columns
 
 
 def test_columns_are_as_wide_as_what_is_written(monkeypatch: pytest.MonkeyPatch) -> None:
-    out = io.TextIOWrapper(io.BytesIO(), encoding="ascii", errors=TEXT)
+    out = io.TextIOWrapper(io.BytesIO(), encoding="ascii", errors=TEXT_FALLBACK)
     monkeypatch.setattr(sys, "stdout", out)
     columns = TextColumn("A", itemgetter(0)), TextColumn("B", itemgetter(1))
-    shown = table([("✓", "x"), ("abc…", "y")], *columns).encode("ascii", TEXT).decode()
+    shown = table([("✓", "x"), ("abc…", "y")], *columns).encode("ascii", TEXT_FALLBACK).decode()
     assert shown.splitlines() == ["A        B", "ok       x", "abc...   y"]
 
 
 @pytest.mark.parametrize("encoding", ["ascii", "latin-1", "utf-8"])
 def test_json_is_valid_in_every_locale(encoding: str, monkeypatch: pytest.MonkeyPatch) -> None:
     raw = io.BytesIO()
-    monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(raw, encoding=encoding, errors=TEXT))
+    monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(raw, encoding=encoding, errors=TEXT_FALLBACK))
     document = {"name": "küche → \udcfc"}
     say_json(document)
     assert json.loads(raw.getvalue().decode()) == document

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from zktui.util.text import homely
+from zktui.util.text import format_path
 
 
 @pytest.mark.parametrize(
@@ -18,4 +18,4 @@ from zktui.util.text import homely
 )
 def test_a_path_below_home_is_told_from_home(monkeypatch: pytest.MonkeyPatch, path: str, shown: str) -> None:
     monkeypatch.setenv("HOME", "/home/ann")
-    assert homely(Path(path)) == shown
+    assert format_path(Path(path)) == shown

@@ -88,7 +88,7 @@ class Terminal:
         self._access = Access(Login("digest", user, PASSWORD) if user else None)
 
     def __call__(self, *argv: str, read_only: bool = False) -> Result:
-        args, settings = _PARSER.parse_args(["znode", *argv]), Settings(state=self._state, read_only=read_only)
+        args, settings = _PARSER.parse_args(["znode", *argv]), Settings(state_dir=self._state, read_only=read_only)
         request = Request(self._state, "", args.output == "json", None, settings.read_only_reason, (), self._access)
 
         def open_link(member: str, access: Access):

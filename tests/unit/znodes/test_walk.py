@@ -10,7 +10,7 @@ import pytest
 
 from tests.unit.znodes.memory_client import Memory
 from zktui.core.interfaces.znodes import Acl, Mode, ZnodeError
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.errors import UsageError
 from zktui.znodes.paths import inside, moved, problem, steps, under
 from zktui.znodes.progress import Pace, Stopped, stream
@@ -117,7 +117,7 @@ def test_a_pace_holds_its_rate_and_ends_the_walk() -> None:
 
 
 async def test_a_loop_that_is_left_ends_the_work() -> None:
-    memory, threads, pace = grown(2, 300), Threads("test", 1), Pace(1000)
+    memory, threads, pace = grown(2, 300), DaemonThreadPool("test", 1), Pace(1000)
     found = [each async for some in stream(threads, pace, lambda: walk(memory), 0) for each in some]
     assert len(found) == 300
     some = stream(threads, pace := Pace(1000), lambda: walk(memory, "/", pace), 0)

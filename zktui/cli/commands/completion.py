@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser
 from zktui.util import terminal
-from zktui.util.errors import EXIT_DONE
+from zktui.util.errors import EXIT_OK
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
@@ -28,5 +28,5 @@ def add_flags(target: Parser) -> None:
 def run(given: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # as every command's
     from zktui.cli.completion import script
 
-    terminal.put(script(given.shell))
-    return EXIT_DONE
+    terminal.write_stdout(script(given.shell))
+    return EXIT_OK

@@ -68,5 +68,5 @@ def run(given: argparse.Namespace, settings: Settings) -> int:
         options += ["--keep", given.keep]
     if given.serve:
         return bootstrap.serve_demo(["--serve", *options])
-    terminal.need_screen("For the cluster alone: zktui demo --serve")
+    terminal.require_terminal("For the cluster alone: zktui demo --serve")
     return bootstrap.run_demo(settings, options)

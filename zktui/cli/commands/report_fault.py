@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, positive
 from zktui.util import terminal
-from zktui.util.errors import EXIT_DONE
+from zktui.util.errors import EXIT_OK
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
@@ -25,17 +25,17 @@ def add_flags(target: Parser) -> None:
 
 
 def run(given: argparse.Namespace, settings: Settings) -> int:
-    from zktui.util.crash_report import versions
+    from zktui.util.crash_report import format_versions
 
-    files = sorted(settings.state.glob("fault-*.txt"))[-given.last :]
-    terminal.put(versions() + ("" if files else "\nNo fault is on record.\n"))
+    files = sorted(settings.state_dir.glob("fault-*.txt"))[-given.last :]
+    terminal.write_stdout(format_versions() + ("" if files else "\nNo fault is on record.\n"))
     for file in files:
         try:
             lines = list(outline(file.read_text("utf-8", "replace")))
         except OSError as error:
             lines = [f"can't be read: {error.strerror}"]
-        terminal.put("\n".join(("", file.name, *lines, "")))
-    return EXIT_DONE
+        terminal.write_stdout("\n".join(("", file.name, *lines, "")))
+    return EXIT_OK
 
 
 def outline(fault: str) -> Iterator[str]:

@@ -23,4 +23,4 @@ def add_flags(target: Parser) -> None:
 def run(given: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli.handlers.runs import RunsRequest, runs
 
-    return runs(settings.state, RunsRequest(given.run, given.output))
+    return runs(settings.state_dir, RunsRequest(given.run, given.output))

@@ -39,5 +39,5 @@ def run(given: argparse.Namespace, settings: Settings) -> int:
 
     tls = web.secured(given.tls_cert, given.tls_key)
     with web.listening(given.host, given.port, secure=tls is not None) as listener:
-        flags = replace(settings, read_only=not given.allow_changes).flags(bootstrap.place_of(settings))
+        flags = replace(settings, read_only=not given.allow_changes).to_flags(bootstrap.place_of(settings))
         return web.serve(listener, given.host, tls, flags)

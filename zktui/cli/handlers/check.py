@@ -10,8 +10,8 @@ from zktui.cli.handlers.status import nothing_found, settle
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.checks.model import Chapter, Check, Evidence, Report, Result, Skipped
 from zktui.session import Session
-from zktui.util.errors import EXIT_BLOCKED, EXIT_DONE, EXIT_FAILED, UsageError
-from zktui.util.text import count, printable
+from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, UsageError
+from zktui.util.text import format_count, sanitize
 
 MARKS = {Result.PASS: "✓", Result.WARN: "!", Result.FAIL: "✗", Result.UNKNOWN: "?"}
 FEW = 2
@@ -52,7 +52,7 @@ def chapters_of(names: Sequence[str]) -> tuple[Chapter, ...]:
         chosen = [c for c in Chapter if wanted == str(int(c))] or exact or by_name
         if len(chosen) != 1:
             known = ", ".join(f"{int(c)} {c.name.lower().replace('_', '-')}" for c in Chapter)
-            raise UsageError(f"There is no chapter {printable(name)}.", f"Choose of: {known}.")
+            raise UsageError(f"There is no chapter {sanitize(name)}.", f"Choose of: {known}.")
         found += chosen
     return tuple(dict.fromkeys(found))
 
@@ -61,13 +61,13 @@ def exit_code(reports: Sequence[Report]) -> int:
     results = {report.result for report in reports}
     if Result.FAIL in results:
         return EXIT_FAILED
-    return EXIT_BLOCKED if Result.UNKNOWN in results else EXIT_DONE
+    return EXIT_BLOCKED if Result.UNKNOWN in results else EXIT_OK
 
 
 def text(report: Report) -> str:
-    lines = [f"{printable(report.namespace)}/{printable(report.name)}   {_tally(report)}"]
+    lines = [f"{sanitize(report.namespace)}/{sanitize(report.name)}   {_tally(report)}"]
     common = _common(report)
-    lines += [f"{_seen(seen)} ({count(checks, 'check')})" for seen, checks in common.items()]
+    lines += [f"{_seen(seen)} ({format_count(checks, 'check')})" for seen, checks in common.items()]
     for chapter in Chapter:
         checks = report.of(chapter)
         skipped = report.skipped_of(chapter)
@@ -76,12 +76,12 @@ def text(report: Report) -> str:
         for item in checks:
             lines += _check(item, common)
         for left in skipped:
-            lines += [f"  - {printable(left.title)}", f"      {_left(left)}"]
+            lines += [f"  - {sanitize(left.title)}", f"      {_left(left)}"]
     return "\n".join(lines)
 
 
 def _left(left: Skipped) -> str:
-    return printable(f"skipped: {left.why}" if left.applies else left.why)
+    return sanitize(f"skipped: {left.why}" if left.applies else left.why)
 
 
 def _tally(report: Report) -> str:
@@ -98,16 +98,16 @@ def _common(report: Report) -> dict[Evidence, int]:
 
 def _seen(seen: Evidence) -> str:
     mark = "" if seen.result is Result.PASS else f"{MARKS[seen.result]} "
-    who = f"{printable(seen.member)}: " if seen.member else ""
-    return f"{mark}{who}{printable(seen.text)}"
+    who = f"{sanitize(seen.member)}: " if seen.member else ""
+    return f"{mark}{who}{sanitize(seen.text)}"
 
 
 def _check(item: Check, told: Container[Evidence] = ()) -> list[str]:
-    lines = [f"  {MARKS[item.result]} {printable(item.title)}"]
+    lines = [f"  {MARKS[item.result]} {sanitize(item.title)}"]
     lines += [f"      {_seen(seen)}" for seen in item.evidence if seen not in told]
     if item.result in (Result.WARN, Result.FAIL):
-        lines += [f"      {printable(item.advice)}"] if item.advice else []
-        lines += [f"      $ {printable(line)}" for line in item.patch]
+        lines += [f"      {sanitize(item.advice)}"] if item.advice else []
+        lines += [f"      $ {sanitize(line)}" for line in item.patch]
     return lines
 
 

@@ -29,14 +29,14 @@ from zktui.operations.rollout.snapshot import Snapshot
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
-    EXIT_DONE,
     EXIT_FAILED,
     EXIT_FORBIDDEN,
     EXIT_INTERRUPTED,
-    ConnectionFailed,
+    EXIT_OK,
+    ConnectionFailedError,
     UsageError,
 )
-from zktui.util.text import count, printable
+from zktui.util.text import format_count, sanitize
 
 
 class Request(Struct, frozen=True):
@@ -62,8 +62,8 @@ async def deploy(session: Session, request: Request) -> int:
         raise UsageError("An ensemble is deployed into one namespace.", "Give --namespace in place of -A.")
     workloads, changing = workloads_of(session), request.changing
     planned = await workloads.review_deployment(
-        replace(request.wanted, namespace=session.place.namespace),
-        lambda why: warn(printable(f"{why}.")),
+        replace(request.wanted, namespace=session.context.namespace),
+        lambda why: warn(sanitize(f"{why}.")),
         force=request.force,
         only_look=request.diff,
     )
@@ -77,17 +77,17 @@ async def deploy(session: Session, request: Request) -> int:
     if request.diff:
         if request.json:
             say_json(_document(planned.wanted, planned.outcomes, "diff"), indent=2)
-        return EXIT_DONE
+        return EXIT_OK
     if planned.changes:
-        what = f"{count(planned.changes, 'object')} in namespace {printable(planned.wanted.namespace)}"
-        question = f"\nApply {what} of context {printable(session.place.context)}?"
+        what = f"{format_count(planned.changes, 'object')} in namespace {sanitize(planned.wanted.namespace)}"
+        question = f"\nApply {what} of context {sanitize(session.context.context)}?"
         if not await confirmed(question, changing):
             return EXIT_FAILED
     done = await followed(
         lambda stopped: workloads.deploy(
             planned,
             typed,
-            lambda outcome: None if request.json else say(printable(outcome.words)),
+            lambda outcome: None if request.json else say(sanitize(outcome.words)),
             teller(changing.output),
             stopped,
             timeout=changing.timeout,
@@ -119,7 +119,7 @@ def preview_text(outcomes: Sequence[Outcome], *, full: bool) -> str:
                 lines += [f"! {outcome.title}", *(f"    {why}" for why in outcome.against)]
             case _:
                 lines.append(f"! {outcome.title}: {outcome.why}")
-    return "\n".join(printable(line) for line in lines)
+    return "\n".join(sanitize(line) for line in lines)
 
 
 def _refused(planned: Deployment, request: Request) -> int:
@@ -144,7 +144,7 @@ def _ended(planned: Deployment, done: Deployed, request: Request) -> int:
         return _cut_short(planned, done, request)
     if done.unread_by_members:
         again = command_hints.zktui("rollout", "restart", wanted.name, namespace=wanted.namespace)
-        warn(printable(f"The members read the ConfigMap when they start: {again}"))
+        warn(sanitize(f"The members read the ConfigMap when they start: {again}"))
     if done.end is not None:
         if request.json:
             document = _document(wanted, done.outcomes, done.end.status.value)
@@ -153,7 +153,7 @@ def _ended(planned: Deployment, done: Deployed, request: Request) -> int:
             say(ended(done.end, wanted.name, wanted.namespace))
         return exit_code(done.end)
     if done.reading is None:
-        raise ConnectionFailed(f"{printable(done.why)}.", "All objects were applied.")
+        raise ConnectionFailedError(f"{sanitize(done.why)}.", "All objects were applied.")
     return _watched(wanted, done, done.reading, request)
 
 
@@ -167,7 +167,7 @@ def _cut_short(planned: Deployment, done: Deployed, request: Request) -> int:
     )
     if planned.rolls:
         go = command_hints.zktui("rollout", "resume", planned.wanted.name, namespace=planned.wanted.namespace)
-        warn(printable(f"No member is replaced meanwhile. To continue the update: {go}"))
+        warn(sanitize(f"No member is replaced meanwhile. To continue the update: {go}"))
     if done.refused is None:
         return EXIT_INTERRUPTED
     return EXIT_FORBIDDEN if done.refused.forbidden else EXIT_FAILED
@@ -183,11 +183,11 @@ def _watched(wanted: Wanted, done: Deployed, reading: Snapshot, request: Request
         )
     if done.whole:
         if not request.json:
-            members = count(len(reading.members), "member")
-            say(printable(f"{reading.ensemble.name} is in quorum: {members}, leader {reading.quorum.leader}."))
-        return EXIT_DONE
+            members = format_count(len(reading.members), "member")
+            say(sanitize(f"{reading.ensemble.name} is in quorum: {members}, leader {reading.quorum.leader}."))
+        return EXIT_OK
     for each in done.waits_for:
-        warn(f"waits for {printable(each)}")
+        warn(f"waits for {sanitize(each)}")
     if done.stopped:
         warn("Left before everything was in quorum. What was applied stays.")
         return EXIT_INTERRUPTED

@@ -19,8 +19,8 @@ from zktui.operations.drills.model import ProcessOutcome, ProcessReview, Storage
 from zktui.operations.drills.service import Drills
 from zktui.operations.drills.storage_recovery import Undo
 from zktui.session import Session
-from zktui.util.errors import EXIT_BLOCKED, EXIT_DONE, EXIT_FAILED, Blocked, UsageError, ZktuiError
-from zktui.util.text import clock, printable
+from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, BlockedError, UsageError, ZktuiError
+from zktui.util.text import format_time, sanitize
 
 MARKS = {Standing.OK: "✓", Standing.WAITING: "…", Standing.BLOCKED: "✗"}
 
@@ -43,9 +43,9 @@ async def drill_process(session: Session, request: ProcessRequest) -> int:
     if request.output == "text":
         say(review_words(reviewed))
     if not reviewed.go:
-        raise Blocked(f"The server of {printable(request.member)} was not ended.", _closed(reviewed))
+        raise BlockedError(f"The server of {sanitize(request.member)} was not ended.", _closed(reviewed))
     check_findings(reviewed.findings, request.acknowledged)
-    question = f"\nThis ends the ZooKeeper server in {printable(request.member)}. Type its name to go on: "
+    question = f"\nThis ends the ZooKeeper server in {sanitize(request.member)}. Type its name to go on: "
     typed = await confirmed(question, reviewed.word, yes=request.yes)
     if typed is None:
         return EXIT_FAILED
@@ -54,7 +54,7 @@ async def drill_process(session: Session, request: ProcessRequest) -> int:
     )
     if request.output == "text":
         say(outcome_words(outcome))
-    return EXIT_DONE if outcome.well else EXIT_FAILED
+    return EXIT_OK if outcome.well else EXIT_FAILED
 
 
 def drills_of(session: Session) -> Drills:
@@ -89,7 +89,7 @@ async def told(work: Callable[[], Awaitable[T]]) -> T:
         try:
             return await work()
         except CannotBegin as refused:
-            raise Blocked(printable(refused.message), printable(refused.hint)) from refused
+            raise BlockedError(sanitize(refused.message), sanitize(refused.hint)) from refused
 
 
 def teller(output: Output) -> Callable[[Event], None]:
@@ -101,7 +101,7 @@ def teller(output: Output) -> Callable[[Event], None]:
             return
         seconds = event.data.get("seconds")
         after = f"   +{seconds:.1f} s" if isinstance(seconds, int | float) else ""
-        say(f"{clock(event.wall)}  {printable(event.text)}{after}")
+        say(f"{format_time(event.wall)}  {sanitize(event.text)}{after}")
 
     return tell
 
@@ -109,19 +109,19 @@ def teller(output: Output) -> Callable[[Event], None]:
 def review_words(reviewed: ProcessReview) -> str:
     who = f"{reviewed.ensemble.namespace}/{reviewed.ensemble.name}"
     role = "the leader: an election follows" if reviewed.leads else "no leader"
-    lines = [f"{printable(who)}: end the server of {printable(reviewed.member)} ({role})"]
+    lines = [f"{sanitize(who)}: end the server of {sanitize(reviewed.member)} ({role})"]
     if reviewed.process is not None:
-        lines.append(f"  process {reviewed.process.pid}, {printable(reviewed.process.program)}, by SIGTERM")
-    lines += [f"  {MARKS[g.standing]} {g.name}: {printable(g.evidence)}" for g in reviewed.gates]
-    return "\n".join([*lines, *(f"  ✗ {printable(why)}" for why in reviewed.refusals)])
+        lines.append(f"  process {reviewed.process.pid}, {sanitize(reviewed.process.program)}, by SIGTERM")
+    lines += [f"  {MARKS[g.standing]} {g.name}: {sanitize(g.evidence)}" for g in reviewed.gates]
+    return "\n".join([*lines, *(f"  ✗ {sanitize(why)}" for why in reviewed.refusals)])
 
 
 def _closed(reviewed: ProcessReview) -> str:
     if reviewed.refusals:
-        return f"{printable(reviewed.refusals[0])}."
+        return f"{sanitize(reviewed.refusals[0])}."
     gate = reviewed.blocked[0]
-    needs = f"; it takes: {printable(gate.unblock)}" if gate.unblock else ""
-    return f"The {gate.name} gate is closed: {printable(gate.evidence)}{needs}."
+    needs = f"; it takes: {sanitize(gate.unblock)}" if gate.unblock else ""
+    return f"The {gate.name} gate is closed: {sanitize(gate.evidence)}{needs}."
 
 
 def outcome_words(outcome: ProcessOutcome) -> str:
@@ -133,11 +133,11 @@ def outcome_words(outcome: ProcessOutcome) -> str:
         ("rejoined", outcome.rejoined),
     )
     times = ", ".join(f"{what} after {at:.1f} s" for what, at in steps if at is not None)
-    lines = ["", f"{printable(outcome.member)}: {times or 'nothing was observed'}"]
-    lines.append(f"without a quorum: {outcome.below:.1f} s; leader now: {printable(outcome.leader) or 'none'}")
+    lines = ["", f"{sanitize(outcome.member)}: {times or 'nothing was observed'}"]
+    lines.append(f"without a quorum: {outcome.below:.1f} s; leader now: {sanitize(outcome.leader) or 'none'}")
     if outcome.why:
-        lines.append(f"{printable(outcome.why)}.")
-    return "\n".join([*lines, f"journal: {printable(str(outcome.journal))}"])
+        lines.append(f"{sanitize(outcome.why)}.")
+    return "\n".join([*lines, f"journal: {sanitize(str(outcome.journal))}"])
 
 
 # --- the StatefulSet deleted and applied again ------------------------------------------------------------------------
@@ -171,10 +171,10 @@ async def drill_storage(session: Session, request: StorageRequest) -> int:
     if request.output == "text":
         say(_review(reviewed))
     if not reviewed.go:
-        raise Blocked("Nothing was deleted.", f"Not now: {printable(reviewed.refusals[0])}.")
+        raise BlockedError("Nothing was deleted.", f"Not now: {sanitize(reviewed.refusals[0])}.")
     check_findings(reviewed.findings, request.acknowledged)
     question = (
-        f"\nThis deletes the StatefulSet {printable(reviewed.word)} and creates it again. Type its name to go on: "
+        f"\nThis deletes the StatefulSet {sanitize(reviewed.word)} and creates it again. Type its name to go on: "
     )
     typed = await confirmed(question, reviewed.word, yes=request.yes)
     if typed is None:
@@ -192,7 +192,7 @@ async def _finish(drills: Drills, left: tuple[Undo, ...], request: StorageReques
     mine = [which for which in left if request.name in ("", which.name, f"{which.namespace}/{which.name}")]
     if not mine:
         say("No storage drill of this cluster waits for its end.")
-        return EXIT_DONE
+        return EXIT_OK
     codes = [
         _conclude(await told(lambda which=which: drills.finish(which, teller(request.output))), request)
         for which in mine
@@ -203,22 +203,22 @@ async def _finish(drills: Drills, left: tuple[Undo, ...], request: StorageReques
 def _review(reviewed: StorageReview) -> str:
     ensemble = reviewed.ensemble
     cascade = "orphan" if reviewed.orphan else "background"
-    who = f"{printable(ensemble.namespace)}/{printable(ensemble.name)}"
+    who = f"{sanitize(ensemble.namespace)}/{sanitize(ensemble.name)}"
     lines = [f"{who}: delete the StatefulSet (--cascade={cascade}), and create it again as it was"]
-    lines += [f"  · {printable(text)}" for text in reviewed.remarks]
-    return "\n".join([*lines, *(f"  ✗ {printable(why)}" for why in reviewed.refusals)])
+    lines += [f"  · {sanitize(text)}" for text in reviewed.remarks]
+    return "\n".join([*lines, *(f"  ✗ {sanitize(why)}" for why in reviewed.refusals)])
 
 
 def _conclude(outcome: StorageOutcome, request: StorageRequest) -> int:
     if request.output == "text":
         steps = (("gone", outcome.gone), ("there again", outcome.applied), ("whole", outcome.whole))
         times = ", ".join(f"{what} after {at:.1f} s" for what, at in steps if at is not None)
-        say(f"\n{printable(outcome.name)}: {times or 'nothing was observed'}")
+        say(f"\n{sanitize(outcome.name)}: {times or 'nothing was observed'}")
         if outcome.found and not outcome.looked:
             say("nothing was left to find; what the drill had written is cleared up")
         elif outcome.found:
-            say(f"the data written before is on {', '.join(map(printable, outcome.found))}")
+            say(f"the data written before is on {', '.join(map(sanitize, outcome.found))}")
         for line in (*outcome.missing, *((outcome.why,) if outcome.why else ())):
-            say(f"✗ {printable(line)}")
-        say(f"kept in {printable(str(outcome.folder))}")
-    return EXIT_DONE if outcome.well else EXIT_FAILED
+            say(f"✗ {sanitize(line)}")
+        say(f"kept in {sanitize(str(outcome.folder))}")
+    return EXIT_OK if outcome.well else EXIT_FAILED

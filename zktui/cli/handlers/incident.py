@@ -15,8 +15,8 @@ from zktui.logs.incident.model import Happening
 from zktui.logs.parser import read
 from zktui.logs.timestamps import Clock, moment, stamp
 from zktui.session import Session
-from zktui.util.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN, UsageError
-from zktui.util.text import count, printable
+from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK, UsageError
+from zktui.util.text import format_count, sanitize
 
 if TYPE_CHECKING:
     from zktui.maintenance.model.run import JsonValue
@@ -42,7 +42,7 @@ async def incident(session: Session, request: IncidentRequest) -> int:
     except ValueError as error:
         raise UsageError(f"--since: {error}.") from None
     view = await chosen(session)
-    sources = Sources(session.logs, session.objects, session.settings.state, session.place.server)
+    sources = Sources(session.logs, session.objects, session.settings.state_dir, session.context.server)
     evidence = await gather(sources, view, since, until)
     told = evidence.told
     if request.output == "json":
@@ -50,8 +50,8 @@ async def incident(session: Session, request: IncidentRequest) -> int:
     else:
         say(_text(view, since, until, told, request))
     for what in evidence.missing:
-        warn(f"Not everything is in it: {printable(what)}.")
-    return EXIT_FORBIDDEN if evidence.denied else EXIT_FAILED if evidence.missing else EXIT_DONE
+        warn(f"Not everything is in it: {sanitize(what)}.")
+    return EXIT_FORBIDDEN if evidence.denied else EXIT_FAILED if evidence.missing else EXIT_OK
 
 
 def _text(view: EnsembleView, since: float, until: float, told: Sequence[Happening], request: IncidentRequest) -> str:
@@ -61,16 +61,16 @@ def _text(view: EnsembleView, since: float, until: float, told: Sequence[Happeni
         shown = clock.show(stamp(wall))
         return f"{shown[:10]} {shown[11:19]}{shown[23:]}"
 
-    name = f"{printable(view.ensemble.namespace)}/{printable(view.ensemble.name)}"
-    rows = [f"{name} from {at(since)} to {at(until)}: {count(len(told), 'event')}"]
-    wide = max((len(printable(each.member)) for each in told), default=0)
+    name = f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}"
+    rows = [f"{name} from {at(since)} to {at(until)}: {format_count(len(told), 'event')}"]
+    wide = max((len(sanitize(each.member)) for each in told), default=0)
     for each in told:
         often = f" ({each.count} times until {at(each.until)[11:19]})" if each.count > 1 else ""
         mark = "!" if each.grave else " "
-        rows.append(f"{at(each.wall)} {mark} {printable(each.member):<{wide}}  {printable(each.text)}{often}")
+        rows.append(f"{at(each.wall)} {mark} {sanitize(each.member):<{wide}}  {sanitize(each.text)}{often}")
         for line in each.lines[: request.lines]:
             seen = clock.show(line.stamp)[11:23]
-            rows.append(f"{' ' * 11}{seen}  {printable(read(line.text).message, 8)}")
+            rows.append(f"{' ' * 11}{seen}  {sanitize(read(line.text).message, 8)}")
         if request.lines and each.count > request.lines and each.lines:
             rows.append(f"{' ' * 11}… and {each.count - min(request.lines, len(each.lines))} more lines")
     return "\n".join(rows)

@@ -12,7 +12,7 @@ from zktui.logs.parser import Level, read
 from zktui.logs.pattern import Needle
 from zktui.logs.timestamps import Clock
 from zktui.util import terminal
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 
 Printer = Callable[[LogLine | None], str]
 
@@ -30,7 +30,7 @@ def coloured() -> bool:
 def as_text(names: Sequence[str], needle: Needle, *, utc: bool, colour: bool) -> Printer:
     """One line each, in which no control character is left that a terminal would obey."""
     clock = Clock(utc=utc)
-    wide = max((terminal.width(printable(name)) for name in names), default=0)
+    wide = max((terminal.display_width(sanitize(name)) for name in names), default=0)
     hues = {name: _HUES[number % len(_HUES)] for number, name in enumerate(names)}
 
     def painted(text: str, code: int) -> str:
@@ -50,8 +50,8 @@ def as_text(names: Sequence[str], needle: Needle, *, utc: bool, colour: bool) ->
     heads = dict[str, str]()
 
     def head(pod: str) -> str:
-        name = printable(pod)
-        heads[pod] = f" {painted(name, hues.get(pod, 0))}{' ' * max(0, wide - terminal.width(name))} "
+        name = sanitize(pod)
+        heads[pod] = f" {painted(name, hues.get(pod, 0))}{' ' * max(0, wide - terminal.display_width(name))} "
         return heads[pod]
 
     def put(line: LogLine | None) -> str:
@@ -60,15 +60,15 @@ def as_text(names: Sequence[str], needle: Needle, *, utc: bool, colour: bool) ->
         pod, _, stamp, text, marker = line
         begin = (painted(clock.show(stamp), 2) if colour else clock.show(stamp)) + (heads.get(pod) or head(pod))
         if marker:
-            return f"{begin}{painted(f'── {printable(text)} ──', 33)}"
+            return f"{begin}{painted(f'── {sanitize(text)} ──', 33)}"
         level, message, source = read(text)
         tone = _TONES.get(level, 0)
-        told = lit(printable(message, _TAB), tone) if colour else printable(message, _TAB)
+        told = lit(sanitize(message, _TAB), tone) if colour else sanitize(message, _TAB)
         if not source:
             return f"{begin}      {told}"
         if not colour:
-            return f"{begin}{level.ljust(5)} {told}  {printable(source)}"
-        return f"{begin}{painted(f'{level:<5}', tone)} {told}  {painted(printable(source), 2)}"
+            return f"{begin}{level.ljust(5)} {told}  {sanitize(source)}"
+        return f"{begin}{painted(f'{level:<5}', tone)} {told}  {painted(sanitize(source), 2)}"
 
     return put
 
@@ -76,7 +76,7 @@ def as_text(names: Sequence[str], needle: Needle, *, utc: bool, colour: bool) ->
 def as_documents(namespace: str) -> Printer:
     """One JSON object a line, with the text as it was written."""
     # JSON leaves C1 control characters as they are, and a terminal obeys them.
-    ascii_only = not terminal.speaks_unicode() or sys.stdout.isatty()
+    ascii_only = not terminal.supports_unicode() or sys.stdout.isatty()
 
     def put(line: LogLine | None) -> str:
         if line is None:

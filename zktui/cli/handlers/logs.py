@@ -26,9 +26,9 @@ from zktui.logs.stream import LogFeed, has_log
 from zktui.logs.timestamps import moment, stamp
 from zktui.session import Session
 from zktui.util import terminal
-from zktui.util.concurrency import contained
-from zktui.util.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, UsageError, ZktuiError
-from zktui.util.text import listed, printable
+from zktui.util.concurrency import report_handled_error
+from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, EXIT_OK, UsageError, ZktuiError
+from zktui.util.text import join_names, sanitize
 
 STEP = 0.5
 """Seconds between two looks at which pods there are."""
@@ -99,7 +99,7 @@ async def logs(session: Session, request: LogsRequest) -> int:
             if not out.put(lines):
                 break
     for name, why in history.failed.items():
-        warn(f"The log of {printable(name)} is not whole: {printable(why)}.")
+        warn(f"The log of {sanitize(name)} is not whole: {sanitize(why)}.")
     if request.follow and not out.over:
         # Of a member that had nothing to say only what is to come is wanted.
         cursors = {pod.uid: begins for pod in pods} | history.cursors
@@ -109,7 +109,7 @@ async def logs(session: Session, request: LogsRequest) -> int:
         warn("That regular expression takes too long on these lines, so that not all were searched. Use a simpler one.")
     if history.denied:
         return EXIT_FORBIDDEN
-    return EXIT_FAILED if history.failed or needle.slow else EXIT_DONE
+    return EXIT_FAILED if history.failed or needle.slow else EXIT_OK
 
 
 async def _last_of(batches: AsyncIterator[list[LogLine]], tail: int) -> AsyncIterator[list[LogLine]]:
@@ -149,7 +149,7 @@ class _Out:
         text = "\n".join(filter(None, map(self._print, self._sifter.sift(lines))))
         if text:
             say(text)
-        self.over = self.over or terminal.is_lost()
+        self.over = self.over or terminal.is_stdout_lost()
         return not self.over
 
 
@@ -162,7 +162,7 @@ async def _follow(session: Session, view: EnsembleView, out: _Out, cursors: Mapp
             ended.set()
 
     def keep(error: Exception) -> str:
-        return contained(error, "a member's log")
+        return report_handled_error(error, "a member's log")
 
     feed = LogFeed(session.logs, session.clock, deliver, keep, cursors)
     with interrupts(lambda _: ended.set()):
@@ -186,8 +186,8 @@ def _wanted(view: EnsembleView, names: Sequence[str]) -> list[Pod]:
     for name in names:
         mine = [pod for pod in pods if name == pod.name or (name.isdecimal() and pod.name.endswith(f"-{name}"))]
         if not mine:
-            known = printable(listed([pod.name for pod in pods]))
-            raise UsageError(f"There is no member {printable(name)}.", f"There are {known}.")
+            known = sanitize(join_names([pod.name for pod in pods]))
+            raise UsageError(f"There is no member {sanitize(name)}.", f"There are {known}.")
         found += [pod for pod in mine if pod not in found]
     return found
 
@@ -197,11 +197,11 @@ def _tell_missing(members: Sequence[Pod], pods: Sequence[Pod], span: _Span, requ
     if not request.previous:
         for pod in members:
             if pod not in pods:
-                warn(f"{printable(pod.name)} has no log yet: it is {printable(pod.status)}.")
+                warn(f"{sanitize(pod.name)} has no log yet: it is {sanitize(pod.status)}.")
     for pod in pods:
         if span.since and pod.created_at is not None and sort_key(stamp(pod.created_at)) > sort_key(span.since):
             born = stamp(pod.created_at)[:19]
-            warn(f"The pod of {printable(pod.name)} is from {born}Z: what an earlier one logged is gone with it.")
+            warn(f"The pod of {sanitize(pod.name)} is from {born}Z: what an earlier one logged is gone with it.")
 
 
 def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> None:
@@ -209,7 +209,7 @@ def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> No
     for pod in pods:
         started = pod.started(view.ensemble.crew_of(pod).container)
         if pod.restarts and started is not None and sort_key(stamp(started)) > sort_key(since):
-            warn(f"{printable(pod.name)} was restarted at {stamp(started)[:19]}Z. Add --previous for the lines before.")
+            warn(f"{sanitize(pod.name)} was restarted at {stamp(started)[:19]}Z. Add --previous for the lines before.")
 
 
 async def _span(session: Session, request: LogsRequest) -> _Span:
@@ -224,5 +224,5 @@ async def _span(session: Session, request: LogsRequest) -> _Span:
         raise UsageError("--run says itself which time is meant.", "Leave out --since and --tail.")
     from zktui.cli.handlers.run_logs import time_of_run  # noqa: PLC0415  # nobody else reads journals here
 
-    began, ended, markers = await asyncio.to_thread(time_of_run, session.settings.state, request.run)
+    began, ended, markers = await asyncio.to_thread(time_of_run, session.settings.state_dir, request.run)
     return _Span(stamp(began - MARGIN), stamp(ended + MARGIN) if ended is not None else "", markers)

@@ -36,14 +36,14 @@ from zktui.maintenance.state.journal import to_json
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
-    EXIT_DONE,
     EXIT_FAILED,
     EXIT_FORBIDDEN,
     EXIT_INTERRUPTED,
-    Blocked,
+    EXIT_OK,
+    BlockedError,
     UsageError,
 )
-from zktui.util.text import clock, printable
+from zktui.util.text import format_time, sanitize
 
 QUIET = 10.0
 """Seconds without an event after which the run says what it waits for."""
@@ -72,20 +72,20 @@ async def maintain(session: Session, request: Request) -> int:
     if not session.store.view().ensembles:
         raise nothing_found(session)
     nodes = await _nodes(session, request)
-    plan = await session.desk.review(nodes, options_of(request, len(nodes)))
+    plan = await session.maintenance.review(nodes, options_of(request, len(nodes)))
     _print_plan(plan, request)
     if request.plan_only or not plan.go:
         return go_or_no_go(plan)
     if plan.unacknowledged:
         asked = plan.unacknowledged[0]
-        raise Blocked(f"{asked.text}. Nothing was changed.", f"If you accept that: --acknowledge {asked.code}")
+        raise BlockedError(f"{asked.text}. Nothing was changed.", f"If you accept that: --acknowledge {asked.code}")
     if not request.yes and not await _confirmed(plan):
         warn("Nothing was changed.")
         return EXIT_FAILED
     try:
-        engine = session.desk.begin(plan, request.note)
+        engine = session.maintenance.begin(plan, request.note)
     except CannotBegin as refused:
-        raise Blocked(refused.message, refused.hint) from refused
+        raise BlockedError(refused.message, refused.hint) from refused
     return await _Attendant(engine, jsonl=request.output != "text").attend()
 
 
@@ -112,7 +112,7 @@ async def leave(desk: Desk, run: Run) -> int:
 def go_or_no_go(plan: Plan) -> int:
     """0 go; 4 when all that says stop is a missing permission; 3 for every other no-go."""
     if plan.go:
-        return EXIT_BLOCKED if plan.closed_gate or plan.unacknowledged else EXIT_DONE
+        return EXIT_BLOCKED if plan.closed_gate or plan.unacknowledged else EXIT_OK
     return EXIT_FORBIDDEN if all(stop.code == "permission" for stop in plan.stops) else EXIT_BLOCKED
 
 
@@ -121,9 +121,9 @@ async def _nodes(session: Session, request: Request) -> tuple[str, ...]:
     if not (request.selector or request.ensemble_nodes):
         return request.nodes
     try:
-        found = await session.desk.nodes_for(request.selector, ensemble_nodes=request.ensemble_nodes)
+        found = await session.maintenance.nodes_for(request.selector, ensemble_nodes=request.ensemble_nodes)
     except CannotBegin as refused:
-        raise Blocked(refused.message, refused.hint) from refused
+        raise BlockedError(refused.message, refused.hint) from refused
     return tuple(dict.fromkeys((*request.nodes, *found)))
 
 
@@ -158,10 +158,10 @@ def _print_plan(plan: Plan, request: Request) -> None:
 
 
 async def _confirmed(plan: Plan) -> bool:
-    names = ", ".join(printable(node.name) for node in plan.nodes)
+    names = ", ".join(sanitize(node.name) for node in plan.nodes)
     for other in (other for node in plan.nodes for other in node.others):
         for finding in (finding for finding in other.findings if word_of(finding.code)):
-            say(f"\n{printable(f'{other.pod.namespace}/{other.pod.name} {finding.text}')}.")
+            say(f"\n{sanitize(f'{other.pod.namespace}/{other.pod.name} {finding.text}')}.")
     say(f"\nDrain {names}? Type yes to begin: ")
     return (await read_line() or "").strip().lower() == "yes"
 
@@ -199,7 +199,7 @@ class _Attendant:
             cordoned = list(run.cordoned)
             say_json({"kind": "result", "status": run.status.value, "message": run.message, "cordoned": [*cordoned]})
         else:
-            say(printable(run.message))
+            say(sanitize(run.message))
         if run.cordoned:
             warn(_leftovers(run))
         return code
@@ -214,7 +214,7 @@ class _Attendant:
                 elif loop.time() - told_at > QUIET and not self._jsonl:
                     # Anyone who waits is told what for, now and then.
                     told_at = loop.time()
-                    say(f"          {printable(self._engine.run.message)}")
+                    say(f"          {sanitize(self._engine.run.message)}")
                 await changed.wait()
                 changed.clear()
 
@@ -244,7 +244,7 @@ class _Attendant:
 def exit_code(run: Run, *, interrupted: bool = False) -> int:
     """0 done; 130 interrupted; 3 a gate was closed or something not known; else 1."""
     if run.status is RunStatus.DONE:
-        return EXIT_DONE
+        return EXIT_OK
     if interrupted:
         return EXIT_INTERRUPTED
     if run.awaiting_node or any(not gate.open for gate in run.gates):
@@ -255,10 +255,10 @@ def exit_code(run: Run, *, interrupted: bool = False) -> int:
 def _leftovers(run: Run) -> str:
     if not run.cordoned:
         return "Nothing stays cordoned by this run."
-    undo = printable(command_hints.kubectl("uncordon", *run.cordoned))
-    return f"Still cordoned by this run: {printable(' '.join(run.cordoned))}. When you are done: {undo}"
+    undo = sanitize(command_hints.kubectl("uncordon", *run.cordoned))
+    return f"Still cordoned by this run: {sanitize(' '.join(run.cordoned))}. When you are done: {undo}"
 
 
 def line(event: Event) -> str:
     """One line of the journal for people, in local time."""
-    return f"{clock(event.wall)}  {printable(event.text)}"
+    return f"{format_time(event.wall)}  {sanitize(event.text)}"

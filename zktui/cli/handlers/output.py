@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from zktui.core.kube.unstructured import as_json
 from zktui.util import terminal
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 
 if TYPE_CHECKING:
     from zktui.maintenance.model.run import JsonValue
@@ -28,14 +28,14 @@ class TextColumn(Struct, Generic[T], frozen=True):
 
 def table(items: Iterable[T], *columns: TextColumn[T]) -> str:
     """Format a row for each item as kubectl does: columns as wide as their widest cell, three spaces apart."""
-    rows = [[printable(column.title) for column in columns]]
-    rows += [[printable(column.format_cell(item)) for column in columns] for item in items]
-    widths = [max(map(terminal.width, cells)) for cells in zip(*rows, strict=True)]
+    rows = [[sanitize(column.title) for column in columns]]
+    rows += [[sanitize(column.format_cell(item)) for column in columns] for item in items]
+    widths = [max(map(terminal.display_width, cells)) for cells in zip(*rows, strict=True)]
     lines: list[str] = []
     for row in rows:
         parts: list[str] = []
         for column, width, cell in zip(columns, widths, row, strict=True):
-            pad = " " * (width - terminal.width(cell))
+            pad = " " * (width - terminal.display_width(cell))
             parts.append(pad + cell if column.align_right else cell + pad)
         lines.append("   ".join(parts).rstrip())
     return "\n".join(lines)
@@ -43,14 +43,14 @@ def table(items: Iterable[T], *columns: TextColumn[T]) -> str:
 
 def say(text: str = "") -> None:
     """One or more lines to standard output, at once: anyone who watches a run reads it as it happens."""
-    terminal.put(text + "\n")
+    terminal.write_stdout(text + "\n")
 
 
 def say_json(document: JsonValue, *, indent: int | None = None) -> None:
     """In UTF-8, and in ASCII where the locale has another encoding."""
-    say(as_json(document, ascii_only=not terminal.speaks_unicode(), indent=indent))
+    say(as_json(document, ascii_only=not terminal.supports_unicode(), indent=indent))
 
 
 def warn(text: str) -> None:
     """One line to standard error."""
-    terminal.put_error(text + "\n")
+    terminal.write_stderr(text + "\n")

@@ -18,8 +18,8 @@ from zktui.core.cache.view import View
 from zktui.core.zookeeper.quorum import Health
 from zktui.core.zookeeper.types import Mode
 from zktui.session import Session
-from zktui.util.errors import EXIT_DONE, EXIT_INTERRUPTED
-from zktui.util.text import clock, count, printable
+from zktui.util.errors import EXIT_INTERRUPTED, EXIT_OK
+from zktui.util.text import format_count, format_time, sanitize
 
 EVERY = 1.0
 """Seconds between two looks."""
@@ -43,7 +43,7 @@ def sentences(view: View) -> Iterator[str]:
             state = "ready" if pod.ready and not pod.terminating else f"{pod.status}, not ready"
             yield f"Member {pod.namespace}/{pod.name}: {role}, {state}, on {pod.node or 'no node'}."
         for budget in each.budgets:
-            yield f"Budget {budget.namespace}/{budget.name} allows {count(budget.allowed, 'disruption')}."
+            yield f"Budget {budget.namespace}/{budget.name} allows {format_count(budget.allowed, 'disruption')}."
     yield f"Cordoned nodes: {', '.join(node.name for node in view.nodes if node.unschedulable) or 'none'}."
     if not view.stale():
         yield "All of this is current."
@@ -59,7 +59,7 @@ class Dialogue:
     async def hold(self) -> int:
         """Until `quit`, the end of the input, or Ctrl-C."""
         session = self._session
-        say(printable(f"Context {session.place.context}{', read-only' if session.settings.read_only else ''}."))
+        say(sanitize(f"Context {session.context.context}{', read-only' if session.settings.read_only else ''}."))
         await settle(session, "what is missing is shown as unknown")
         await current(session)
         self._report("")
@@ -74,7 +74,7 @@ class Dialogue:
                 else:
                     self._said.clear()
                     self._report("")
-        return EXIT_INTERRUPTED if self._ended else EXIT_DONE
+        return EXIT_INTERRUPTED if self._ended else EXIT_OK
 
     async def _next_line(self) -> str | None:
         typed = asyncio.ensure_future(read_line())
@@ -82,7 +82,7 @@ class Dialogue:
             await asyncio.wait({typed}, timeout=EVERY)
             if typed.done():
                 return typed.result()
-            self._report(f"{clock(self._session.clock.wall())} ")
+            self._report(f"{format_time(self._session.clock.wall())} ")
         typed.cancel()
         return None
 
@@ -90,7 +90,7 @@ class Dialogue:
         now = list(sentences(self._session.store.refreshed()))
         for sentence in now:
             if sentence not in self._said:
-                say(printable(when + sentence))
+                say(sanitize(when + sentence))
         self._said = set(now)
 
     def _interrupted(self, number: signal.Signals) -> None:
@@ -109,7 +109,7 @@ class Dialogue:
             return
         words = words[1:] if words[0] == "zktui" else words
         words = [*words[1:], "--help"] if words[:1] in ([], ["help"]) else words
-        flags = self._session.settings.flags(self._session.place)
+        flags = self._session.settings.to_flags(self._session.context)
         environment = {**os.environ, READ_ONLY_REASON_VARIABLE: self._session.settings.read_only_reason}
         self._child = await asyncio.create_subprocess_exec(
             sys.executable, "-P", "-m", "zktui", "--plain", *flags, *words, env=environment

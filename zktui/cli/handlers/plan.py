@@ -18,7 +18,7 @@ from zktui.maintenance.model.run import (
     PodVerdict,
     Verdict,
 )
-from zktui.util.text import count, printable
+from zktui.util.text import format_count, sanitize
 
 MARKS = {Level.INFO: "·", Level.WARN: "!", Level.STOP: "✗"}
 Document = dict[str, JsonValue]
@@ -27,8 +27,8 @@ Document = dict[str, JsonValue]
 def text(plan: Plan) -> str:
     """The whole review: order, members, landings, findings, and go or no-go."""
     lines = [_headline(plan)]
-    lines += [f"  · {printable(reason)}" for reason in plan.reasons]
-    lines += [f"  · {printable(told)}" for told in (plan.saves, _gap(plan)) if told]
+    lines += [f"  · {sanitize(reason)}" for reason in plan.reasons]
+    lines += [f"  · {sanitize(told)}" for told in (plan.saves, _gap(plan)) if told]
     for number, node in enumerate(plan.nodes, 1):
         lines += ["", *_node(number, node, no_budget(plan), _namer(plan))]
     if plan.findings:
@@ -39,7 +39,7 @@ def text(plan: Plan) -> str:
 def verdict(plan: Plan) -> str:
     """Go or no-go, in one line."""
     if not plan.go:
-        return f"no-go: {count(len(plan.stops), 'stop')}"
+        return f"no-go: {format_count(len(plan.stops), 'stop')}"
     if plan.unacknowledged:
         codes = " ".join(f"--acknowledge {finding.code}" for finding in plan.unacknowledged)
         return f"no-go until this is accepted: {codes}"
@@ -49,8 +49,8 @@ def verdict(plan: Plan) -> str:
 
 
 def _headline(plan: Plan) -> str:
-    evictions = count(plan.evictions, "eviction of a member", "evictions of members")
-    return f"{count(len(plan.nodes), 'node')} in this order, {evictions}, {count(plan.elections, 'election')}"
+    evictions = format_count(plan.evictions, "eviction of a member", "evictions of members")
+    return f"{format_count(len(plan.nodes), 'node')} in this order, {evictions}, {format_count(plan.elections, 'election')}"
 
 
 def _gap(plan: Plan) -> str:
@@ -75,7 +75,7 @@ def _namer(plan: Plan) -> Callable[[PodKey], str]:
 
 def _node(number: int, node: NodePlan, budgetless: str, name: Callable[[PodKey], str]) -> list[str]:
     cordoned = "   cordoned by someone else: it stays so" if node.was_cordoned else ""
-    lines = [f"{number}. {printable(node.name)}{cordoned}"]
+    lines = [f"{number}. {sanitize(node.name)}{cordoned}"]
     if node.members:
         lines += ["   " + line for line in _format_members(node.members, budgetless, name).splitlines()]
     else:
@@ -117,7 +117,7 @@ def _format_placement(member: PlannedMember) -> str:
 
 def _finding(finding: Finding, indent: str, subject: str = "") -> str:
     unblock = f" → {finding.unblock}" if finding.unblock else ""
-    return f"{indent}{MARKS[finding.level]} {printable(subject + finding.text + unblock)}"
+    return f"{indent}{MARKS[finding.level]} {sanitize(subject + finding.text + unblock)}"
 
 
 def document(plan: Plan) -> Document:

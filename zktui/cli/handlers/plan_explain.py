@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from zktui.cli.handlers.output import TextColumn, table
 from zktui.cli.handlers.plan import no_budget
 from zktui.maintenance.model.run import Gate, NodePlan, Plan, PlanAct, PlannedMember, PlanStep, PodVerdict, Standing
-from zktui.util.text import count, printable
+from zktui.util.text import format_count, sanitize
 
 MARKS = {Standing.OK: "✓", Standing.WAITING: "…", Standing.BLOCKED: "✗"}
 ACTS = {
@@ -31,7 +31,7 @@ def text(plan: Plan) -> str:
 
 
 def _node(node: NodePlan) -> Iterator[str]:
-    yield f"\n{printable(node.name)}"
+    yield f"\n{sanitize(node.name)}"
     if not node.members and not node.others:
         known = node.pods_known
         yield f"  {'nothing runs here that a drain is about' if known else 'what runs here is not known'}"
@@ -42,21 +42,21 @@ def _node(node: NodePlan) -> Iterator[str]:
 
 
 def _member(member: PlannedMember) -> Iterator[str]:
-    yield f"  {printable(member.pod.name)}, {member.mode}{'' if member.voter else ', no voter'}"
+    yield f"  {sanitize(member.pod.name)}, {member.mode}{'' if member.voter else ', no voter'}"
     if felt := _felt(member):
         yield f"    client impact: {felt}"
     landing = member.landing
     where = ", ".join(landing.nodes) or ("nowhere before the uncordon" if member.landing.known else "not known")
-    yield f"    lands on: {printable(where)}"
+    yield f"    lands on: {sanitize(where)}"
     for name, why in landing.why:
-        yield f"      not on {printable(name)}: {printable(why)}"
+        yield f"      not on {sanitize(name)}: {sanitize(why)}"
     yield "    gates as of now:"
     for gate in member.gates:
-        yield f"      {MARKS[gate.standing]} {gate.name}: {printable(gate.evidence)}{_unblock(gate)}"
+        yield f"      {MARKS[gate.standing]} {gate.name}: {sanitize(gate.evidence)}{_unblock(gate)}"
 
 
 def _unblock(gate: Gate) -> str:
-    return f" → {printable(gate.unblock)}" if gate.unblock and not gate.open else ""
+    return f" → {sanitize(gate.unblock)}" if gate.unblock and not gate.open else ""
 
 
 def _felt(member: PlannedMember) -> str:
@@ -66,12 +66,12 @@ def _felt(member: PlannedMember) -> str:
         (member.watches, "watch", "watches"),
         (member.ephemerals, "ephemeral znode", "ephemeral znodes"),
     )
-    return ", ".join(count(number, one, many) for number, one, many in figures if number is not None)
+    return ", ".join(format_count(number, one, many) for number, one, many in figures if number is not None)
 
 
 def _other(other: PodVerdict) -> str:
-    why = f": {printable('; '.join(finding.text for finding in other.findings))}" if other.findings else ""
-    return f"  {printable(f'{other.pod.namespace}/{other.pod.name}')}, {other.verdict}{why}"
+    why = f": {sanitize('; '.join(finding.text for finding in other.findings))}" if other.findings else ""
+    return f"  {sanitize(f'{other.pod.namespace}/{other.pod.name}')}, {other.verdict}{why}"
 
 
 def _steps(steps: tuple[PlanStep, ...], budgetless: str) -> str:

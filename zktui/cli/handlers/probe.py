@@ -15,8 +15,8 @@ from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.probe_gaps import list_open_gaps
 from zktui.session import Session
 from zktui.util import terminal
-from zktui.util.errors import EXIT_BLOCKED, EXIT_DONE, Blocked, UsageError, ZktuiError
-from zktui.util.text import clock, count, format_age, printable
+from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError, UsageError, ZktuiError
+from zktui.util.text import format_age, format_count, format_time, sanitize
 
 STEP = 0.5
 """Seconds between two looks at what was felt, and at the pods as they are now."""
@@ -39,14 +39,14 @@ async def probe(session: Session, request: ProbeRequest) -> int:
     """Look until the time is over or Ctrl-C. 0 when no operation failed, else 3. Raises ZktuiError for no ensemble."""
     if request.writes and session.settings.read_only:
         raise UsageError(session.settings.read_only_reason, "Nothing was changed. Omit --writes to only read.")
-    if session.probe is None:
+    if session.make_probe is None:
         raise ZktuiError("There is no way to probe here.")
     await settle(session, "what is there is probed", lambda view: view.loaded)
     if not session.store.view().ensembles:
         raise nothing_found(session)
-    felt = await _Watch(session, session.probe(request.writes), request).watch()
+    felt = await _Watch(session, session.make_probe(request.writes), request).watch()
     _conclude(felt, request)
-    return EXIT_BLOCKED if felt.failures or not felt.operations else EXIT_DONE
+    return EXIT_BLOCKED if felt.failures or not felt.operations else EXIT_OK
 
 
 class _Watch:
@@ -65,10 +65,10 @@ class _Watch:
         began = told = clock.now()
         with interrupts(lambda _: self._over.set()):
             try:
-                while not (self._over.is_set() or terminal.is_lost()):
+                while not (self._over.is_set() or terminal.is_stdout_lost()):
                     self._tell_pods()
                     if (summary := self._probe.summary()).off and not summary.sessions:
-                        raise Blocked(printable(summary.off), "Raise maxClientCnxns to 4 or more to use the probe.")
+                        raise BlockedError(sanitize(summary.off), "Raise maxClientCnxns to 4 or more to use the probe.")
                     if self._print():
                         told = clock.now()
                     elif clock.now() - told >= QUIET:
@@ -96,7 +96,7 @@ class _Watch:
     def _print(self) -> bool:
         """Sessions that began, and gaps that are over since the last look; whether there was anything."""
         felt = self._probe.summary()
-        known = tuple(printable(session.home) for session in felt.sessions)
+        known = tuple(sanitize(session.home) for session in felt.sessions)
         new = [gap for gap in felt.gaps if gap.found and (gap.session, gap.wall) not in self._printed]
         self._printed.update((gap.session, gap.wall) for gap in new)
         began = known != self._known
@@ -106,7 +106,7 @@ class _Watch:
                 say_json(gap_document(gap))
             return bool(new)
         if began:
-            say(f"{clock(self._session.clock.wall())}  {count(len(known), 'session')}: {', '.join(known)}")
+            say(f"{format_time(self._session.clock.wall())}  {format_count(len(known), 'session')}: {', '.join(known)}")
         for gap in new:
             say(gap_line(gap))
         return bool(new) or began
@@ -117,18 +117,18 @@ class _Watch:
         if self._request.output == "jsonl":
             say_json({"kind": "felt", "time": now, **_figures(felt)})
             return
-        lasting = ", ".join(printable(gap.session) for gap in list_open_gaps(felt))
+        lasting = ", ".join(sanitize(gap.session) for gap in list_open_gaps(felt))
         failed = f"{felt.failures} failed" if felt.failures else "none failed"
         words = f"{felt.operations} operations in {format_age(seconds)}, {failed}, longest gap {felt.longest_gap:.1f} s"
-        say(f"{clock(now)}  {words}{f'; no answer in the session of {lasting}' if lasting else ''}")
+        say(f"{format_time(now)}  {words}{f'; no answer in the session of {lasting}' if lasting else ''}")
 
 
 def gap_line(gap: ProbeGap) -> str:
     """One line for people, in local time."""
-    then = f", then {printable(gap.found)} answered" if gap.found else ", and it lasts"
+    then = f", then {sanitize(gap.found)} answered" if gap.found else ", and it lasts"
     return (
-        f"{clock(gap.wall)}  session of {printable(gap.session)}: {gap.seconds:.1f} s without an answer from "
-        f"{printable(gap.lost) or 'any member'} ({printable(gap.why)}){then}"
+        f"{format_time(gap.wall)}  session of {sanitize(gap.session)}: {gap.seconds:.1f} s without an answer from "
+        f"{sanitize(gap.lost) or 'any member'} ({sanitize(gap.why)}){then}"
     )
 
 

@@ -17,8 +17,8 @@ from zktui.maintenance.model.errors import CannotBegin
 from zktui.maintenance.model.run import Hold, HoldKind, RunStatus, Unfinished
 from zktui.maintenance.service import Desk
 from zktui.session import Session
-from zktui.util.errors import EXIT_DONE, EXIT_FAILED, Blocked, NotPermitted, UsageError
-from zktui.util.text import printable
+from zktui.util.errors import EXIT_FAILED, EXIT_OK, BlockedError, NotPermittedError, UsageError
+from zktui.util.text import sanitize
 
 LOOK_EVERY = 1.0
 """Seconds between two looks at a lease that is watched until it has expired."""
@@ -43,8 +43,8 @@ async def take_up(session: Session, taking: Taking) -> int:
         _not_here(found, taking)
     which = chosen(found.runs, taking)
     if which is None:
-        say(f"Nothing is unfinished in context {printable(session.place.context)}.")
-        return EXIT_DONE
+        say(f"Nothing is unfinished in context {sanitize(session.context.context)}.")
+        return EXIT_OK
     _refuse(which, taking)
     if taking.output == "text":
         say(describe(which, session.clock.wall()))
@@ -52,35 +52,37 @@ async def take_up(session: Session, taking: Taking) -> int:
     if not taking.yes and not typed and not await _confirmed(which, taking):
         warn("Nothing was changed.")
         return EXIT_FAILED
-    which = await _free(session.desk, which)
+    which = await _free(session.maintenance, which)
     try:
         if taking.ending:
-            engine = await session.desk.abandon(which, typed)
+            engine = await session.maintenance.abandon(which, typed)
         else:
-            engine = await session.desk.resume(which, typed, hold=taking.hold)
+            engine = await session.maintenance.resume(which, typed, hold=taking.hold)
     except CannotBegin as refused:
-        raise Blocked(refused.message, refused.hint) from refused
+        raise BlockedError(refused.message, refused.hint) from refused
     code = await watch(engine, jsonl=taking.output != "text")
     ended = taking.ending and engine.run.status is RunStatus.ABORTED
-    return EXIT_DONE if ended else code
+    return EXIT_OK if ended else code
 
 
 def _not_here(found: Overview, taking: Taking) -> None:
     """No such run is seen here. Raises Blocked where it is known to be elsewhere, and that or NotPermitted where not to
     see it says nothing, since not everything could be read."""
-    context = printable(found.place.context)
+    context = sanitize(found.place.context)
     told = [each for each in found.remembered if taking.run in ("", each.run_id)]
     away = next((each for each in told if not each.here), None)
     if away is not None:
         where = f"context {away.place.context}" if away.place is not None else "another cluster"
         verb = "abort" if taking.ending else "resume"
         line = away.reach.zktui(verb, away.run_id, namespace=away.namespace)
-        raise Blocked(f"No such run is unfinished in context {context}; {away.run_id} is of {where}.", f"There: {line}")
+        raise BlockedError(
+            f"No such run is unfinished in context {context}; {away.run_id} is of {where}.", f"There: {line}"
+        )
     if found.unread:
         what = f"Run {told[0].run_id} can't be resumed" if told else "Whether anything is unfinished is not known"
         why = "; ".join(str(each) for each in found.unread)
-        error = NotPermitted if not told and any(each.denied for each in found.unread) else Blocked
-        raise error(printable(f"{what}: {why}."), "Ask for a role that allows it.")
+        error = NotPermittedError if not told and any(each.denied for each in found.unread) else BlockedError
+        raise error(sanitize(f"{what}: {why}."), "Ask for a role that allows it.")
 
 
 def chosen(found: tuple[Unfinished, ...], taking: Taking) -> Unfinished | None:
@@ -99,13 +101,13 @@ def chosen(found: tuple[Unfinished, ...], taking: Taking) -> Unfinished | None:
 def _refuse(which: Unfinished, taking: Taking) -> None:
     verb = "abort" if taking.ending else "resume"
     if which.refused and not taking.ending:
-        raise Blocked(which.refused, f"How to finish it by hand: {command_hints.zktui('where')}")
+        raise BlockedError(which.refused, f"How to finish it by hand: {command_hints.zktui('where')}")
     if which.wait is None:
-        raise Blocked(f"Run {which.run_id} is under way: {which.holder} is alive on this machine.", "Go there.")
+        raise BlockedError(f"Run {which.run_id} is under way: {which.holder} is alive on this machine.", "Go there.")
     if which.word and not taking.typed and not interactive():
         line = command_hints.zktui(verb, "--take-over", which.word, namespace=which.namespace)
         hint = f"If it is no longer active: {line}"
-        raise Blocked(f"Run {which.run_id} is {which.holder}'s: {headline(which)}.", hint)
+        raise BlockedError(f"Run {which.run_id} is {which.holder}'s: {headline(which)}.", hint)
     if not taking.yes and not taking.typed and not interactive():
         raise UsageError("There is no terminal to ask whether to resume it.", "Give --yes.")
     hold = taking.hold if taking.hold is not None else which.options.hold
@@ -118,7 +120,7 @@ async def _typed(which: Unfinished) -> str:
     """The word that another's run takes, from the terminal; a wrong one is refused where the run is taken."""
     if not which.word:
         return ""
-    say(f"\nIt is {printable(which.holder)}'s. If they no longer work on it, type {printable(which.word)}: ")
+    say(f"\nIt is {sanitize(which.holder)}'s. If they no longer work on it, type {sanitize(which.word)}: ")
     return (await read_line() or "").strip()
 
 
@@ -126,7 +128,7 @@ async def _confirmed(which: Unfinished, taking: Taking) -> bool:
     if which.word:
         return False  # what was typed was empty
     verb = "End" if taking.ending else "Go on with"
-    say(f"\n{verb} run {printable(which.run_id)}? Type yes: ")
+    say(f"\n{verb} run {sanitize(which.run_id)}? Type yes: ")
     return (await read_line() or "").strip().lower() == "yes"
 
 
@@ -143,15 +145,15 @@ async def _free(desk: Desk, which: Unfinished) -> Unfinished:
         if newest is None and desk.unread:
             if any(each.denied for each in desk.unread):
                 text = f"Whether run {which.run_id} is under way is not known: {desk.unread[0]}."
-                raise NotPermitted(printable(text), "Nothing was changed. Ask for a role that allows it.")
+                raise NotPermittedError(sanitize(text), "Nothing was changed. Ask for a role that allows it.")
             if not unread:
-                warn(printable(f"Can't be read now, and is tried again: {desk.unread[0]}"))
+                warn(sanitize(f"Can't be read now, and is tried again: {desk.unread[0]}"))
                 unread = True
             continue
         if newest is None:
-            raise Blocked(f"Run {which.run_id} has ended.", "Nothing was changed.")
+            raise BlockedError(f"Run {which.run_id} has ended.", "Nothing was changed.")
         if newest.renewed != which.renewed or newest.holder != which.holder:
             text = f"Run {which.run_id} is under way: {standing(newest, newest.renewed)}"
-            raise Blocked(f"{text}.", f"{newest.holder or 'Somebody'} is at it.")
+            raise BlockedError(f"{text}.", f"{newest.holder or 'Somebody'} is at it.")
         which = newest
     return which

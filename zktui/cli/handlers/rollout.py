@@ -38,9 +38,9 @@ from zktui.operations.rollout.snapshot import Snapshot, read
 from zktui.operations.rollout.template_change import Review, Update, Verb, is_open
 from zktui.operations.rollout.wait import is_whole
 from zktui.session import Session
-from zktui.util.errors import EXIT_BLOCKED, EXIT_DONE, EXIT_FAILED, EXIT_INTERRUPTED, Blocked
-from zktui.util.terminal import is_lost
-from zktui.util.text import count, printable
+from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK, BlockedError
+from zktui.util.terminal import is_stdout_lost
+from zktui.util.text import format_count, sanitize
 
 QUESTIONS = {
     Verb.RESTART: "Restart every member of",
@@ -93,12 +93,12 @@ async def _status(session: Session, ensemble: Ensemble, request: Request) -> int
             if not request.json and words != said:
                 say(words if not said else "\n" + words)
                 said = words
-            if over or waits_for_nobody(reading) or not request.watch or stops or clock.now() > end or is_lost():
+            if over or waits_for_nobody(reading) or not request.watch or stops or clock.now() > end or is_stdout_lost():
                 break
             await clock.sleep(1.0)
     if request.json:
         say_json(document("Rollout", ensemble, **_reading_json(reading)), indent=2)
-    return EXIT_DONE if over else EXIT_INTERRUPTED if stops else EXIT_BLOCKED
+    return EXIT_OK if over else EXIT_INTERRUPTED if stops else EXIT_BLOCKED
 
 
 def waits_for_nobody(reading: Snapshot) -> bool:
@@ -117,13 +117,15 @@ def status_text(reading: Snapshot) -> str:
     )
     if sts.partition:
         head += f", held below ordinal {sts.first_ordinal + sts.partition}"
-    lines = [printable(head), printable(quorum_words(reading))]
-    lines += [printable(f"  {m.pod.name}  {member_words(reading, m)}") for m in reading.members]
+    lines = [sanitize(head), sanitize(quorum_words(reading))]
+    lines += [sanitize(f"  {m.pod.name}  {member_words(reading, m)}") for m in reading.members]
     left = targets(reading, 0)
     if left:
-        lines.append(printable(order(reading, left, by_hand=sts.update_strategy == "OnDelete")[1]))
+        lines.append(sanitize(order(reading, left, by_hand=sts.update_strategy == "OnDelete")[1]))
     elif is_whole(reading):
-        lines.append(f"The update is complete: {count(len(reading.members), 'member')} on {sts.update_revision}.")
+        lines.append(
+            f"The update is complete: {format_count(len(reading.members), 'member')} on {sts.update_revision}."
+        )
     return "\n".join(lines)
 
 
@@ -155,16 +157,16 @@ async def _history(session: Session, ensemble: Ensemble, request: Request) -> in
     if request.revision is not None:
         one = chosen(found, request.revision)
         if isinstance(one, Refused):
-            raise Blocked(f"{one.message}.", f"See {_line(ensemble, 'history')}")
+            raise BlockedError(f"{one.message}.", f"See {_line(ensemble, 'history')}")
         found = (one,)
     if request.json:
         revisions: list[JsonValue] = [_revision_json(r, reading) for r in found]
         say_json(document("RolloutHistory", ensemble, revisions=revisions), indent=2)
     elif request.revision is not None:
-        say("\n".join(printable(line) for line in [*_changes(found[0]), *as_yaml(found[0].template).splitlines()]))
+        say("\n".join(sanitize(line) for line in [*_changes(found[0]), *as_yaml(found[0].template).splitlines()]))
     else:
         say(history_text(found, reading))
-    return EXIT_DONE
+    return EXIT_OK
 
 
 def history_text(revisions: Sequence[Revision], reading: Snapshot) -> str:
@@ -188,7 +190,7 @@ def history_text(revisions: Sequence[Revision], reading: Snapshot) -> str:
 
 
 def _indented(lines: Iterable[str]) -> Iterator[str]:
-    return (f"    {printable(line)}" for line in lines)
+    return (f"    {sanitize(line)}" for line in lines)
 
 
 def _changes(one: Revision) -> list[str]:
@@ -223,12 +225,12 @@ def _line(ensemble: Ensemble, verb: str) -> str:
 async def _change(session: Session, ensemble: Ensemble, request: Request, update: Update) -> int:
     """What would be changed, the gates, the question, and the rolling update itself."""
     workloads, changing = workloads_of(session), request.changing
-    reviewed = await workloads.review(ensemble, update, lambda why: warn(printable(f"{why}.")))
+    reviewed = await workloads.review(ensemble, update, lambda why: warn(sanitize(f"{why}.")))
     if not request.json and reviewed.steps:
-        say("\n".join(map(printable, reviewed.steps)))
+        say("\n".join(map(sanitize, reviewed.steps)))
     if reviewed.final is not None and reviewed.final.code is Code.NOTHING:
-        say(printable(f"{reviewed.final.text}: nothing was changed."))
-        return EXIT_DONE
+        say(sanitize(f"{reviewed.final.text}: nothing was changed."))
+        return EXIT_OK
     if reviewed.final is None:
         check_findings(reviewed.findings, changing.waivers.acknowledged)
     typed = await pass_gate(reviewed.obstacles, ensemble.name, changing.override, quiet=request.json)
@@ -237,8 +239,8 @@ async def _change(session: Session, ensemble: Ensemble, request: Request, update
         return _paused(end, reviewed, request)
     if not request.json:
         serving = f" {quorum_words(reviewed.reading)}." if reviewed.reading is not None else ""
-        say(printable(f"{reviewed.order}{serving}"))
-    which = printable(f"{ensemble.namespace}/{ensemble.name}")
+        say(sanitize(f"{reviewed.order}{serving}"))
+    which = sanitize(f"{ensemble.namespace}/{ensemble.name}")
     if not await confirmed(f"{QUESTIONS[update.verb]} {which}?", changing):
         return EXIT_FAILED
     end = await followed(
@@ -262,10 +264,10 @@ async def _change(session: Session, ensemble: Ensemble, request: Request, update
 def _paused(end: End, reviewed: Review, request: Request) -> int:
     ensemble = reviewed.ensemble
     if end.status is not Status.DONE:
-        warn(printable(end.message))
+        warn(sanitize(end.message))
     elif request.json:
         say_json(document("Rollout", ensemble, status="held", partition=reviewed.replicas), indent=2)
     else:
-        say(printable(end.message))
-        say(f"To continue: {printable(_line(ensemble, 'resume'))}")
+        say(sanitize(end.message))
+        say(f"To continue: {sanitize(_line(ensemble, 'resume'))}")
     return exit_code(end)

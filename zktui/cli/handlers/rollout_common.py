@@ -27,26 +27,26 @@ from zktui.operations.rollout.service import Workloads
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
-    EXIT_DONE,
     EXIT_FAILED,
     EXIT_FORBIDDEN,
     EXIT_INTERRUPTED,
-    Blocked,
-    ConnectionFailed,
-    NoEnsemble,
-    NotPermitted,
+    EXIT_OK,
+    BlockedError,
+    ConnectionFailedError,
+    NoEnsembleError,
+    NotPermittedError,
     UsageError,
     ZktuiError,
 )
-from zktui.util.text import clock, listed, printable
+from zktui.util.text import format_time, join_names, sanitize
 
 Output = Literal["text", "json"]
 T = TypeVar("T")
 ERRORS: dict[Code, type[ZktuiError]] = {
     Code.REQUEST: UsageError,
-    Code.MISSING: NoEnsemble,
-    Code.FORBIDDEN: NotPermitted,
-    Code.UNREAD: ConnectionFailed,
+    Code.MISSING: NoEnsembleError,
+    Code.FORBIDDEN: NotPermittedError,
+    Code.UNREAD: ConnectionFailedError,
 }
 """What stands in the way, by the error that it is; anything else is Blocked."""
 
@@ -83,13 +83,13 @@ async def the_ensemble(session: Session, name: str) -> Ensemble:
         raise UsageError(*not_rolled(others[0]))
     if len(found) > 1:
         names = ", ".join(f"{e.namespace}/{e.name}" for e in found)
-        raise UsageError(f"There are several ensembles: {printable(names)}.", "Name the StatefulSet.")
+        raise UsageError(f"There are several ensembles: {sanitize(names)}.", "Name the StatefulSet.")
     return found[0]
 
 
 def not_rolled(ensemble: Ensemble) -> tuple[str, str]:
     """Why zktui does not change the workload of this ensemble, and what does."""
-    text = f"{printable(ensemble.name)} is made by {printable(listed(ensemble.owners))}"
+    text = f"{sanitize(ensemble.name)} is made by {sanitize(join_names(ensemble.owners))}"
     deployed = [owner for owner in ensemble.owners if owner.startswith(("deployment/", "statefulset/"))]
     by_hand = [command_hints.kubectl("rollout", "restart", owner, namespace=ensemble.namespace) for owner in deployed]
     other = by_hand[0] if by_hand else "the way of the operator that makes its pods"
@@ -98,13 +98,13 @@ def not_rolled(ensemble: Ensemble) -> tuple[str, str]:
 
 async def named(session: Session, name: str) -> Ensemble:
     """The ensemble of this StatefulSet in the namespace that is looked at. Raises ZktuiError."""
-    namespace = session.place.namespace
+    namespace = session.context.namespace
     found = await session.cluster.statefulset(namespace, name)
     if not isinstance(found, Answer):
         raise unread(found, f"StatefulSet {name} in namespace {namespace}")
     ensemble = recognise(found.value)
     if ensemble is None:
-        raise NoEnsemble(f"StatefulSet {printable(name)} does not run ZooKeeper.", "Name another.")
+        raise NoEnsembleError(f"StatefulSet {sanitize(name)} does not run ZooKeeper.", "Name another.")
     return ensemble
 
 
@@ -115,8 +115,8 @@ def unread(reply: Refused | Unanswered, what: str) -> ZktuiError:
 
 def refusal(obstacle: Obstacle) -> ZktuiError:
     """What no typed word goes past, as an error with its exit code."""
-    text = f"{printable(obstacle.text)}. Nothing was changed."
-    return ERRORS.get(obstacle.code, Blocked)(text, printable(obstacle.hint))
+    text = f"{sanitize(obstacle.text)}. Nothing was changed."
+    return ERRORS.get(obstacle.code, BlockedError)(text, sanitize(obstacle.hint))
 
 
 def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str]) -> None:
@@ -124,34 +124,34 @@ def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str]) ->
     try:
         require_acknowledged(findings, acknowledged)
     except Unacknowledged as stop:
-        raise Blocked(f"{printable(stop.message)} Nothing was changed.", printable(stop.hint)) from stop
+        raise BlockedError(f"{sanitize(stop.message)} Nothing was changed.", sanitize(stop.hint)) from stop
     for finding in findings:
-        warn(printable(f"{'Acknowledged' if finding.acknowledge else 'Warning'}: {finding.text.rstrip('.')}."))
+        warn(sanitize(f"{'Acknowledged' if finding.acknowledge else 'Warning'}: {finding.text.rstrip('.')}."))
 
 
 async def pass_gate(obstacles: Sequence[Obstacle], name: str, override: str, *, quiet: bool = False) -> str:
     """The word for going on: the name that was typed where something stands in the way. Raises ZktuiError."""
     if override and override != name:
         raise UsageError(
-            f"--override {printable(override)} is not the StatefulSet's name.", f"Nothing was changed. It is {name}."
+            f"--override {sanitize(override)} is not the StatefulSet's name.", f"Nothing was changed. It is {name}."
         )
     if not obstacles:
         return ""
     final = next((o for o in obstacles if o.final), None)
     if final is not None:
         raise refusal(final)
-    told = "; ".join(printable(o.text) for o in obstacles)
+    told = "; ".join(sanitize(o.text) for o in obstacles)
     if override == name:
         warn(f"Overridden: {told}.")
         return name
     if interactive() and not quiet:
-        warn(f"{printable(name)} is not ready for this: {told}.")
-        say(f"Type {printable(name)} to begin anyway: ")
+        warn(f"{sanitize(name)} is not ready for this: {told}.")
+        say(f"Type {sanitize(name)} to begin anyway: ")
         if (await read_line() or "").strip() == name:
             return name
-    raise Blocked(
-        f"{printable(name)} is not ready for this: {told}. Nothing was changed.",
-        f"If you accept that: --override {printable(name)}",
+    raise BlockedError(
+        f"{sanitize(name)} is not ready for this: {told}. Nothing was changed.",
+        f"If you accept that: --override {sanitize(name)}",
     )
 
 
@@ -184,8 +184,8 @@ async def followed(work: Callable[[Callable[[], bool]], Awaitable[T]]) -> T:
             # Never cancelled: a change that is on its way must be awaited and told.
             return await asyncio.ensure_future(work(lambda: bool(stops)))
         except CannotBegin as refused:
-            error = NotPermitted if isinstance(refused, LeaseDenied) else Blocked
-            raise error(printable(refused.message), printable(refused.hint)) from refused
+            error = NotPermittedError if isinstance(refused, LeaseDenied) else BlockedError
+            raise error(sanitize(refused.message), sanitize(refused.hint)) from refused
 
 
 def teller(output: Output) -> Callable[[Told], None]:
@@ -193,7 +193,7 @@ def teller(output: Output) -> Callable[[Told], None]:
 
     def tell(told: Told) -> None:
         if output == "text":
-            say(f"{clock(told.wall)}  {printable(told.text)}")
+            say(f"{format_time(told.wall)}  {sanitize(told.text)}")
 
     return tell
 
@@ -207,13 +207,13 @@ def ended(end: End, name: str, namespace: str = "") -> str:
         )
         onward, back = (command_hints.zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo"))
         words.append(f"To continue: {onward}" + ("" if end.rollback else f". To undo: {back}"))
-    return printable(" ".join(words))
+    return sanitize(" ".join(words))
 
 
 def exit_code(end: End) -> int:
     if end.forbidden:
         return EXIT_FORBIDDEN
-    codes = {Status.DONE: EXIT_DONE, Status.STOPPED: EXIT_INTERRUPTED, Status.BLOCKED: EXIT_BLOCKED}
+    codes = {Status.DONE: EXIT_OK, Status.STOPPED: EXIT_INTERRUPTED, Status.BLOCKED: EXIT_BLOCKED}
     return codes.get(end.status, EXIT_FAILED)
 
 

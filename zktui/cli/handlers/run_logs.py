@@ -9,7 +9,7 @@ from zktui.logs.markers import step
 from zktui.maintenance.report.archive import RUNNING, find_runs
 from zktui.maintenance.report.log_markers import steps_in
 from zktui.util.errors import UsageError, ZktuiError
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 
 
 def time_of_run(state: Path, name: str) -> tuple[float, float | None, tuple[LogLine, ...]]:
@@ -20,12 +20,12 @@ def time_of_run(state: Path, name: str) -> tuple[float, float | None, tuple[LogL
     found = find_runs(state, name)
     exact = [run for run in found if run.id == name] or list(found)
     if not exact:
-        raise UsageError(f"There is no run {printable(name)} in {state / 'runs'}.", "See: zktui runs")
+        raise UsageError(f"There is no run {sanitize(name)} in {state / 'runs'}.", "See: zktui runs")
     if len(exact) > 1:
         names = ", ".join(run.id for run in exact[:5])
-        raise UsageError(f"{printable(name)} may be any of {printable(names)}.", "Give more of its id.")
+        raise UsageError(f"{sanitize(name)} may be any of {sanitize(names)}.", "Give more of its id.")
     run = exact[0]
     if run.report is None:
-        raise ZktuiError(f"{printable(run.id)}: {printable(run.problem)}")
+        raise ZktuiError(f"{sanitize(run.id)}: {sanitize(run.problem)}")
     markers = tuple(step(run.id, event.text, event.wall) for event in steps_in(run.paths))
     return run.report.began, None if run.status == RUNNING else run.report.ended, markers

@@ -11,7 +11,7 @@ from zktui.cli.handlers.output import say, warn
 from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import Command, CommandKind, NodeStep, Run, RunStatus
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 
 
 class Prompt(Struct, frozen=True):
@@ -62,7 +62,7 @@ async def _ask(engine: Engine, prompt: Prompt) -> None:
             warn(f"The run is paused, and there is no terminal to resume it. Stop it (SIGTERM), then run {again}.")
         return
     while find_prompt(engine.run) == prompt:
-        say(f"\n{printable(prompt.text)}")
+        say(f"\n{sanitize(prompt.text)}")
         if (line := await read_line()) is None:
             return
         if prompt.answer in ("", line.strip()):

@@ -16,8 +16,8 @@ from zktui.maintenance.report.as_json import to_document, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import Report
 from zktui.maintenance.state.journal_header import place_in
-from zktui.util.errors import EXIT_DONE, EXIT_FAILED, UsageError
-from zktui.util.text import format_age, format_datetime, printable
+from zktui.util.errors import EXIT_FAILED, EXIT_OK, UsageError
+from zktui.util.text import format_age, format_datetime, sanitize
 
 Output = Literal["text", "json", "jsonl"]
 
@@ -36,10 +36,10 @@ def runs(state_folder: Path, request: RunsRequest) -> int:
     found = find_runs(state_folder, request.run)
     exact = [run for run in found if run.id == request.run] or list(found)
     if not exact:
-        raise UsageError(f"There is no run {printable(request.run)} in {state_folder / 'runs'}.", "See: zktui runs")
+        raise UsageError(f"There is no run {sanitize(request.run)} in {state_folder / 'runs'}.", "See: zktui runs")
     if len(exact) > 1:
         names = ", ".join(run.id for run in exact[:5])
-        raise UsageError(f"{printable(request.run)} may be any of {printable(names)}.", "Give more of its id.")
+        raise UsageError(f"{sanitize(request.run)} may be any of {sanitize(names)}.", "Give more of its id.")
     return _show(exact[0], request.output)
 
 
@@ -55,8 +55,8 @@ def _list(found: Sequence[PastRun], folder: Path, output: Output) -> int:
         say(_format_runs(found))
     for run in found:
         if run.problem:
-            warn(f"{printable(run.id)}: {printable(run.problem)}")
-    return EXIT_DONE
+            warn(f"{sanitize(run.id)}: {sanitize(run.problem)}")
+    return EXIT_OK
 
 
 def _format_runs(past_runs: Sequence[PastRun]) -> str:
@@ -107,11 +107,11 @@ def _row(run: PastRun) -> dict[str, JsonValue]:
 
 def _show(run: PastRun, output: Output) -> int:
     if run.problem:
-        warn(f"{printable(run.id)}: {printable(run.problem)}")
+        warn(f"{sanitize(run.id)}: {sanitize(run.problem)}")
     if run.report is None:
         return EXIT_FAILED
     if output == "json":
         say_json(to_document(run.report), indent=2)
     else:
         say((to_jsonl(run.report) if output == "jsonl" else to_markdown(run.report)).rstrip("\n"))
-    return EXIT_DONE
+    return EXIT_OK

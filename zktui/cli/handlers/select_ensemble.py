@@ -7,7 +7,7 @@ from zktui.core import command_hints
 from zktui.core.cache.view import EnsembleView
 from zktui.session import Session
 from zktui.util.errors import UsageError
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 
 
 async def chosen(session: Session, *, member: str = "", name: str = "") -> EnsembleView:
@@ -22,9 +22,9 @@ async def chosen(session: Session, *, member: str = "", name: str = "") -> Ensem
     shown = ", ".join(f"{e.ensemble.namespace}/{e.ensemble.name}" for e in found or view.ensembles)
     if not found:
         raise UsageError(
-            f"There is no {printable(member or name)} in {printable(shown)}.", f"See {command_hints.zktui('status')}"
+            f"There is no {sanitize(member or name)} in {sanitize(shown)}.", f"See {command_hints.zktui('status')}"
         )
-    raise UsageError(f"Several are meant: {printable(shown)}.", "Choose one with --ensemble NAMESPACE/NAME.")
+    raise UsageError(f"Several are meant: {sanitize(shown)}.", "Choose one with --ensemble NAMESPACE/NAME.")
 
 
 def _is_meant(view: EnsembleView, member: str, name: str) -> bool:

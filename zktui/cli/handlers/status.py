@@ -20,14 +20,14 @@ from zktui.maintenance.model.read_errors import never_listed
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
-    EXIT_DONE,
     EXIT_FORBIDDEN,
-    ConnectionFailed,
-    NoEnsemble,
-    NotPermitted,
+    EXIT_OK,
+    ConnectionFailedError,
+    NoEnsembleError,
+    NotPermittedError,
     ZktuiError,
 )
-from zktui.util.text import format_age, listed, printable
+from zktui.util.text import format_age, join_names, sanitize
 
 if TYPE_CHECKING:
     from zktui.cli.handlers.status_explain import Evidence
@@ -75,15 +75,15 @@ async def status(session: Session, output: str = "text", *, explain: bool = Fals
     denied += [why for ensemble in view.ensembles if (why := await _no_way(session, ensemble))]
     _say(view, session, output, evidence)
     for why in dict.fromkeys(denied):
-        warn(f"Not permitted: {printable(why)}")
+        warn(f"Not permitted: {sanitize(why)}")
     if denied:
         return EXIT_FORBIDDEN
     lost = view.stale()
     for why in dict.fromkeys(view.sources[kind].why for kind in lost):
-        kinds = listed([kind.value for kind in lost if view.sources[kind].why == why])
-        warn(f"Information about {kinds} is old or missing: {printable(why)}. Try again.")
+        kinds = join_names([kind.value for kind in lost if view.sources[kind].why == why])
+        warn(f"Information about {kinds} is old or missing: {sanitize(why)}. Try again.")
     healthy = all(e.quorum.health is Health.QUORUM for e in view.ensembles)
-    return EXIT_DONE if healthy and not lost else EXIT_BLOCKED
+    return EXIT_OK if healthy and not lost else EXIT_BLOCKED
 
 
 async def _retry_slow_members(session: Session) -> None:
@@ -213,18 +213,18 @@ def _asked(ensemble: EnsembleView) -> bool:
 
 def nothing_found(session: Session) -> ZktuiError:
     """Why there is no ensemble to speak of: not permitted, no answer, or nothing that runs ZooKeeper."""
-    context = session.place.context
+    context = session.context.context
     for freshness in session.store.view().sources.values():
         if freshness.state is SourceState.DENIED:
-            return NotPermitted(
-                f"{printable(freshness.why)}.", "Ask for a role that allows it, or try another --namespace."
+            return NotPermittedError(
+                f"{sanitize(freshness.why)}.", "Ask for a role that allows it, or try another --namespace."
             )
         if freshness.state is SourceState.STALE and freshness.heard_at == float("-inf"):
             hint = f"Nothing was changed. Check context {context}, or choose another with --context."
-            return ConnectionFailed(f"The API server does not list the objects: {printable(freshness.why)}.", hint)
-    where = "any namespace" if session.settings.all_namespaces else f"namespace {session.place.namespace}"
+            return ConnectionFailedError(f"The API server does not list the objects: {sanitize(freshness.why)}.", hint)
+    where = "any namespace" if session.settings.all_namespaces else f"namespace {session.context.namespace}"
     named = f' named "{session.settings.ensemble}"' if session.settings.ensemble else ""
-    return NoEnsemble(
+    return NoEnsembleError(
         f"No ZooKeeper ensemble{named} was found in {where} of context {context}.",
         "Look elsewhere with --namespace or --all-namespaces; zktui status --explain shows what was left out, and why.",
     )
@@ -235,7 +235,7 @@ def document(view: View, session: Session) -> Document:
     return {
         "apiVersion": "zktui/v1",
         "kind": "Status",
-        "context": session.place.context,
+        "context": session.context.context,
         "ensembles": [_ensemble(e, view) for e in view.ensembles],
         "nodes": [_node(node) for node in view.nodes] if never_listed(view, Kind.NODES) is None else None,
         "stale": [kind.value for kind in view.stale()],
@@ -311,27 +311,27 @@ def _node(node: Node) -> Document:
 
 def _text(view: View, session: Session) -> str:
     blocks = [_ensemble_text(e, view) for e in view.ensembles]
-    return "\n\n".join([f"context {printable(session.place.context)}", *blocks])
+    return "\n\n".join([f"context {sanitize(session.context.context)}", *blocks])
 
 
 def _ensemble_text(view: EnsembleView, whole: View) -> str:
-    lines = [f"{printable(view.ensemble.namespace)}/{printable(view.ensemble.name)}   {_format_headline(view)}"]
+    lines = [f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}   {_format_headline(view)}"]
     pods, budgets = never_listed(whole, Kind.PODS), never_listed(whole, Kind.BUDGETS)
     lines.append(_format_members(view.members, whole) if pods is None else "? which members it has is not known")
     if refused := next((member.report.error for member in view.members if _refused(member)), ""):
-        lines.append(f"? who serves is not known: {printable(refused)}")
+        lines.append(f"? who serves is not known: {sanitize(refused)}")
     if warning := describe_separate_data(view.members):
-        lines.append(f"! {printable(warning)}")
+        lines.append(f"! {sanitize(warning)}")
     lines += notes(view.members)
-    lines += [f"! {printable(name)} cannot be created: {cause}" for name, cause in view.creation_failures]
-    lines += [f"! {printable(words)}" for words in remote_voters.in_words(view.afar)]
+    lines += [f"! {sanitize(name)} cannot be created: {cause}" for name, cause in view.creation_failures]
+    lines += [f"! {sanitize(words)}" for words in remote_voters.in_words(view.afar)]
     if view.differences:
-        lines.append(f"! members count different voters: {'; '.join(map(printable, view.differences))}")
+        lines.append(f"! members count different voters: {'; '.join(map(sanitize, view.differences))}")
     said_wrong = dict.fromkeys(wrong for member in view.members for wrong in member.pod.override.wrong)
-    lines += [f"! {printable(wrong)}" for wrong in said_wrong]
+    lines += [f"! {sanitize(wrong)}" for wrong in said_wrong]
     for budget in view.budgets:
         counts = f"({budget.current} healthy, {budget.desired} needed, {budget.expected} expected)"
-        lines.append(f"budget {printable(budget.name)} allows {budget.allowed} {counts}")
+        lines.append(f"budget {sanitize(budget.name)} allows {budget.allowed} {counts}")
     if pods is not None or budgets is not None:
         lines.append("? which budgets cover its members is not known")
     elif not view.budgets:
@@ -358,7 +358,7 @@ def _format_headline(view: EnsembleView) -> str:
     else:
         counted = f"{quorum.serving}/{quorum.voters} voters serve" + (f" ({unknown} unknown)" if unknown else "")
     leader = f", leader {quorum.leader}" if quorum.leader else ""
-    return printable(f"{quorum.health.value}, {counted}, {quorum.phrase()}{leader}")
+    return sanitize(f"{quorum.health.value}, {counted}, {quorum.phrase()}{leader}")
 
 
 def notes(members: Sequence[Member]) -> list[str]:
@@ -371,7 +371,8 @@ def notes(members: Sequence[Member]) -> list[str]:
             found.setdefault(text, []).append(member.pod.name)
     everyone = len(members)
     return [
-        f"! {'' if len(names) == everyone else f'{listed(names)}: '}{printable(note)}" for note, names in found.items()
+        f"! {'' if len(names) == everyone else f'{join_names(names)}: '}{sanitize(note)}"
+        for note, names in found.items()
     ]
 
 

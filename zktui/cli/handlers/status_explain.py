@@ -18,7 +18,7 @@ from zktui.core.kube.objects import Owner, Pod, StatefulSet
 from zktui.core.zookeeper.quorum import count_of
 from zktui.core.zookeeper.types import Count, Member, Mode
 from zktui.session import Session
-from zktui.util.text import homely, listed, printable
+from zktui.util.text import format_path, join_names, sanitize
 
 if TYPE_CHECKING:
     from zktui.maintenance.model.run import JsonValue
@@ -74,9 +74,11 @@ class Evidence(NamedTuple):
 
 async def gather(session: Session) -> Evidence:
     """Read everything where zktui looks."""
-    namespace = "" if session.settings.all_namespaces else session.place.namespace
+    namespace = "" if session.settings.all_namespaces else session.context.namespace
     there, sets = await asyncio.gather(session.cluster.pods(namespace), session.cluster.statefulsets(namespace))
-    file = homely(session.settings.config) if session.settings.config is not None else "zktui/config.toml"
+    file = (
+        format_path(session.settings.config_path) if session.settings.config_path is not None else "zktui/config.toml"
+    )
     if not isinstance(there, Answer):
         why = there.message if isinstance(there, Refused) else there.why
         return Evidence(file, unread=f"pods can't be read: {why}")
@@ -91,7 +93,7 @@ async def gather(session: Session) -> Evidence:
     idle = (
         rule.override.sources[0]
         for rule in session.config.rules
-        if rule.holds_in(session.place.context) and not any(rule.covers(*key) for key in samples)
+        if rule.holds_in(session.context.context) and not any(rule.covers(*key) for key in samples)
     )
     return Evidence(file, tuple(found), tuple(idle))
 
@@ -138,7 +140,7 @@ def _lines(evidence: Evidence, seats: Mapping[str, tuple[EnsembleView, Member]])
         yield from (_wrapped(words, 1) for words in evidence.idle)
     example = next((each.title for each in (*near, *others)), "statefulset/NAME")
     yield "\n" + _wrapped(f"If this is wrong, say so in {evidence.file}, such as:")
-    yield f'  [[workload]]\n  name = "{printable(example)}"'
+    yield f'  [[workload]]\n  name = "{sanitize(example)}"'
     yield "  zookeeper = true   # or false; also: container, client-port, ensemble"
 
 
@@ -166,7 +168,7 @@ def _told(pod: Pod, seats: Mapping[str, tuple[EnsembleView, Member]]) -> str:
         answer = f"{report.mode}: {report.error or 'it was not asked'}"
     by = {None: "which server it is is not known", "server": "by its own word", "line": "by the line that names it"}
     identity = f"server {member.myid} " if member.myid is not None else ""
-    voters = f"counts voters {listed(map(str, sorted(count.voters)))} by {count.source}"
+    voters = f"counts voters {join_names(map(str, sorted(count.voters)))} by {count.source}"
     if not count.voters:
         voters = f"which voters it counts is not known{f': {count.why}' if count.why else ''}"
     return f"{answer}; {identity}{by[_known_by(ensemble, member)]}; {voters}"
@@ -190,7 +192,7 @@ def _wrapped(words: str, depth: int = 0) -> str:
     """What goes on in the next line is set in further."""
     first, rest = "  " * depth, "  " * (depth + 1)
     lines = textwrap.wrap(
-        printable(words),
+        sanitize(words),
         WIDTH,
         initial_indent=first,
         subsequent_indent=rest,

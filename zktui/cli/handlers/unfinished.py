@@ -15,7 +15,7 @@ from zktui.maintenance.resume.from_leases import Lookout, describe, matters
 from zktui.maintenance.state.out_of_service import OutOfService, out_of_service
 from zktui.operations.drills.storage_recovery import Undo, elsewhere, unfinished
 from zktui.session import Session
-from zktui.util.errors import EXIT_BLOCKED, EXIT_DONE, EXIT_FORBIDDEN
+from zktui.util.errors import EXIT_BLOCKED, EXIT_FORBIDDEN, EXIT_OK
 
 
 class Overview(Struct, frozen=True):
@@ -46,7 +46,7 @@ class Overview(Struct, frozen=True):
             return EXIT_BLOCKED
         if any(each.denied for each in self.unread):
             return EXIT_FORBIDDEN
-        return EXIT_BLOCKED if self.unread else EXIT_DONE
+        return EXIT_BLOCKED if self.unread else EXIT_OK
 
 
 async def overview(session: Session) -> Overview:
@@ -54,20 +54,20 @@ async def overview(session: Session) -> Overview:
     await ready(session)
     view = session.store.view()
     ensembles = never_listed(view, Kind.STATEFULSETS)
-    state = session.settings.state
-    lookout = Lookout(session.cluster, session.clock, state, "", session.place)
+    state = session.settings.state_dir
+    lookout = Lookout(session.cluster, session.clock, state, "", session.context)
     # A run may be left where no ensemble is, or none can be seen.
-    namespaces = {e.ensemble.namespace for e in view.ensembles} or {session.place.namespace}
+    namespaces = {e.ensemble.namespace for e in view.ensembles} or {session.context.namespace}
     seen = await lookout.sight(namespaces)
-    runs = await session.desk.unfinished()
+    runs = await session.maintenance.unfinished()
     known = {each.run_id for each in runs}
     others = (each for each in seen.found if matters(each) and each.run_id not in known)
     return Overview(
-        session.place,
+        session.context,
         (*runs, *(describe(each, lookout.standing(each), {}) for each in others)),
         seen.remembered,
-        unfinished(state, session.place),
-        elsewhere(state, session.place),
+        unfinished(state, session.context),
+        elsewhere(state, session.context),
         None if seen.nodes is None else tuple(node for node in seen.nodes if node.unschedulable),
         out_of_service(seen.nodes or ()),
         # Anyone who does not know which ensembles there are has not looked at their leases.

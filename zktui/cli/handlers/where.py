@@ -14,7 +14,7 @@ from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, Run
 from zktui.maintenance.resume.from_journals import Remembered
 from zktui.operations.drills.storage_recovery import BY_HAND, Undo
 from zktui.session import Session
-from zktui.util.text import format_age, format_datetime, printable
+from zktui.util.text import format_age, format_datetime, sanitize
 
 Document = dict[str, JsonValue]
 
@@ -31,7 +31,7 @@ async def where(session: Session, output: str = "text") -> int:
 
 def text(found: Overview, wall: float) -> str:
     """All of it for people. `wall` is now, in seconds since the epoch."""
-    blocks = [f"context {printable(found.place.context)}"]
+    blocks = [f"context {sanitize(found.place.context)}"]
     blocks += [left_words(each) for each in found.drills]
     blocks += [describe(each, wall) for each in found.runs]
     blocks += [told_by_journal(each, wall) for each in found.remembered]
@@ -63,17 +63,17 @@ def text(found: Overview, wall: float) -> str:
 
 def not_read(unread: Iterable[Unread]) -> str:
     """What could not be seen, each with the right that is missing, in the server's words."""
-    return "\n".join(["Not everything could be read:", *(f"  ? {printable(str(each))}" for each in unread)])
+    return "\n".join(["Not everything could be read:", *(f"  ? {sanitize(str(each))}" for each in unread)])
 
 
 def left_words(which: Undo) -> str:
     """What a person needs who finds a drill cut off."""
     state = "is under way on this machine" if which.under_way else "was interrupted"
     lines = [
-        f"A storage drill of {printable(which.namespace)}/{printable(which.name)} {state}.",
+        f"A storage drill of {sanitize(which.namespace)}/{sanitize(which.name)} {state}.",
         f"To finish it: {which.finish}; or by hand, where the StatefulSet is not there:",
-        *(f"  {printable(line)}" for line in which.lines()),
-        f"The same, explained: {printable(str(which.folder / BY_HAND))}",
+        *(f"  {sanitize(line)}" for line in which.lines()),
+        f"The same, explained: {sanitize(str(which.folder / BY_HAND))}",
     ]
     return "\n".join(lines)
 
@@ -87,21 +87,21 @@ def told_by_journal(run: Remembered, wall: float) -> str:
         lines.append(f"  it is under way: {run.who} is alive on this machine")
     if run.here:
         lines.append("  what became of it since could not be read: see below")
-        return "\n".join(printable(line) for line in lines)
+        return "\n".join(sanitize(line) for line in lines)
     if run.place is None:
         lines.append("  it is not of this cluster, and its journal does not say of which")
     else:
         lines.append(f"  it is of context {run.place.context} ({run.place.server})")
     lines.append(f"  To see it:     {run.reach.zktui('where', namespace=run.namespace)}")
     lines.append(f"  To forget it:  {shlex.join(['touch', str(run.over)])}")
-    return "\n".join(printable(line) for line in lines)
+    return "\n".join(sanitize(line) for line in lines)
 
 
 def _drill_elsewhere(which: Undo) -> str:
     who = f"{which.namespace}/{which.name}"
     lines = [f"A storage drill of {who} was interrupted, in another cluster: {which.server}"]
     lines.append(f"  To finish it: {which.reach.zktui('drill', 'storage', '--finish', namespace=which.namespace)}")
-    return "\n".join(printable(line) for line in lines)
+    return "\n".join(sanitize(line) for line in lines)
 
 
 def _drill(which: Undo) -> Document:
@@ -126,13 +126,13 @@ def _by(node: Node, found: Overview) -> str:
 
 def describe(run: Unfinished, wall: float) -> str:
     """One run: whose it is and where it stands, what would come next, and the lines to finish it by hand."""
-    lines = [f"Run {printable(run.run_id)}: {headline(run)}"]
-    lines.append(f"  begun {_moment(run.started, wall)} by {printable(run.holder) or 'someone who has released it'}")
+    lines = [f"Run {sanitize(run.run_id)}: {headline(run)}"]
+    lines.append(f"  begun {_moment(run.started, wall)} by {sanitize(run.holder) or 'someone who has released it'}")
     lines.append(f"  {standing(run, wall)}")
     if run.note:
-        lines.append(f"  note: {printable(run.note)}")
+        lines.append(f"  note: {sanitize(run.note)}")
     if run.message:
-        lines.append(f"  it said: {printable(run.message)}")
+        lines.append(f"  it said: {sanitize(run.message)}")
     if run.nodes:
         listing = table(
             run.nodes,
@@ -142,22 +142,22 @@ def describe(run: Unfinished, wall: float) -> str:
         )
         lines += ["", *(f"  {line}" for line in listing.splitlines())]
     if run.away:
-        lines += ["", f"  Not known to be back: {printable(', '.join(run.away))}"]
+        lines += ["", f"  Not known to be back: {sanitize(', '.join(run.away))}"]
     lines += ["", *(f"  {line}" for line in what_to_do(run))]
-    lines += ["  By hand:", *(f"    {printable(line)}" for line in run.by_hand)]
+    lines += ["  By hand:", *(f"    {sanitize(line)}" for line in run.by_hand)]
     return "\n".join(lines)
 
 
 def headline(run: Unfinished) -> str:
     """How it stands, in a few words."""
     if run.status in (RunStatus.FAILED, RunStatus.ABORTED):
-        return f"{run.status.value}, and {printable(', '.join(run.cordoned))} is left cordoned"
+        return f"{run.status.value}, and {sanitize(', '.join(run.cordoned))} is left cordoned"
     if not run.nodes:
         return "unfinished, and what it has written can't be used"
     at = next((node for node in run.nodes if not node.step.over), None)
     if at is None:
         return "every node is done, and it was not ended"
-    return f"unfinished, {_WORDS.get(at.step, at.step.value)} {printable(at.name)}"
+    return f"unfinished, {_WORDS.get(at.step, at.step.value)} {sanitize(at.name)}"
 
 
 _WORDS = {
@@ -181,7 +181,7 @@ def standing(run: Unfinished, wall: float) -> str:
     if run.free and not run.word:
         return "its process, on this machine, is gone"
     if run.wait is None:
-        return f"it is under way: {printable(run.holder)} is alive on this machine"
+        return f"it is under way: {sanitize(run.holder)} is alive on this machine"
     if run.free:
         return f"its lease is no longer renewed: {renewed}"
     return f"checking whether it is still active takes {run.wait:.0f} s: {renewed}"
@@ -194,17 +194,17 @@ def what_to_do(run: Unfinished) -> list[str]:
     take = ("--take-over", run.run_id) if run.word else (run.run_id,)
     lines: list[str] = []
     if run.refused:
-        lines.append(printable(run.refused))
+        lines.append(sanitize(run.refused))
     else:
-        lines += [f"Next: {printable(run.next_step)}", f"To continue: {_typed('resume', take, run)}"]
+        lines += [f"Next: {sanitize(run.next_step)}", f"To continue: {_typed('resume', take, run)}"]
     if run.status.ended:
-        names = printable(", ".join(run.cordoned))
+        names = sanitize(", ".join(run.cordoned))
         return [*lines, f"It is over. Once uncordoned, as below, it leaves nothing: {names}"]
     return [*lines, f"To end it:   {_typed('abort', take, run)}"]
 
 
 def _typed(verb: str, take: tuple[str, ...], run: Unfinished) -> str:
-    return printable(command_hints.zktui(verb, *take, namespace=run.namespace))
+    return sanitize(command_hints.zktui(verb, *take, namespace=run.namespace))
 
 
 def _moment(at: float, wall: float) -> str:

@@ -32,7 +32,7 @@ from zktui.core.deltas import Kind
 from zktui.core.interfaces import Answer, Clock, Place, Refused, Source
 from zktui.core.interfaces.clock import SystemClock
 from zktui.core.kube.overrides import Rule
-from zktui.util.errors import ConnectionFailed, CredentialsRefused, NotPermitted
+from zktui.util.errors import ConnectionFailedError, CredentialsRejectedError, NotPermittedError
 
 
 class Connection:
@@ -71,23 +71,23 @@ class Connection:
             self.version = reply.value.git_version
             return
         if not isinstance(reply, Refused):
-            raise ConnectionFailed(f"{_capital(reply.why)}.", self._what_to_check())
+            raise ConnectionFailedError(f"{_capital(reply.why)}.", self._what_to_check())
         if reply.code == 401:
-            raise CredentialsRefused(
+            raise CredentialsRejectedError(
                 f"{self.place.server} does not accept the credentials of {self.place.user or 'nobody'} (401).",
                 self._access.trouble or "Log in again, or choose another context with --context.",
             )
         if reply.code == 403:
-            raise NotPermitted(
+            raise NotPermittedError(
                 f"{self.place.user or 'An anonymous user'} may not read /version (403): {reply.message}.",
                 "Ask for a role that allows it.",
             )
         if reply.code == 429 or reply.code >= 500:
-            raise ConnectionFailed(
+            raise ConnectionFailedError(
                 f"{self.place.server} has too much to do or is not well (HTTP {reply.code}: {reply.message[:200]}).",
                 "Nothing was changed. Try again in a while.",
             )
-        raise ConnectionFailed(
+        raise ConnectionFailedError(
             f"{self.place.server} does not answer as an API server does (HTTP {reply.code}: {reply.message[:200]}).",
             self._what_to_check(),
         )

@@ -29,8 +29,8 @@ from zktui.clients.zookeeper.protocol.types import (
 from zktui.core.interfaces import Clock, Dialer, ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
-from zktui.util.concurrency import aside, contained
-from zktui.util.text import listed
+from zktui.util.concurrency import report_handled_error, run_in_daemon_thread
+from zktui.util.text import join_names
 
 PATH = "/zookeeper"
 """Every server has it."""
@@ -142,7 +142,7 @@ class SessionProbe:
                     names.setdefault(reason, []).append(name)
         if not names:
             return ""
-        causes = "; ".join(f"on {listed(members)}, where {reason}" for reason, members in names.items())
+        causes = "; ".join(f"on {join_names(members)}, where {reason}" for reason, members in names.items())
         return f"The client probe is off {causes}. Its sessions could make liveness probes fail."
 
     async def stop(self) -> ProbeSummary:
@@ -155,7 +155,7 @@ class SessionProbe:
             for reader in readers:
                 reader.thread.join()
 
-        await aside(join, 1.0)
+        await run_in_daemon_thread(join, 1.0)
         self.dialer.close()
         return told
 
@@ -248,7 +248,7 @@ class _Reader:
             self.unwanted = isinstance(lost, NotForUs)
             return str(lost)
         except Exception as error:  # noqa: BLE001 - a probe that ended unseen would feel nothing from then on
-            return contained(error, "a session of the probe")
+            return report_handled_error(error, "a session of the probe")
         return ""
 
     def _connect(self) -> Session:

@@ -18,7 +18,7 @@ from zktui.core.interfaces import Answer, Clock, Dialer, Refused, Reply, Unanswe
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, Zxid
 from zktui.core.zookeeper.write_check import Found, Read, Round, Trouble, Write
-from zktui.util.concurrency import Threads, await_despite_cancellation
+from zktui.util.concurrency import DaemonThreadPool, await_despite_cancellation
 
 PREFIX = "/zktui-sanity-"
 DATA = b"zktui check: written and deleted by its sanity round"
@@ -47,7 +47,7 @@ class MemberRounds:
             await limits.look_up(ensemble, pods, LIMITED_TIMEOUT)
             if any(limits.track(ensemble, pod).limit.reason for pod in pods):
                 timeout = min(timeout, LIMITED_TIMEOUT)
-        threads = Threads("zk-round", len(pods))
+        threads = DaemonThreadPool("zk-round", len(pods))
         name = f"{PREFIX}{secrets.token_hex(4)}"
         members = [_Member(self._dialer, pod.key, ensemble.client_port, f"{name}-{pod.name}") for pod in pods]
         ended: dict[str, bool] = {}
@@ -100,7 +100,7 @@ class MemberRounds:
     ) -> Reply[T]:
         """In a session of its own through this pod."""
         asked = self._clock.now()
-        threads = Threads("zk-round", 1)
+        threads = DaemonThreadPool("zk-round", 1)
         try:
             return await threads.run(partial(self._session, ensemble, pod.key, timeout, work, asked))
         finally:
@@ -233,12 +233,12 @@ class _Member:
         return gone
 
 
-async def _all(threads: Threads, work: Sequence[Callable[[], T]]) -> list[T]:
+async def _all(threads: DaemonThreadPool, work: Sequence[Callable[[], T]]) -> list[T]:
     return list(await asyncio.gather(*(threads.run(item) for item in work)))
 
 
 async def _end(members: Sequence[_Member]) -> dict[str, bool]:
-    threads = Threads("zk-round-end", len(members))
+    threads = DaemonThreadPool("zk-round-end", len(members))
     try:
         ended = await _all(threads, [partial(member.end, GOODBYE) for member in members])
     finally:

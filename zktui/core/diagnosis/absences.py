@@ -20,8 +20,8 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, find_timestamp, text
 from zktui.core.zookeeper.quorum import without_pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, Mode
-from zktui.util.concurrency import contained
-from zktui.util.text import printable
+from zktui.util.concurrency import report_handled_error
+from zktui.util.text import sanitize
 
 TIMEOUT = 5.0
 """One member's lookup gets this many seconds."""
@@ -92,7 +92,7 @@ class CauseFinder:
         with suppress(TimeoutError):
             async with asyncio.timeout(TIMEOUT):
                 cause, source = await self._read_cause(absence)
-        cause = printable(" ".join(cause.split())).rstrip(".")
+        cause = sanitize(" ".join(cause.split())).rstrip(".")
         if len(cause) > MAX_LENGTH:
             cause = f"{cause[: MAX_LENGTH - 1]}…"
         return Explained(absence, cause, source) if cause else None
@@ -207,5 +207,5 @@ class CauseMonitor:
         try:
             lookup.result = await self._finder.explain(absence)
         except Exception as error:  # noqa: BLE001 - a failed explanation must not end the operation that waits
-            contained(error, f"the lookup of why {absence.name} is down")
+            report_handled_error(error, f"the lookup of why {absence.name} is down")
         lookup.task, lookup.due = None, self._clock.now() + INTERVAL

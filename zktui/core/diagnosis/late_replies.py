@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from zktui.core.zookeeper.quorum import Health, judge
 from zktui.core.zookeeper.types import EnsembleConfig, Member, Mode
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 SHORTEST_TIMEOUT = 1.2
 """A poll that failed after this many seconds timed out. One that failed sooner was refused, or its pod is down."""
@@ -28,4 +28,4 @@ def list_late_members(members: Sequence[Member], config: EnsembleConfig | None, 
 
 def describe_late_members(names: Sequence[str]) -> str:
     """Return the message that replaces "no quorum" when only timeouts suggest it."""
-    return f"quorum is not confirmed: no answer in time from {listed(names)}"
+    return f"quorum is not confirmed: no answer in time from {join_names(names)}"

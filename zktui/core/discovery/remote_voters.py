@@ -11,7 +11,7 @@ from zktui.core.discovery.membership import Joined, same_ensemble, united
 from zktui.core.zookeeper.quorum import Health, Quorum, judge, members_of
 from zktui.core.zookeeper.quorum_verifier import left
 from zktui.core.zookeeper.types import Count, Ensemble, EnsembleConfig, Member, MemberReport, Server
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 
 class Afar(Struct, frozen=True):
@@ -79,7 +79,7 @@ def in_words(afar: Iterable[Afar]) -> list[str]:
         hidden = [str(each.server.myid) for each in mine if each.member is None]
         shown = [f"{m.pod.name} (server {m.myid}, {m.role})" for each in mine if (m := each.member) is not None]
         if shown:
-            told.append(f"{listed(shown)} of this ensemble {_run(shown)} in namespace {place}")
+            told.append(f"{join_names(shown)} of this ensemble {_run(shown)} in namespace {place}")
         if hidden:
             told.append(f"{_servers(hidden)} {_run(hidden)} in namespace {place}: --all-namespaces (-A) shows them")
     return told
@@ -106,7 +106,7 @@ def _without(
 
 
 def _servers(ids: Sequence[str]) -> str:
-    return f"server{'s' * (len(ids) > 1)} {listed(ids)}"
+    return f"server{'s' * (len(ids) > 1)} {join_names(ids)}"
 
 
 def _run(who: Sequence[str]) -> str:

@@ -14,7 +14,7 @@ from zktui.core.zookeeper.quorum_verifier import fewest, in_words, left, majorit
 from zktui.core.zookeeper.separate_data import describe_separate_servers
 from zktui.core.zookeeper.standalone import mark_standalone
 from zktui.core.zookeeper.types import Count, EnsembleConfig, Member, MemberReport, Mode, Server, Zxid
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 _LEADS = (Mode.LEADER, Mode.STANDALONE)
 
@@ -109,7 +109,7 @@ class Quorum(Struct, frozen=True):
         ids = [str(myid) for myid in self.weighed.may_go] if self.weighed is not None else []
         if not ids:
             return ""
-        return f"; servers {listed(ids)} may each go" if len(ids) > 1 else f"; server {ids[0]} may go"
+        return f"; servers {join_names(ids)} may each go" if len(ids) > 1 else f"; server {ids[0]} may go"
 
 
 def count_of(member: Member, config: EnsembleConfig) -> Count:

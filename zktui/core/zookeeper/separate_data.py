@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Member, Mode
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 
 def describe_separate_servers(members: Sequence[Member]) -> str:
@@ -15,7 +15,7 @@ def describe_separate_servers(members: Sequence[Member]) -> str:
     names = [member.pod.name for member in active if member.role is Mode.STANDALONE and not member.report.separate]
     if len(names) < 2:
         return ""
-    return f"{listed(names)} run in standalone mode: they are separate servers with separate data, not an ensemble"
+    return f"{join_names(names)} run in standalone mode: they are separate servers with separate data, not an ensemble"
 
 
 def describe_separate_data(members: Sequence[Member]) -> str:
@@ -26,4 +26,4 @@ def describe_separate_data(members: Sequence[Member]) -> str:
     if not names:
         return ""
     state = "runs in standalone mode and holds" if len(names) == 1 else "run in standalone mode and hold"
-    return f"{listed(names)} {state} separate data (split brain). A restart discards that data, so export it first."
+    return f"{join_names(names)} {state} separate data (split brain). A restart discards that data, so export it first."

@@ -17,7 +17,7 @@ from zktui.core.kube.objects import Owner, Pod, PodKey, StatefulSet
 from zktui.core.kube.owners import made_by
 from zktui.core.zookeeper.server_address import names_pod
 from zktui.core.zookeeper.timing import INIT_LIMIT, SYNC_LIMIT, TICK_TIME, Timing
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 EVIDENCE_MAX_AGE = 2.0
 """Seconds after which evidence about a member is unknown, and unknown is no (docs/maintenance.md)."""
@@ -275,7 +275,9 @@ class EnsembleConfig(Struct, frozen=True):
         for pod in pods:
             if pod.uid in self.ids and _stays(pod):
                 names.setdefault(self.ids[pod.uid], []).append(pod.name)
-        found = (f"{listed(sorted(same))} each say that they are server {n}" for n, same in names.items() if same[1:])
+        found = (
+            f"{join_names(sorted(same))} each say that they are server {n}" for n, same in names.items() if same[1:]
+        )
         return "; ".join(found)
 
     def named(self, pod: Pod) -> frozenset[int]:

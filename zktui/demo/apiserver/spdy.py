@@ -14,7 +14,7 @@ from aiohttp import web
 
 from zktui.demo.storage.errors import ApiError
 from zktui.util import spdy
-from zktui.util.spdy import GOAWAY, PING, RST_STREAM, SYN_STREAM, Framer, Malformed
+from zktui.util.spdy import GOAWAY, PING, RST_STREAM, SYN_STREAM, Framer, MalformedFrameError
 
 CHUNK = 16 * 1024
 Write = Callable[[bytes], Awaitable[None]]
@@ -68,17 +68,17 @@ class Connection:
             stream = self._streams.get(frame.stream)
             if frame.kind == SYN_STREAM:
                 stream = self._streams[frame.stream] = Stream(self, frame.stream, dict(frame.headers))
-                await self._write(self._framer.accept(frame.stream))
+                await self._write(self._framer.encode_syn_reply(frame.stream))
                 self.opened.put_nowait(stream)
             elif frame.kind == PING:
-                await self._write(spdy.ping(frame.stream))
+                await self._write(spdy.encode_ping(frame.stream))
             elif frame.kind == GOAWAY:
                 self.opened.put_nowait(None)
             if stream is None:
                 continue
             if frame.data:
                 stream.put(frame.data)
-            if frame.last or frame.kind == RST_STREAM:
+            if frame.fin or frame.kind == RST_STREAM:
                 stream.put(None)
             if frame.kind == RST_STREAM:
                 del self._streams[frame.stream]
@@ -91,7 +91,7 @@ class Connection:
 
     async def send_data(self, number: int, data: bytes, *, fin: bool = False) -> None:
         """A data frame."""
-        await self._write(spdy.data(number, data, last=fin))
+        await self._write(spdy.encode_data(number, data, fin=fin))
 
 
 class Taken(asyncio.Protocol):
@@ -159,7 +159,7 @@ async def take_over(request: web.Request, *protocols: str) -> Taken:
 
 async def pump(connection: Connection, read: Callable[[], Awaitable[bytes]]) -> None:
     """Feed a connection until its bytes end."""
-    with contextlib.suppress(ConnectionResetError, Malformed):
+    with contextlib.suppress(ConnectionResetError, MalformedFrameError):
         while data := await read():
             await connection.feed(data)
     connection.end()

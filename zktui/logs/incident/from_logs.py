@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from zktui.core.log_buffer import LogLine
 from zktui.logs.incident.model import EVIDENCE, Happening
-from zktui.util.text import count, listed, parse_timestamp
+from zktui.util.text import format_count, join_names, parse_timestamp
 
 
 class Sign(Struct, frozen=True):
@@ -47,13 +47,13 @@ def _each(text: str, most: int = 4) -> Callable[[Sequence[str]], str]:
     def told(values: Sequence[str]) -> str:
         names = list(dict.fromkeys(filter(None, values)))
         more = [f"{len(names) - most} more"] if len(names) > most else []
-        return text.format(listed([*names[:most], *more], none="another"))
+        return text.format(join_names([*names[:most], *more], empty="another"))
 
     return told
 
 
 def _expired(values: Sequence[str]) -> str:
-    return f"expired {count(len(set(values)), 'session')}: their ephemeral znodes went too"
+    return f"expired {format_count(len(set(values)), 'session')}: their ephemeral znodes went too"
 
 
 _MS = re.compile(r"took (\d{1,12}) ?ms")

@@ -10,7 +10,7 @@ from zktui.core.zookeeper.types import Mode
 from zktui.maintenance.planner.node_order import elections_of
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.run_state import Reason, Turn
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 ACCEPTED = "elections"
 """Among the acknowledged codes: further elections need no question. `--yes` says so, too."""
@@ -34,7 +34,7 @@ def broken(turn: Turn) -> Reason | None:
         if p.uid in ahead and _leads(turn, p.uid)
     ]
     why = f", since {' and '.join(leads)} on {turn.node.name} leads now" if leads else ""
-    text = f"the plan had {count(promised, 'election')}, and now it takes {whole}{why}"
+    text = f"the plan had {format_count(promised, 'election')}, and now it takes {whole}{why}"
     return Reason("elections", " ".join((str(whole), turn.node.name, *leads)), text)
 
 

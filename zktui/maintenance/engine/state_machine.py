@@ -45,7 +45,7 @@ from zktui.maintenance.state.journal import IN_DOUBT
 from zktui.maintenance.state.journal_header import plan_data
 from zktui.maintenance.state.node_annotations import on_uncordon
 from zktui.maintenance.state.run_state import State, Turn, node_seen
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 DONE = "Done: every node of the plan"
 LAST_WORD = 10.0
@@ -248,7 +248,7 @@ def _finish(turn: Turn) -> None:
         return
     looking = [pod.name for e in turn.state.ensembles for pod in turn.facts.members_pods(e) if _looks(turn, pod)]
     if looking and turn.waited(_AT_THE_END) < LOOKS_FOR_LONG:
-        turn.tell(f"every node is done; {listed(looking)} still look{'s' * (not looking[1:])} for a leader")
+        turn.tell(f"every node is done; {join_names(looking)} still look{'s' * (not looking[1:])} for a leader")
         return
     skipped = [node.name for node in turn.run.nodes if node.step is NodeStep.SKIPPED]
     close(turn, RunStatus.DONE, f"{DONE} but {', '.join(skipped)}, skipped" if skipped else DONE)

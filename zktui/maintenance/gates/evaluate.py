@@ -34,7 +34,7 @@ from zktui.maintenance.model.run import (
 )
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
 from zktui.maintenance.snapshot.placement import openings
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 RECENT = 60.0
 """Seconds after which a Ready member is no newcomer: readiness came up to 40 s before serving (docs/maintenance.md)."""
@@ -268,7 +268,7 @@ def _measure(config: EnsembleConfig, margin: int, spare: int) -> str:
 
 def _outage(asked: Asked, pod: Pod, config: EnsembleConfig | None, at: float) -> Gate:
     """No order and no patience spares this member: its move is an outage, and someone has to want it."""
-    name, everyone = GateName.QUORUM, count(len(config.voters) if config is not None else 1, "voter")
+    name, everyone = GateName.QUORUM, format_count(len(config.voters) if config is not None else 1, "voter")
     if config is not None and config.hierarchical:
         everyone += f", and no quorum without {pod.name} by groups and weights"
     if asked.options.accept_outage:

@@ -46,7 +46,7 @@ from zktui.maintenance.planner.verdict import find_closed_gate
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
 from zktui.maintenance.snapshot.drain_filters import Selected, select
 from zktui.maintenance.state.node_annotations import run_of
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 
 def plan(facts: Facts, names: Sequence[str], options: Options, wall: float, ensembles: Sequence[Ensemble]) -> Plan:
@@ -142,7 +142,9 @@ def _saves(
     theirs = Simulation(facts, ensembles, options, chosen, tuple(given), unlucky=True).walk().evicted
     moves = len(theirs) - len(walked.evicted)
     elections = elections_of(facts, ensembles, theirs) - elections_of(facts, ensembles, walked.evicted)
-    saved = [count(number, what) for number, what in ((moves, "eviction"), (elections, "election")) if number > 0]
+    saved = [
+        format_count(number, what) for number, what in ((moves, "eviction"), (elections, "election")) if number > 0
+    ]
     return f"up to {' and '.join(saved)} fewer than in the order given ({', '.join(given)})" if saved else ""
 
 

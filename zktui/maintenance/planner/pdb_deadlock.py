@@ -13,7 +13,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import Facts
 from zktui.maintenance.snapshot.drain_filters import Selected
 from zktui.maintenance.snapshot.placement import landing
 from zktui.maintenance.snapshot.scheduling_state import Terrain, terrain_of
-from zktui.util.text import count, listed
+from zktui.util.text import format_count, join_names
 
 CODE = "pdb-deadlock"
 
@@ -59,7 +59,7 @@ def _is_known(pods: Sequence[Pod], terrain: Terrain) -> bool:
 def _describe(
     budget: Budget, node: str, stuck: Sequence[Pod], limit: int, options: Options, *, is_certain: bool
 ) -> Finding:
-    names, allows = listed(pod.name for pod in stuck), count(limit, "disruption")
+    names, allows = join_names(pod.name for pod in stuck), format_count(limit, "disruption")
     name = f"{budget.namespace}/{budget.name}"
     code = f"{CODE}:{name}"
     if not is_certain:

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from zktui.maintenance.model.run import Event
-from zktui.util.text import count, format_age
+from zktui.util.text import format_age, format_count
 
 
 class Unwatched(Struct, frozen=True):
@@ -69,5 +69,5 @@ def not_watched(stretches: Sequence[Unwatched], programs: int = 0, verb: str = "
 
 
 def elsewhere_words(programs: int) -> str:
-    who = f"{count(programs, 'program')} before {'these' if programs > 1 else 'this one'}"
+    who = f"{format_count(programs, 'program')} before {'these' if programs > 1 else 'this one'}"
     return f"{who} worked at it on another machine: what happened then is in the journal there, and is not counted here"

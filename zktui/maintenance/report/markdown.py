@@ -11,7 +11,7 @@ from zktui.maintenance.report.blind_spots import elsewhere_words
 from zktui.maintenance.report.model import UNATTENDED, Report
 from zktui.maintenance.report.outline import Section, outline
 from zktui.maintenance.state.journal_header import place_in, reach_of
-from zktui.util.text import clock, format_age, printable
+from zktui.util.text import format_age, format_time, sanitize
 
 _MARKUP = re.compile(r"([\\`*_\[\]<>|#~&!])")
 
@@ -24,7 +24,7 @@ def to_markdown(report: Report) -> str:
 
 def plain(text: str) -> str:
     """As it is, on one line: no character of it is markup or is obeyed by a terminal."""
-    return _MARKUP.sub(r"\\\1", printable(text))
+    return _MARKUP.sub(r"\\\1", sanitize(text))
 
 
 def _head(report: Report) -> list[str]:
@@ -59,7 +59,7 @@ def _section(section: Section) -> list[str]:
     if section.rows and section.lines:
         lines.append("")
     for line in section.lines:
-        at = "" if line.wall is None else f"{clock(line.wall)} "
+        at = "" if line.wall is None else f"{format_time(line.wall)} "
         lines.append(f"- {at}{plain(line.text)}")
     return lines
 

@@ -23,7 +23,7 @@ from zktui.maintenance.report.outages import (
 )
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.state.journal_header import typed
-from zktui.util.text import clock, count, format_age
+from zktui.util.text import format_age, format_count, format_time
 
 LASTED = "not over when the journal ended"
 NONE = "–"
@@ -126,7 +126,7 @@ def _outage(report: Report, what: str) -> Cell:
 
 
 def _stretch(stretch: Unwatched) -> str:
-    return f"{clock(stretch.began)} to {clock(stretch.ended)} ({format_age(stretch.seconds)})"
+    return f"{format_time(stretch.began)} to {format_time(stretch.ended)} ({format_age(stretch.seconds)})"
 
 
 def _plan(report: Report) -> Section:
@@ -183,7 +183,9 @@ def _quorums(report: Report) -> Section:
         for o in report.outages
     ]
     if report.readings:
-        readings = f"Every member was asked {count(report.readings, 'time')}, at most {report.widest:.1f} s apart"
+        readings = (
+            f"Every member was asked {format_count(report.readings, 'time')}, at most {report.widest:.1f} s apart"
+        )
         lines.append(Line(f"{readings}: anything shorter may have been missed.", look=Look.ASIDE))
         if not report.counted:
             killed = "A program that was killed has not reported how often it asked: that is not counted."
@@ -199,7 +201,7 @@ def _quorum(seen: QuorumSeen) -> tuple[Cell, ...]:
     counted = seen.health != Health.UNKNOWN and seen.voters > 0
     no_leader = "none" if seen.health == Health.NO_QUORUM else "unknown"
     return (
-        Cell(clock(seen.wall), Look.ASIDE),
+        Cell(format_time(seen.wall), Look.ASIDE),
         Cell(seen.ensemble),
         Cell(f"{seen.serving} of {seen.voters}" if counted else "unknown", Look.GOOD if whole else Look.WATCH),
         Cell(seen.leader, Look.LEADER) if seen.leader else Cell(no_leader),
@@ -246,7 +248,7 @@ def _session(session: ProbeSession) -> tuple[Cell, ...]:
 def _budget(report: Report) -> Section:
     rows = [
         (
-            Cell(clock(point.wall), Look.ASIDE),
+            Cell(format_time(point.wall), Look.ASIDE),
             Cell(point.budget),
             Cell(str(point.allowed), Look.GOOD if point.allowed else Look.WATCH),
             *(Cell(str(number)) for number in (point.current, point.desired, point.expected)),
@@ -261,4 +263,4 @@ def _said(title: str, said: Iterable[Said]) -> Section:
 
 
 def _times(*walls: float | None) -> Sequence[Cell]:
-    return [Cell(NONE, Look.ASIDE) if wall is None else Cell(clock(wall)) for wall in walls]
+    return [Cell(NONE, Look.ASIDE) if wall is None else Cell(format_time(wall)) for wall in walls]

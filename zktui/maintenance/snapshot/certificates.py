@@ -18,7 +18,7 @@ from zktui.core.kube.objects import Container, Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import Finding, Level, Needs
 from zktui.maintenance.snapshot.keystore import Expiry, KeyStoreReader, Unreadable
-from zktui.util.text import format_age, listed
+from zktui.util.text import format_age, join_names
 
 EXPIRED = "expired-certificate"
 """Only `--acknowledge` with this code accepts an expired certificate."""
@@ -187,5 +187,5 @@ def _format_dates(expiries: Mapping[str, Expiry]) -> str:
 def _format_by_pod(texts: Mapping[str, str]) -> str:
     """Give each text once, followed by the pods that it applies to."""
     return "; ".join(
-        f"{text} ({listed(pod for pod in texts if texts[pod] == text)})" for text in dict.fromkeys(texts.values())
+        f"{text} ({join_names(pod for pod in texts if texts[pod] == text)})" for text in dict.fromkeys(texts.values())
     )

@@ -21,7 +21,7 @@ from zktui.operations.rollout.preconditions import NO_WAIVERS, Code, Obstacle, W
 from zktui.operations.rollout.rolling_update import MEMBER_TIMEOUT, STATEFULSETS, End, Rolling, Told, hold_of
 from zktui.operations.rollout.snapshot import Ports, Snapshot, read_steady
 from zktui.operations.rollout.wait import hindrances, is_whole, until_whole
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 
 class Deployment(Struct, frozen=True):
@@ -117,7 +117,7 @@ def another_size(wanted: Wanted, there: StatefulSet | None) -> Obstacle | None:
     """An ensemble that exists keeps its size: another takes a change of every member's configuration at once."""
     if there is None or wanted.members in (None, there.replicas):
         return None
-    size = f"{wanted.name} has {count(there.replicas, 'member')}, not {wanted.members}"
+    size = f"{wanted.name} has {format_count(there.replicas, 'member')}, not {wanted.members}"
     hint = "Leave the number of members out; to grow an ensemble, see ZooKeeper's guide on reconfiguration."
     return Obstacle(Code.CONFLICT, f"{size}: deploy does not change how many vote", hint)
 

@@ -13,7 +13,7 @@ from zktui.maintenance.gates.foreign_disruptions import strangers
 from zktui.maintenance.model.errors import CannotBegin, LeaseDenied
 from zktui.maintenance.state.lease_lock import free
 from zktui.operations.rollout.snapshot import Ports, Snapshot, read_steady
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 LOOKED_LATELY = 10.0
 """Seconds after which it is read again, where finding out who else is at work has taken that long."""
@@ -127,7 +127,7 @@ def _of_the_ensemble(reading: Snapshot, *, update_may_be_open: bool) -> Iterator
     if len(reading.members) < sts.replicas:
         yield Obstacle(Code.MEMBERS, f"{len(reading.members)} of {sts.replicas} pods exist")
     if 0 < quorum.voters < 3:
-        yield Obstacle(Code.OUTAGE, f"with {count(quorum.voters, 'voter')}, stopping one is an outage")
+        yield Obstacle(Code.OUTAGE, f"with {format_count(quorum.voters, 'voter')}, stopping one is an outage")
     elif (config := reading.config) is not None and config.hierarchical:
         for name in (m.pod.name for m in reading.members if needed(config, m.myid)):
             yield Obstacle(Code.OUTAGE, f"by groups and weights, stopping {name} is an outage")

@@ -42,7 +42,7 @@ from zktui.operations.rollout.partition import carried_out, holding, merged, ori
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Code, Waivers
 from zktui.operations.rollout.progress import Progress
 from zktui.operations.rollout.snapshot import Ports, Snapshot, take_snapshot
-from zktui.util.text import count, listed
+from zktui.util.text import format_count, join_names
 
 STATEFULSETS = Where("/apis/apps/v1", "statefulsets")
 LOOK_EVERY = 1.0
@@ -88,10 +88,10 @@ class End(Struct, frozen=True):
     @property
     def figures(self) -> str:
         """`46 s, 2 elections, 2 voters serving at worst`."""
-        worst = "" if self.lowest is None else f", {count(self.lowest, 'voter')} serving at worst"
+        worst = "" if self.lowest is None else f", {format_count(self.lowest, 'voter')} serving at worst"
         if self.lowest is not None and self.unreached:
-            worst = f", {count(self.lowest, 'voter')} known to serve at worst (not all could be reached)"
-        return f"{self.seconds:.0f} s, {count(self.elections, 'election')}{worst}"
+            worst = f", {format_count(self.lowest, 'voter')} known to serve at worst (not all could be reached)"
+        return f"{self.seconds:.0f} s, {format_count(self.elections, 'election')}{worst}"
 
 
 class _Ended(Exception):
@@ -235,7 +235,7 @@ class Rolling:
             pass
         if not by_hand:
             await self._patch(released(self._document))
-        names = count(len(self._replaced), "member was replaced", "members were replaced")
+        names = format_count(len(self._replaced), "member was replaced", "members were replaced")
         return f"{names}." if self._replaced else "No member had to be replaced."
 
     async def _replace_next(self) -> bool:
@@ -318,7 +318,7 @@ class Rolling:
             if attempt.may_evict and not pod.terminating:
                 await self._evict(pod, attempt)
         elif unready := [m.pod.name for m in reading.members if m is not member and not m.pod.ready]:
-            message = f"the StatefulSet controller does not replace {pod.name} while {listed(unready)} is not Ready"
+            message = f"the StatefulSet controller does not replace {pod.name} while {join_names(unready)} is not Ready"
             self._report(attempt, message, pod.name, topic=message)
 
     def _choose(self, reading: Snapshot) -> Member | None:

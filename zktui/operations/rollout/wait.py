@@ -11,7 +11,7 @@ from zktui.maintenance.engine.monitor import create_monitor
 from zktui.operations.rollout.member_order import quorum_words
 from zktui.operations.rollout.rolling_update import LOOK_EVERY, Told
 from zktui.operations.rollout.snapshot import Ports, Snapshot, take_snapshot
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 PODS = Where("/api/v1", "pods")
 
@@ -74,7 +74,7 @@ async def hindrances(reading: Snapshot, ports: Ports) -> tuple[str, ...]:
             found.append(f"{member.pod.name}: {told or member.report.error or member.pod.status}")
     missing = reading.statefulset.replicas - len(reading.members)
     if missing > 0:
-        found.append(f"{count(missing, 'pod')} of {reading.statefulset.replicas} not made yet")
+        found.append(f"{format_count(missing, 'pod')} of {reading.statefulset.replicas} not made yet")
     return tuple(found) or (reading.quorum.why or reading.why or "not every voter serves",)
 
 

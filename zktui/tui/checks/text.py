@@ -9,13 +9,13 @@ from msgspec import Struct
 
 from zktui.core import command_hints
 from zktui.operations.checks.model import Chapter, Check, Evidence, Report, Result, Skipped, next_step
-from zktui.tui.support.text import Piece, fit, printable, width
+from zktui.tui.support.text import Piece, fit, sanitize, width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.page import Row, row
 from zktui.tui.widgets.table import Cell, TableLayout, cell
-from zktui.util.text import count, format_age
+from zktui.util.text import format_age, format_count
 
 
 class _Entry(NamedTuple):
@@ -213,7 +213,7 @@ def _command(line: str, tone: Tone) -> Row:
 
 def _evidence(evidence: Sequence[Evidence]) -> list[Row]:
     """One line for each; the members' names as one column."""
-    names = max((width(printable(seen.member)) for seen in evidence), default=0)
+    names = max((width(sanitize(seen.member)) for seen in evidence), default=0)
     lines: list[Row] = []
     for seen in evidence:
         mark, tone = SIGNS[seen.result]
@@ -244,7 +244,7 @@ def chapter_rows(chapter: Chapter, looked: Looked | None, now: float) -> list[Ro
 def _wrong(checks: Sequence[Check]) -> list[Row]:
     wrong = [check for check in checks if check.result is not Result.PASS]
     if not wrong:
-        return [row(" ", [Piece(f"{count(len(checks), 'check')}, and all of them pass.", Tone.SAFE)])]
+        return [row(" ", [Piece(f"{format_count(len(checks), 'check')}, and all of them pass.", Tone.SAFE)])]
     lines: list[Row] = []
     for check in wrong:
         lines.append(row([Piece(" "), sign(check.result), Piece("  ")], [Piece(check.title)]))
@@ -259,4 +259,4 @@ def _said(seen: Evidence) -> str:
 
 def to_copy(check: Check) -> str:
     """What `y` copies: the next lines that repair it, else the tutorial's own. One line each, nothing hidden."""
-    return "\n".join(printable(line) for line in next_step(check.patch) or ([check.by_hand] if check.by_hand else []))
+    return "\n".join(sanitize(line) for line in next_step(check.patch) or ([check.by_hand] if check.by_hand else []))

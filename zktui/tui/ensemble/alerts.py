@@ -14,7 +14,7 @@ from zktui.core.zookeeper.types import Mode
 from zktui.maintenance.model.run import Run
 from zktui.tui.ensemble.bell import taken_by
 from zktui.tui.support.member_problems import COUNTS, SEPARATE_DATA, Help, Missing, Onsets, missing, told
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 PATIENCE = 3.0
 """Seconds for which something must last that is not grave: a single lost answer moves no line."""
@@ -131,7 +131,7 @@ def _without_quorum(
     if len(lost) == 1:
         yield Trouble(lacks(lost[0], _out(lost[0], view, helpers)), (lost[0].key,), help=Help.ENSEMBLES)
     elif lost:
-        names = listed(label(each, view) for each in lost)
+        names = join_names(label(each, view) for each in lost)
         yield Trouble(f"{names} have no quorum", tuple(each.key for each in lost), help=Help.ENSEMBLES)
 
 
@@ -149,7 +149,7 @@ def _of_sources(view: View) -> Iterator[Trouble]:
     if silent:
         yield Trouble(f"The API server is unavailable: pods and nodes are old ({why})", cut, whole=True)
     elif cut:
-        what = f"The {'list' if len(cut) == 1 else 'lists'} of {listed(cut)} can't be renewed: {why}"
+        what = f"The {'list' if len(cut) == 1 else 'lists'} of {join_names(cut)} can't be renewed: {why}"
         yield Trouble(what, cut, grave=False, whole=True)
     asked = view.sources.get(Kind.MEMBERS)
     if asked is not None and asked.state is SourceState.STALE:

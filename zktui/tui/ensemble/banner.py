@@ -15,7 +15,7 @@ from zktui.tui.ensemble.health_bar import Healths, figures, mark
 from zktui.tui.ensemble.pdb import allows_piece, lose_piece, unread
 from zktui.tui.support import timezone
 from zktui.tui.support.member_problems import Help, Onsets
-from zktui.tui.support.text import Piece, printable
+from zktui.tui.support.text import Piece, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import GAP, Line, Lines, Part
 
@@ -89,7 +89,7 @@ def trouble_lines(trouble: Trouble, since: str, *, keys: bool, room: int) -> lis
     beside = room - sum(part.cells + GAP for part in line.right)
     if not trouble.whole or what.cells <= beside or beside < SHORTEST:
         return [line]
-    ((text, tone),) = ((printable(piece.text), piece.tone) for piece in what.pieces)
+    ((text, tone),) = ((sanitize(piece.text), piece.tone) for piece in what.pieces)
     first = wrap(text, beside, break_on_hyphens=False)[0]  # flags and names are to be typed
     rest = wrap(
         text[len(first) :].lstrip(),

@@ -12,8 +12,8 @@ from zktui.maintenance.model.run import RUN_ANNOTATION
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Row, row
-from zktui.util.redact import HIDDEN, without_secrets
-from zktui.util.text import count, format_age, listed, parse_timestamp
+from zktui.util.redact import REDACTED, redact_secrets
+from zktui.util.text import format_age, format_count, join_names, parse_timestamp
 
 EVENTS = 30
 """The newest ones are shown."""
@@ -50,12 +50,12 @@ def budget_rows(budget: Document, events: Sequence[Document], members: Sequence[
     )
     rows = [_heading("PodDisruptionBudget")]
     rows += [_field(rule, str(spec[rule])) for rule in ("minAvailable", "maxUnavailable") if rule in spec]
-    rows.append(_field("allows", Piece(count(allowed, "disruption"), Tone.SAFE if allowed else Tone.WAITING)))
+    rows.append(_field("allows", Piece(format_count(allowed, "disruption"), Tone.SAFE if allowed else Tone.WAITING)))
     if number(status, "observedGeneration") != number(budget, "metadata", "generation"):
         rows.append(_field("", Piece("its status is older than its spec: evictions are refused", Tone.WAITING)))
     rows.append(_field("pods", f"{current} healthy, {desired} needed, {expected} expected"))
     rows.append(_field("unready pods", text(spec, "unhealthyPodEvictionPolicy") or "IfHealthyBudget"))
-    rows.append(_field("members", listed(pod.name if pod.ready else f"{pod.name} (not ready)" for pod in members)))
+    rows.append(_field("members", join_names(pod.name if pod.ready else f"{pod.name} (not ready)" for pod in members)))
     rows += [
         _field("evicted", f"{name}, {_ago(str(at), now)}") for name, at in mapping(status, "disruptedPods").items()
     ]
@@ -78,14 +78,14 @@ def without_noise(document: Document) -> Document:
 def _hidden(value: object) -> object:
     """Without the values of variables whose name says that they are secret, and without passwords within others."""
     if isinstance(value, str):
-        return _ASSIGNED.sub(rf"\g<1>{HIDDEN}", without_secrets(value))
+        return _ASSIGNED.sub(rf"\g<1>{REDACTED}", redact_secrets(value))
     if isinstance(value, list):
         return [_hidden(each) for each in cast("list[object]", value)]
     if not isinstance(value, dict):
         return value
     found = {key: _hidden(each) for key, each in cast("dict[str, object]", value).items()}
     if found.get("value") and SECRET.search(text(found, "name")):
-        found["value"] = HIDDEN
+        found["value"] = REDACTED
     return found
 
 

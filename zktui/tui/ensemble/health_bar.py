@@ -5,7 +5,7 @@ from __future__ import annotations
 from textual.content import Content
 
 from zktui.core.zookeeper.quorum import Health, Quorum
-from zktui.tui.support.text import Piece, fit, printable, width
+from zktui.tui.support.text import Piece, fit, sanitize, width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import GAP, Line, Part, laid_out
 
@@ -64,7 +64,7 @@ class Healths(Line, frozen=True):
 
     def _part(self, label: str, quorum: Quorum) -> Part:
         sign, tone = mark(quorum)
-        name = printable(label)
+        name = sanitize(label)
         name = fit(name, min(LONGEST, width(name)))
         weight = Tone.STRONG if label == self.shown else Tone.PLAIN
         return Part((Piece(f"{sign} ", tone), Piece(name, weight), Piece(figures(quorum), tone)))

@@ -27,7 +27,7 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, Row, row
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.subscriptions import Fed
-from zktui.util.text import clock, count, format_age
+from zktui.util.text import format_age, format_count, format_time
 
 EVERY, HOUR = 5.0, 3600.0
 BARS, GAP = "▁▂▃▄▅▆▇█", "·"
@@ -111,10 +111,10 @@ class HistoryScreen(Fed, Screen[None]):
 
     async def _load(self) -> None:
         session, now = self._session, self._session.clock.wall()
-        sources = Sources(session.logs, session.objects, session.settings.state, session.place.server)
+        sources = Sources(session.logs, session.objects, session.settings.state_dir, session.context.server)
         found = await gather(sources, self._ensemble, now - HOUR, now)
         told = [each for each in reversed(found.told) if each.kind in KINDS]
-        rows = [row(Piece(f"  {clock(each.wall)}  ", Tone.DIM), f"{each.member} {each.text}") for each in told]
+        rows = [row(Piece(f"  {format_time(each.wall)}  ", Tone.DIM), f"{each.member} {each.text}") for each in told]
         rows += [row("  ", Piece(f"⚠ not read: {why}", Tone.BLOCKED)) for why in found.missing]
         self._past = rows or [row("  ", "none in the logs that are kept")]
         self._paint(self._painter.view)
@@ -139,7 +139,7 @@ class HistoryScreen(Fed, Screen[None]):
             started = pod.started(self._ensemble.ensemble.crew_of(pod).container)
             up = f"up {format_age(view.wall - started)}, " if started is not None else ""
             name = Piece(f"{pod.name}  ", Tone.STRONG)
-            yield row([name, role_piece(member, view.at)], f"  {up}{count(pod.restarts, 'restart')}")
+            yield row([name, role_piece(member, view.at)], f"  {up}{format_count(pod.restarts, 'restart')}")
             for title, figure, top in zip(FIGURES, lines, tops, strict=True):
                 line = figure[number]
                 known = [value for value in line if value is not None]

@@ -21,7 +21,7 @@ from zktui.logs.timestamps import stamp
 from zktui.maintenance.report.log_markers import steps_in
 from zktui.tui.support.app_access import app_of
 from zktui.tui.widgets.pane import Pane
-from zktui.util.text import count, homely, listed
+from zktui.util.text import format_count, format_path, join_names
 
 if TYPE_CHECKING:
     from zktui.core.cache.view import EnsembleView
@@ -85,10 +85,12 @@ class Keeping(Pane):
         """What the containers before the present ones have logged."""
         pods = [pod for pod in self._pods() if pod.restarts]
         if not pods:
-            names = listed([pod.name for pod in self._pods()])
+            names = join_names([pod.name for pod in self._pods()])
             self.notify(f"No container of {names} was restarted: there is no log before this one.", markup=False)
             return
-        self._fetch(Past(previous=True), f"reading the previous log of {listed([pod.name for pod in pods])}", "", pods)
+        self._fetch(
+            Past(previous=True), f"reading the previous log of {join_names([pod.name for pod in pods])}", "", pods
+        )
 
     def show_run(self, run: str, began: float, journals: Sequence[Path]) -> None:
         """The logs since this maintenance began, with its steps among them."""
@@ -161,7 +163,7 @@ class Keeping(Pane):
             self.notify("That is too much for the clipboard: w saves it.", severity="warning", markup=False)
         elif lines:
             app_of(self).copy_to_clipboard(text)
-            self.notify(f"Copied {count(len(lines), 'line')}", markup=False, timeout=2)
+            self.notify(f"Copied {format_count(len(lines), 'line')}", markup=False, timeout=2)
 
     def action_save(self) -> None:
         name = self._view.ensemble.name if self._view is not None else ""
@@ -195,12 +197,12 @@ class Keeping(Pane):
                 many = await asyncio.to_thread(save, path, chosen)
             except FileExistsError:
                 self.notify(
-                    f"{homely(path)} is there already and was left as it is. Choose another name.", markup=False
+                    f"{format_path(path)} is there already and was left as it is. Choose another name.", markup=False
                 )
             except (OSError, ValueError) as error:
                 why = error.strerror if isinstance(error, OSError) and error.strerror else str(error)
                 self.notify(f"Nothing was saved: {why}.", severity="warning", markup=False)
             else:
-                self.notify(f"Saved {count(many, 'line')} to {homely(path)}", markup=False)
+                self.notify(f"Saved {format_count(many, 'line')} to {format_path(path)}", markup=False)
 
         self.run_worker(write, name="save lines", group="save")

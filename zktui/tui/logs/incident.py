@@ -25,7 +25,7 @@ from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.prompt import Prompt
 from zktui.tui.widgets.subscriptions import Fed
 from zktui.tui.widgets.table import Cell, Grid, TableLayout, cell
-from zktui.util.text import count, format_datetime
+from zktui.util.text import format_count, format_datetime
 
 SINCE = "1h"
 
@@ -50,7 +50,7 @@ class IncidentScreen(Fed, Screen[str | None]):
         super().__init__()
         self._session = session
         self._view = view
-        self._sources = Sources(session.logs, session.objects, session.settings.state, session.place.server)
+        self._sources = Sources(session.logs, session.objects, session.settings.state_dir, session.context.server)
         self._since = SINCE
         self._told: dict[str, Happening] = {}
         self._grid = Grid(TABLE.columns, empty="Reading …")
@@ -87,7 +87,7 @@ class IncidentScreen(Fed, Screen[str | None]):
         self._grid.set_empty("Nothing is told of that time by logs, Events or maintenances.")
         self._grid.set_rows([TABLE.build_row(uid, event) for uid, event in self._told.items()])
         missing = [Piece(f" · ⚠ not read: {'; '.join(evidence.missing)}", Tone.BLOCKED)] if evidence.missing else []
-        words = f"since {begun}, {count(len(self._told), 'event')}"
+        words = f"since {begun}, {format_count(len(self._told), 'event')}"
         self._list.titled("What happened ", Piece(words, Tone.DIM), *missing)
         self._show()
 
@@ -104,7 +104,7 @@ class IncidentScreen(Fed, Screen[str | None]):
         if each is None:
             self._one.titled("Behind it")
         else:
-            where = count(each.count, "line") if each.lines else f"told by {each.source}"
+            where = format_count(each.count, "line") if each.lines else f"told by {each.source}"
             self._one.titled("Behind it ", Piece(where, Tone.DIM))
 
     def action_logs(self) -> None:

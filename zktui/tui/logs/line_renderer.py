@@ -13,7 +13,7 @@ from zktui.core.log_buffer import LogLine
 from zktui.logs.parser import Level, read
 from zktui.logs.pattern import Needle
 from zktui.logs.timestamps import Clock
-from zktui.tui.support.text import fit, printable
+from zktui.tui.support.text import fit, sanitize
 from zktui.tui.support.theme import Tone
 
 LEVELS = {
@@ -43,9 +43,9 @@ class Stamps(enum.Enum):
         """The kubelet's RFC 3339 stamp in the screen's time zone, in a fixed number of cells."""
         if self is Stamps.NONE:
             return ""
-        shown = printable(Clock().show(stamp))
+        shown = sanitize(Clock().show(stamp))
         if self is Stamps.FULL:
-            return fit(printable(stamp) if shown.endswith("+00:00") else shown, 30) + " "
+            return fit(sanitize(stamp) if shown.endswith("+00:00") else shown, 30) + " "
         return fit(shown[11:23], 12) + " "
 
 
@@ -69,19 +69,19 @@ class Look(Struct, frozen=True):
         """`hue` is the member's colour."""
         head = [
             Segment(self.stamps.of(line.stamp), tones[Tone.DIM]),
-            Segment(fit(printable(line.pod), self.names) + " ", hue),
+            Segment(fit(sanitize(line.pod), self.names) + " ", hue),
         ]
         if line.marker:
-            return [*head, *self._lit(f"── {printable(line.text)} ──", tones[Tone.WAITING], tones)]
+            return [*head, *self._lit(f"── {sanitize(line.text)} ──", tones[Tone.WAITING], tones)]
         if self.raw:
-            return [*head, *self._lit(printable(line.text, 8), tones[Tone.PLAIN], tones)]
+            return [*head, *self._lit(sanitize(line.text, 8), tones[Tone.PLAIN], tones)]
         event = read(line.text)
         tone = tones[LEVELS[event.level]]
         words = tones[Tone.PLAIN] if event.level is Level.INFO else tone + RichStyle(bold=False)
-        message = self._lit(printable(event.message, 8), words, tones)
+        message = self._lit(sanitize(event.message, 8), words, tones)
         if not event.source:
             return [*head, Segment(" " * 6, words), *message]
-        source = self._lit(f"  {printable(event.source)}", tones[Tone.DIM], tones)
+        source = self._lit(f"  {sanitize(event.source)}", tones[Tone.DIM], tones)
         return [*head, Segment(f"{event.level:<5} ", tone), *message, *source]
 
     def _lit(self, text: str, style: RichStyle, tones: Mapping[Tone, RichStyle]) -> list[Segment]:

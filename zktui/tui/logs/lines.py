@@ -19,11 +19,11 @@ from zktui.logs.filter import Choice
 from zktui.logs.merge import sort_key
 from zktui.logs.pattern import Needle
 from zktui.tui.logs.line_renderer import Look, Stamps
-from zktui.tui.support.text import printable, width
+from zktui.tui.support.text import sanitize, width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import LongLines
 from zktui.tui.widgets.subscriptions import Fed
-from zktui.util.concurrency import begin
+from zktui.util.concurrency import spawn_task
 
 CAPACITY = 200_000
 """Lines kept over all members."""
@@ -107,7 +107,7 @@ class LogLines(Fed, LongLines):
         """Names of the pods whose colours are given out in this order; names seen before keep theirs."""
         for pod in pods:
             self._hues.setdefault(pod, len(self._hues) % HUES)
-        longest = max((width(printable(pod)) for pod in pods), default=4)
+        longest = max((width(sanitize(pod)) for pod in pods), default=4)
         if longest != self._names:
             self._names = longest
             self.repaint()
@@ -218,7 +218,7 @@ class LogLines(Fed, LongLines):
             self.set_follow(True)
         self.shown.look_back(self._slice(self.choice.needle))
         if self.shown.searching:
-            self._scan = begin(self._look_back(), "log filter", self._unfiltered)
+            self._scan = spawn_task(self._look_back(), "log filter", self._unfiltered)
         self._arrange(0, Moved(0, 0))
 
     def _stop_scan(self) -> None:

@@ -11,7 +11,7 @@ from textual.message import Message
 from textual.widget import Widget
 
 from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import printable
+from zktui.tui.support.text import sanitize
 from zktui.tui.support.theme import Tone
 
 
@@ -69,7 +69,7 @@ class MemberBar(Widget, can_focus=True):
         for number, name in enumerate(self._names):
             tick = " " if name in self._hidden else "✓"
             style = "reverse" if number == self._cursor else Tone.DIM.value if name in self._hidden else ""
-            parts += [(f"[{tick}] {printable(name)}", style), "  "]
+            parts += [(f"[{tick}] {sanitize(name)}", style), "  "]
         return Content.assemble(*parts)
 
     def _choose(self, hidden: frozenset[str]) -> None:

@@ -23,13 +23,13 @@ from zktui.tui.logs.member_filter import MemberBar
 from zktui.tui.logs.view import LogView
 from zktui.tui.support import timezone
 from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import printable
+from zktui.tui.support.text import sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.prompt import Prompt
 from zktui.tui.widgets.subscriptions import Fed
 from zktui.util.errors import UsageError
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 NOBODY: Mapping[str, str] = {}
 _NOTHING = "There is no ensemble to follow."
@@ -159,7 +159,7 @@ class LogPane(Keeping, Fed, Pane):
         parts: list[str | tuple[str, str | Style]] = [("Logs ", Tone.STRONG.value)]
         for name in self._names:
             hidden = name in view.choice.hidden
-            parts.append((f" {printable(name)}", f"{Tone.DIM.value} strike" if hidden else view.hue(name)))
+            parts.append((f" {sanitize(name)}", f"{Tone.DIM.value} strike" if hidden else view.hue(name)))
             if name in self._silent:
                 parts.append((f" ✗ silent since {self._silent[name]}", Tone.BLOCKED.value))
         if self._key is not None:
@@ -182,7 +182,7 @@ class LogPane(Keeping, Fed, Pane):
             parts.append(("paused", Tone.WAITING.value))
             parts += [f", {view.unseen:,} new below"] if view.unseen else []
         if view.choice.needle:
-            parts += [" · ", (printable(f"/{view.choice.needle.text}"), Tone.KEY.value)]
+            parts += [" · ", (sanitize(f"/{view.choice.needle.text}"), Tone.KEY.value)]
         if view.choice.level:
             parts += [" · ", (f"{view.choice.level} and worse", Tone.KEY.value)]
         parts += self._found()
@@ -201,15 +201,15 @@ class LogPane(Keeping, Fed, Pane):
         parts: list[str | tuple[str, str]] = []
         if view.search is not None:
             at, matches = view.matches
-            which = f"{at} of {matches:,}" if at else count(matches, "match", "matches")
-            shown = f"{printable(view.search.text)}: {which}{'…' if view.counting else ''}"
+            which = f"{at} of {matches:,}" if at else format_count(matches, "match", "matches")
+            shown = f"{sanitize(view.search.text)}: {which}{'…' if view.counting else ''}"
             parts += [" · search ", (shown, Tone.KEY.value)]
         if any(needle is not None and needle.slow for needle in (view.choice.needle, view.search)):
             parts += [" · ", ("⚠ that expression takes too long: nothing more is looked at", Tone.BLOCKED.value)]
         if self._wrong:
-            parts += [" · ", (f"✗ {printable(self._wrong)}", Tone.WAITING.value)]
+            parts += [" · ", (f"✗ {sanitize(self._wrong)}", Tone.WAITING.value)]
         if self.fetching:
-            parts += [" · ", (printable(self.fetching), Tone.WAITING.value)]
+            parts += [" · ", (sanitize(self.fetching), Tone.WAITING.value)]
         return parts
 
     # -- keys

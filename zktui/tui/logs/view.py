@@ -20,7 +20,7 @@ from zktui.logs.search import Search
 from zktui.tui.logs.line_renderer import Look
 from zktui.tui.logs.lines import LogLines
 from zktui.tui.support.theme import Tone
-from zktui.util.concurrency import begin
+from zktui.util.concurrency import spawn_task
 
 NARROWEST = 20
 """Cells for the message of a wrapped line; with fewer its next lines begin at the left."""
@@ -163,7 +163,7 @@ class LogView(LogLines):
             self._search = Search(self.shown, needle)
             self._look(self._search)
             if self._search.searching:
-                self._searching = begin(self._search_on(self._search), "log search", self._unsearched)
+                self._searching = spawn_task(self._search_on(self._search), "log search", self._unsearched)
         self.post_message(self.Changed())
         self.repaint()
 

@@ -14,7 +14,7 @@ from zktui.tui.maintenance.select_nodes import ChooseScreen
 
 def open_wizard(app: App[Any], session: Session, ensemble_key: EnsembleKey | None) -> None:
     """Push the running screen when a run is under way, else the choice of nodes."""
-    engine = session.desk.engine
+    engine = session.maintenance.engine
     if engine is not None and not engine.run.status.ended:
         app.push_screen(RunScreen(session, engine))
     else:

@@ -52,7 +52,7 @@ class WizardScreen(Fed, Screen[T]):
 
     def compose(self) -> ComposeResult:
         with Horizontal(id="title") as title:
-            flag(title, self.session.config.care(self.session.place.context).banner)
+            flag(title, self.session.config.resolve_context(self.session.context.context).banner)
             yield Static(id="what")
             yield Static(self._where(), id="where")
         yield from self.compose_body()
@@ -93,9 +93,9 @@ class WizardScreen(Fed, Screen[T]):
             self.query_one("#what", Static).update(content(*said))
 
     def _where(self) -> Content:
-        place = self.session.place
+        place = self.session.context
         pieces = [Piece(f" {place.context} ", Tone.DIM)]
-        if self.session.desk.read_only:
+        if self.session.maintenance.read_only:
             pieces.append(Piece(" READ-ONLY ", Tone.WAITING))
         return content(*pieces)
 

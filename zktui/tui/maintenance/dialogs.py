@@ -19,7 +19,7 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import Confirm
 from zktui.tui.widgets.error_boundary import Contained
 from zktui.tui.widgets.page import Row, row
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 
 def _line(text: str, tone: Tone = Tone.PLAIN) -> Row:
@@ -54,7 +54,7 @@ def abort(run: Run) -> Confirm:
     lines = [_line("No other change is sent. The request already sent will finish and be reported.")]
     if run.cordoned:
         stay, them = ("stay", "them") if run.cordoned[1:] else ("stays", "it")
-        left = f"{listed(run.cordoned)} {stay} cordoned until you uncordon {them}: nothing is uncordoned automatically."
+        left = f"{join_names(run.cordoned)} {stay} cordoned until you uncordon {them}: nothing is uncordoned automatically."
         lines.append(_line(f"! {left}", Tone.WAITING))
     return Confirm("Stop this run?", lines, "stop the run", "keep it running", danger=True, stops=True)
 

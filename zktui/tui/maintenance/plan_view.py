@@ -25,7 +25,7 @@ from zktui.tui.support.format import NEXT, OK, STOP, Cell, format_duration, key,
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Row, row
-from zktui.util.text import count, listed
+from zktui.util.text import format_count, join_names
 
 BLANK = row()
 OFFER = "f"
@@ -42,14 +42,14 @@ def answer(plan: Plan) -> Answer:
     if not plan.go:
         stops = [(who, finding) for who, finding in told(plan) if finding.level is Level.STOP]
         first = sentence(*stops[0]).rstrip(".")
-        more = f" And {count(len(stops) - 1, 'more reason')}." if len(stops) > 1 else ""
+        more = f" And {format_count(len(stops) - 1, 'more reason')}." if len(stops) > 1 else ""
         return Answer(Light.BLOCKED, STOP, "STOP", f"{first}.{more}")
     if asked := plan.unacknowledged:
         first = sentence("", asked[0]).rstrip(".")
-        more = f" And {count(len(asked) - 1, 'more')}." if len(asked) > 1 else ""
+        more = f" And {format_count(len(asked) - 1, 'more')}." if len(asked) > 1 else ""
         return Answer(Light.WAITING, "!", "READ THIS", f"{first}.{more} Press k to continue anyway.")
     warnings = sum(finding.level is Level.WARN for _, finding in told(plan))
-    cost = f"{count(plan.evictions, 'member eviction')} and {count(plan.elections, 'election')}.".capitalize()
+    cost = f"{format_count(plan.evictions, 'member eviction')} and {format_count(plan.elections, 'election')}.".capitalize()
     # A gate that only asks for a typed name is no obstacle here, because the wizard can ask.
     if (closed := plan.closed_gate) is not None and not closed.needs.by_choice:
         return Answer(Light.WAITING, "…", "NOT NOW", f"{sentence('', closed).rstrip('.')}.")
@@ -160,7 +160,8 @@ def _ahead(plan: Plan) -> list[Row]:
     """Which nodes are cordoned before their own turn; or that none is, where it was switched off."""
     lines = [
         row(
-            [Piece(f"   {NEXT} ", Tone.DIM)], [Piece(f"{listed(node.ahead)} cordoned ahead, right before {node.name}.")]
+            [Piece(f"   {NEXT} ", Tone.DIM)],
+            [Piece(f"{join_names(node.ahead)} cordoned ahead, right before {node.name}.")],
         )
         for node in plan.nodes
         if node.ahead
@@ -180,7 +181,7 @@ def who_feels_it(plan: Plan) -> list[Row]:
             (member.watches, "watch", "watches"),
             (member.ephemerals, "ephemeral znode", "ephemeral znodes"),
         )
-        known = [count(number, one, many) for number, one, many in figures if number is not None]
+        known = [format_count(number, one, many) for number, one, many in figures if number is not None]
         cells.append([Piece(f"   {member.pod.name}"), Piece(", ".join(known) or "not reported", Tone.DIM)])
     lines = [row(line) for line in table(cells)]
     if plan.session_timeout is not None:
@@ -227,7 +228,7 @@ def _act(steps: Sequence[PlanStep]) -> Piece:
         case PlanAct.EVICT if step.member:
             return Piece(f"evict {step.pod} from {step.node}", Tone.STRONG)
         case PlanAct.EVICT:
-            what = f"{count(len(steps), 'other pod')}" if len(steps) > 1 else step.pod
+            what = f"{format_count(len(steps), 'other pod')}" if len(steps) > 1 else step.pod
             return Piece(f"evict {what} from {step.node}")
         case PlanAct.RETURN:
             return Piece(f"{step.pod} is back on {step.node}")

@@ -31,7 +31,7 @@ from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import Confirm
 from zktui.tui.widgets.page import Page, Row, row
-from zktui.util.text import count, listed
+from zktui.util.text import format_count, join_names
 
 
 class Wanted(Struct, frozen=True):
@@ -76,7 +76,7 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
 
     def on_mount(self) -> None:
         super().on_mount()
-        self.say(Piece(f"  {listed(self._names)}", Tone.STRONG))
+        self.say(Piece(f"  {join_names(self._names)}", Tone.STRONG))
         self.query_one(Page).focus()
         self.action_again()
 
@@ -92,7 +92,7 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
         self.plan = None
         self._paint()
         self.refresh_bindings()
-        self.plan = await self.session.desk.review(self._names, self._options)
+        self.plan = await self.session.maintenance.review(self._names, self._options)
         self._paint()
         self.refresh_bindings()
         self.query_one(Page).scroll_home(animate=False)
@@ -111,12 +111,16 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action == "start":
             plan = self.plan
-            ready = plan is not None and plan.go and not plan.unacknowledged and not self.session.desk.read_only
+            ready = plan is not None and plan.go and not plan.unacknowledged and not self.session.maintenance.read_only
             return True if ready else None
         if action == "acknowledge":
             return self.plan is not None and words.asked(self.plan) is not None
         if action == "act":
-            return self.plan is not None and words.offered(self.plan) is not None and not self.session.desk.read_only
+            return (
+                self.plan is not None
+                and words.offered(self.plan) is not None
+                and not self.session.maintenance.read_only
+            )
         if action == "cordon_ahead":
             return bool(self._names[1:])
         return super().check_action(action, parameters)
@@ -158,7 +162,7 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
 
     async def _act(self, offer: Action) -> None:
         try:
-            self._done = Piece(await self.session.desk.act(offer, offer.typed), Tone.SAFE)
+            self._done = Piece(await self.session.maintenance.act(offer, offer.typed), Tone.SAFE)
         except CannotBegin as error:
             self._done = Piece(f"{error.message} {error.hint}".strip(), Tone.BLOCKED)
         self.action_again()
@@ -192,7 +196,7 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
         if not yes or self.plan is None:
             return
         try:
-            engine = self.session.desk.begin(self.plan, self._note)
+            engine = self.session.maintenance.begin(self.plan, self._note)
         except CannotBegin as error:
             band = self.query_one(Band)
             band.tell(Answer(Light.BLOCKED, "✖", "NOT BEGUN", f"{error.message} {error.hint}".strip()))
@@ -205,9 +209,9 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
 
 def _start(plan: Plan, note: str) -> Confirm:
     """What is about to happen; a typed word where something is lost that can't be brought back."""
-    names = listed(node.name for node in plan.nodes)
+    names = join_names(node.name for node in plan.nodes)
     each = ", one at a time" if plan.nodes[1:] else ""
-    cost = f"{count(plan.evictions, 'member eviction')}, {count(plan.elections, 'election')}."
+    cost = f"{format_count(plan.evictions, 'member eviction')}, {format_count(plan.elections, 'election')}."
     lines: list[Row] = [
         row("", [Piece(f"zktui will cordon and drain {names}{each}.", Tone.STRONG)]),
         row("", [Piece(cost.capitalize())]),

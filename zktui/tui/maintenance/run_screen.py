@@ -31,11 +31,11 @@ from zktui.tui.maintenance.panels.status_banner import Band, figures
 from zktui.tui.support import timezone
 from zktui.tui.support.app_access import app_of
 from zktui.tui.support.format import format_duration
-from zktui.tui.support.text import Piece, content, printable
+from zktui.tui.support.text import Piece, content, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import Confirm
 from zktui.tui.widgets.page import Page, Row
-from zktui.util.text import clock
+from zktui.util.text import format_time
 
 PAINTS_A_SECOND = 10
 TABS = ("now", "steps", "budget", "journal")
@@ -211,7 +211,7 @@ class RunScreen(WizardScreen[None]):
             pieces.append(Piece(f" · node {run.current + 1} of {number}: {run.node.name}"))
         if run.started_at is not None:
             end = run.ended_at if run.ended_at is not None else now
-            pieces.append(Piece(f" · begun {clock(self._begun(run, now), seconds=False)}", Tone.DIM))
+            pieces.append(Piece(f" · begun {format_time(self._begun(run, now), seconds=False)}", Tone.DIM))
             pieces.append(Piece(f" · {format_duration(end - run.started_at)}"))
         self.say(*pieces)
 
@@ -312,7 +312,7 @@ class RunScreen(WizardScreen[None]):
         before = self._engine.run.message
         self._engine.command(command)
         if (said := self._engine.run.message) not in ("", before):
-            self.notify(printable(said), markup=False)
+            self.notify(sanitize(said), markup=False)
         self.paint()
 
     def action_logs(self) -> None:

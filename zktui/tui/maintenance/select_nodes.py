@@ -31,7 +31,7 @@ from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.page import Page, Row, row
 from zktui.tui.widgets.prompt import Prompt
 from zktui.tui.widgets.table import Cell, Grid, TableLayout
-from zktui.util.text import count, listed
+from zktui.util.text import format_count, join_names
 
 EMPTY = "No node is known yet. If this stays, look at the banner of the main screen: nodes may not be readable for you."
 
@@ -172,7 +172,7 @@ class ChooseScreen(WizardScreen[None]):
         wrong, names = "Whether an empty node has to take a member is not known.", frozenset[str]()
         with self.containing("read which nodes are needed"):
             try:
-                found = await self.session.desk.nodes_for(ensemble_nodes=True, ensemble=self._key)
+                found = await self.session.maintenance.nodes_for(ensemble_nodes=True, ensemble=self._key)
                 wrong, names = "", frozenset(found) - carrying
             except CannotBegin as refused:
                 wrong = f"{wrong} {refused.message}"
@@ -291,8 +291,8 @@ def _told(chosen: Sequence[Node], view: View, mine: EnsembleKey | None, taking: 
         ]
     members = [pair for node in chosen for pair in _on(node, view)]
     lines = [
-        row(" ", [Piece(listed(node.name for node in chosen), Tone.STRONG)]),
-        row(" ", [Piece(f"{count(len(chosen), 'node')}, {count(len(members), 'member')} to move.")]),
+        row(" ", [Piece(join_names(node.name for node in chosen), Tone.STRONG)]),
+        row(" ", [Piece(f"{format_count(len(chosen), 'node')}, {format_count(len(members), 'member')} to move.")]),
     ]
     for _, member in members:
         if member.role is Mode.LEADER:

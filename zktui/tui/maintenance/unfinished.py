@@ -29,7 +29,7 @@ from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.confirm import Confirm
 from zktui.tui.widgets.page import Page, Row, row
 from zktui.tui.widgets.table import Cell, Grid, TableLayout
-from zktui.util.text import clock, count, listed
+from zktui.util.text import format_count, format_time, join_names
 
 LOOK = 2.0
 """Seconds between two looks at the leases: one has expired once it was seen unchanged for its whole duration."""
@@ -77,7 +77,7 @@ class UnfinishedScreen(WizardScreen[None]):
         while True:
             await asyncio.sleep(LOOK)
             with self.containing("read what is unfinished"):
-                self.found = await self.session.desk.unfinished()
+                self.found = await self.session.maintenance.unfinished()
                 self._paint()
 
     @property
@@ -95,9 +95,9 @@ class UnfinishedScreen(WizardScreen[None]):
         self.query_one("#all", Grid).set_rows([TABLE.build_row(_uid(run), run, now) for run in self.found])
         self.query_one("#all").display = len(self.found) > 1
         number = len(self.found)
-        unread = "" if number else "; ".join(map(str, self.session.desk.unread))
+        unread = "" if number else "; ".join(map(str, self.session.maintenance.unread))
         none = " Not known" if unread else " Every run is over"
-        self.say(Piece(f" {count(number, 'unfinished run')}" if number else none, Tone.STRONG))
+        self.say(Piece(f" {format_count(number, 'unfinished run')}" if number else none, Tone.STRONG))
         one = self.chosen
         band = self.query_one(Band)
         if self._refused:
@@ -114,7 +114,7 @@ class UnfinishedScreen(WizardScreen[None]):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         one = self.chosen if self.is_mounted else None
         if action in ("resume", "abort"):
-            possible = one is not None and one.free and not self._busy and not self.session.desk.read_only
+            possible = one is not None and one.free and not self._busy and not self.session.maintenance.read_only
             return True if possible and (action == "abort" or _resumable(one)) else None
         return super().check_action(action, parameters)
 
@@ -128,7 +128,7 @@ class UnfinishedScreen(WizardScreen[None]):
         if (one := self.chosen) is not None:
             lines = [row("", [Piece("No other change is made: this marks the run aborted and releases its lease.")])]
             if one.cordoned:
-                left = f"{listed(one.cordoned)} stays cordoned: nothing is uncordoned automatically."
+                left = f"{join_names(one.cordoned)} stays cordoned: nothing is uncordoned automatically."
                 lines.append(row("", [Piece(f"! {left}", Tone.WAITING)]))
             self._ask(one, "End this run?", "end it", lines, resume=False)
 
@@ -144,7 +144,7 @@ class UnfinishedScreen(WizardScreen[None]):
         app_of(self).push_screen(Confirm(title, lines, yes, word=one.word, danger=bool(one.word)), answered)
 
     async def _take(self, one: Unfinished, *, resume: bool) -> None:
-        desk = self.session.desk
+        desk = self.session.maintenance
         self._busy = True
         self._refused = ""
         self.refresh_bindings()
@@ -182,7 +182,7 @@ TABLE = TableLayout[Unfinished, float](
     (Column("BEGUN", 8, 16), lambda run, now: table.cell(_when(run.started, now))),
     (Column("WHOSE", 8, 32), lambda run, _: table.cell(_whose(run), Tone.STRONG)),
     (Column("STATE", 8, 16), _build_state_cell),
-    (Column("CORDONED", 8, 30), lambda run, _: table.cell(listed(run.cordoned), Tone.WAITING)),
+    (Column("CORDONED", 8, 30), lambda run, _: table.cell(join_names(run.cordoned), Tone.WAITING)),
     (Column("NAMESPACE", 9, 20, priority=1), lambda run, _: table.cell(run.namespace)),
     (Column("RUN", 10, 24, priority=2), lambda run, _: table.cell(run.run_id, Tone.DIM)),
 )
@@ -191,7 +191,7 @@ TABLE = TableLayout[Unfinished, float](
 def _when(wall: float, now: float) -> str:
     if not wall:
         return "not known"
-    return f"{format_duration(now - wall)} ago" if now - wall < 36_000 else clock(wall)
+    return f"{format_duration(now - wall)} ago" if now - wall < 36_000 else format_time(wall)
 
 
 def answer(one: Unfinished | None, now: float) -> Answer:
@@ -214,14 +214,14 @@ def answer(one: Unfinished | None, now: float) -> Answer:
         )
     if one.status.ended:
         return Answer(
-            Light.WAITING, "!", "LEFT BEHIND", f"It {one.status.value}, and {listed(one.cordoned)} stays cordoned."
+            Light.WAITING, "!", "LEFT BEHIND", f"It {one.status.value}, and {join_names(one.cordoned)} stays cordoned."
         )
     return Answer(Light.WAITING, "!", "UNATTENDED", f"This run is not active. {one.next_step}")
 
 
 def rows(one: Unfinished, now: float) -> list[Row]:
     """Whose, where, what next, and how to finish by hand."""
-    begun = f"{clock(one.started)}, {format_duration(now - one.started)} ago" if one.started else "not known"
+    begun = f"{format_time(one.started)}, {format_duration(now - one.started)} ago" if one.started else "not known"
     lines = [
         _fact("run", [Piece(one.run_id, Tone.STRONG), Piece(f" in {one.namespace}", Tone.DIM)]),
         _fact("whose", [Piece(_whose(one), Tone.STRONG), Piece(_alive(one, now), Tone.DIM)]),
@@ -231,10 +231,10 @@ def rows(one: Unfinished, now: float) -> list[Row]:
     if one.note:
         lines.append(_fact("note", [Piece(one.note, Tone.STRONG)]))
     lines.append(
-        _fact("cordoned", [Piece(listed(one.cordoned, "nothing"), Tone.WAITING if one.cordoned else Tone.SAFE)])
+        _fact("cordoned", [Piece(join_names(one.cordoned, "nothing"), Tone.WAITING if one.cordoned else Tone.SAFE)])
     )
     if one.away:
-        lines.append(_fact("not back", [Piece(listed(one.away), Tone.BLOCKED)]))
+        lines.append(_fact("not back", [Piece(join_names(one.away), Tone.BLOCKED)]))
     lines += [BLANK, *_choices(one)]
     if one.by_hand:
         lines += [BLANK, row([Piece(" To finish by hand", Tone.STRONG)])]

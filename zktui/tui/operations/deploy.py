@@ -15,7 +15,7 @@ from zktui.tui.operations.task import Ending, Prepared, Tell, list_stop_codes
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Row, row
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 MARKS = {Verdict.CREATE: "+", Verdict.CONFIGURE: "~", Verdict.UNCHANGED: "="}
 
@@ -71,7 +71,7 @@ def _ending(done: Deployed) -> Ending:
         why = f" {done.why}." if done.why else ""
         return Ending(False, f"Stopped: the objects listed above were applied.{why}")
     if done.whole:
-        members, leader = count(len(done.reading.members), "member"), done.reading.quorum.leader
+        members, leader = format_count(len(done.reading.members), "member"), done.reading.quorum.leader
         return Ending(True, f"{done.reading.ensemble.name} is in quorum: {members}, leader {leader}.")
     return Ending(False, f"Not in quorum yet; it waits for {'; '.join(done.waits_for)}. What was applied stays.")
 

@@ -54,7 +54,7 @@ def _deployment(app: App[object], session: Session, open_work: Callable[[Work | 
     return SystemCommand(
         "Deploy an ensemble",
         f"{command_hints.zktui('deploy')}: shows what would be created first",
-        lambda: app.push_screen(DeployForm(session.place.namespace), filled_in),
+        lambda: app.push_screen(DeployForm(session.context.namespace), filled_in),
     )
 
 

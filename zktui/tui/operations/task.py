@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from zktui.maintenance.model.run import Finding
 from zktui.tui.widgets.page import Row
-from zktui.util.concurrency import begin
+from zktui.util.concurrency import spawn_task
 
 Tell = Callable[[float, str], None]
 """Seconds since the epoch, and what is told then; the words may be raw."""
@@ -118,7 +118,7 @@ class Works:
                 doing.ending = Ending(False, f"{CUT} ({type(error).__name__}). {LOOK} {self._keep(error)}")
             self._ended(doing)
 
-        self._task = begin(carry_out(), f"work: {work.title}")
+        self._task = spawn_task(carry_out(), f"work: {work.title}")
         return doing
 
     async def finish(self) -> None:

@@ -26,7 +26,7 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, Row, row
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.subscriptions import Fed
-from zktui.util.text import clock
+from zktui.util.text import format_time
 
 LOOK = 0.2
 """Seconds between two looks at what was told."""
@@ -102,7 +102,7 @@ class WorkScreen(Fed, Screen[None]):
         ensemble = view.ensemble(self._key) or next(iter(view.ensembles), None)
         read_only = self._session.settings.read_only
         self._onsets.see(view)
-        self._banner.paint(view, ensemble, self._session.place, None, self._onsets, read_only=read_only, tabbed=False)
+        self._banner.paint(view, ensemble, self._session.context, None, self._onsets, read_only=read_only, tabbed=False)
 
     def _paint(self) -> None:
         doing = self._doing
@@ -203,7 +203,7 @@ def _before(prepared: Prepared) -> Sequence[Row]:
 
 
 def _told(doing: Doing) -> Sequence[Row]:
-    lines = [row([Piece(f" {clock(wall)}  ", Tone.DIM)], text) for wall, text in doing.lines]
+    lines = [row([Piece(f" {format_time(wall)}  ", Tone.DIM)], text) for wall, text in doing.lines]
     if doing.ending is None:
         return [*lines, row(" ", [Piece("…", Tone.WAITING)])]
     mark, tone = ("✓", Tone.SAFE) if doing.ending.done else ("✗", Tone.BLOCKED)

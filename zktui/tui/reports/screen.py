@@ -35,7 +35,7 @@ from zktui.tui.widgets.page import Page, Row, row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.subscriptions import Fed
 from zktui.tui.widgets.table import Grid
-from zktui.util.text import clock, homely
+from zktui.util.text import format_path, format_time
 
 BLANK = row()
 LOOKS = {
@@ -138,7 +138,7 @@ def _section(section: Section) -> list[Row]:
     if section.rows:
         lines += [row(line) for line in table([_indented(cells) for cells in rows])]
     for line in section.lines:
-        at = [Piece("   "), *([Piece(f"{clock(line.wall)}  ", Tone.DIM)] if line.wall is not None else [])]
+        at = [Piece("   "), *([Piece(f"{format_time(line.wall)}  ", Tone.DIM)] if line.wall is not None else [])]
         lines.append(row(at, [Piece(line.text, LOOKS[line.look])]))
     return lines
 
@@ -165,7 +165,7 @@ def _head(run: PastRun, told: Report) -> list[Row]:
     lines += [row([Piece(" note  ", Tone.DIM)], [Piece(note, Tone.STRONG)]) for note in told.notes]
     if (place := place_in(told.plan)) is not None:
         lines.append(row([Piece(" context  ", Tone.DIM)], [Piece(place.context)]))
-    lines.append(row([Piece(" file  ", Tone.DIM)], [Piece(homely(run.markdown), Tone.DIM)]))
+    lines.append(row([Piece(" file  ", Tone.DIM)], [Piece(format_path(run.markdown), Tone.DIM)]))
     return lines
 
 
@@ -213,8 +213,8 @@ class RunsScreen(Fed, Screen[PastRun | None]):
         super().__init__()
         self._session = session
         self._chosen = chosen
-        self._folder = session.settings.state
-        self._place = homely(self._folder / "runs")
+        self._folder = session.settings.state_dir
+        self._place = format_path(self._folder / "runs")
         self._read = read
         self._found: dict[str, PastRun] = {}
         self._grid = RunGrid(TABLE.columns, empty="Reading …")
@@ -274,7 +274,7 @@ class RunsScreen(Fed, Screen[PastRun | None]):
         if run is None or run.report is None:
             return
         place = place_in(run.report.plan)
-        if place is not None and place.server != self._session.place.server:
+        if place is not None and place.server != self._session.context.server:
             self.notify(f"That run was made in another cluster, by context {place.context}.", markup=False)
             return
         self.dismiss(run)

@@ -50,8 +50,8 @@ class ContextsScreen(Contained, ModalScreen[Settings | None]):
         yield from (pane, KeyBar())
 
     def on_mount(self) -> None:
-        here = self._session.place.context
-        names = self._session.place.contexts or (here,)
+        here = self._session.context.context
+        names = self._session.context.contexts or (here,)
         self._grid.set_rows([Row(name, (cell(name), cell("● here" * (name == here), Tone.SAFE))) for name in names])
         self._grid.move_to(here)
         self._grid.focus()
@@ -80,7 +80,7 @@ class ContextsScreen(Contained, ModalScreen[Settings | None]):
     def _leading_to(self, context: str, namespace: str) -> Settings:
         return replace(
             self._session.settings,
-            context=context if self._session.place.contexts else None,  # a pod's own account has none
+            context=context if self._session.context.contexts else None,  # a pod's own account has none
             namespace=None if namespace in ("", ALL) else namespace,
             all_namespaces=namespace == ALL,
             ensemble=None,

@@ -134,7 +134,7 @@ class MainScreen(Fed, Screen[None]):
         self._onsets = Onsets()
         self._trends = Trends()
         self._banner = Banner(id="banner")
-        flag(self._banner, session.config.care(session.place.context).banner)
+        flag(self._banner, session.config.resolve_context(session.context.context).banner)
         self._tabs = TabLine(TABS, id="tabs")
         self._words = Static(id="situation", markup=False)
         self._top = Horizontal(id="top", classes="-shown")
@@ -172,7 +172,7 @@ class MainScreen(Fed, Screen[None]):
         if warnings := self._session.config.warnings:
             more = f"\n{len(warnings) - 1} more: zktui status names them." if warnings[1:] else ""
             self.notify(f"{warnings[0]}{more}", severity="warning", timeout=20, markup=False)
-        if reason := self._session.config.guard_error_reason(self._session.place.context):
+        if reason := self._session.config.guard_error_reason(self._session.context.context):
             self.notify(reason, severity="error", timeout=20, markup=False)
         self.call_after_refresh(self.guarded(self._fill))
 
@@ -216,7 +216,7 @@ class MainScreen(Fed, Screen[None]):
         if self._stands and not self._looked and view.ensembles and all(map(_asked, view.ensembles)):
             self._looked = True
             self._look_soon()
-        self._say(situation(view, session.place, session.settings))
+        self._say(situation(view, session.context, session.settings))
         # Each by itself: where one fails the others still tell of the ensemble.
         with self._ensemble_pane.containing("show"):
             self._ensemble_pane.show(view, ensemble, figures=not self.has_class("-tabbed"))
@@ -252,7 +252,7 @@ class MainScreen(Fed, Screen[None]):
         self._banner.paint(
             view,
             ensemble,
-            session.place,
+            session.context,
             Helpers(
                 engine.run if engine is not None else None,
                 frozenset(name for run in self._unfinished for name in run.away),
@@ -294,7 +294,7 @@ class MainScreen(Fed, Screen[None]):
 
     async def _look(self) -> None:
         """Find out which runs are not over. What is found first is shown, unless another screen is open by then."""
-        found = await self._session.desk.unfinished()
+        found = await self._session.maintenance.unfinished()
         show, self._shown = not self._shown, True
         if found != self._unfinished:
             self._unfinished = found
@@ -307,7 +307,7 @@ class MainScreen(Fed, Screen[None]):
         """Once, at the start: a StatefulSet may be missing for no other reason than such a drill."""
         from zktui.operations.drills.storage_recovery import unfinished  # noqa: PLC0415  # the first paint does not pay for it
 
-        for which in unfinished(self._session.settings.state, self._session.place):
+        for which in unfinished(self._session.settings.state_dir, self._session.context):
             if not which.under_way:
                 words = f"A storage drill of {which.namespace}/{which.name} was cut off. : offers its end."
                 self.notify(words, severity="warning", timeout=20, markup=False)

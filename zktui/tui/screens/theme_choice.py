@@ -19,12 +19,12 @@ def first_theme(session: Session, known: Collection[str]) -> str:
     if wanted and wanted not in known:
         raise UsageError(f"There is no theme {wanted}.", f"Choose one of: {', '.join(sorted(known))}.")
     with suppress(OSError, ValueError):
-        chosen, then = (session.settings.state / FILE).read_text("utf-8").split("\n")
+        chosen, then = (session.settings.state_dir / FILE).read_text("utf-8").split("\n")
         wanted = wanted or (chosen if then == configured else "")
     return next(name for name in (wanted, configured, DARK.name) if name and name in known)
 
 
 def remember_theme(session: Session, name: str) -> None:
     with suppress(OSError):
-        session.settings.state.mkdir(mode=0o700, parents=True, exist_ok=True)
-        (session.settings.state / FILE).write_text(f"{name}\n{session.config.screen.theme}", "utf-8")
+        session.settings.state_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
+        (session.settings.state_dir / FILE).write_text(f"{name}\n{session.config.screen.theme}", "utf-8")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.zookeeper.types import Mode
-from zktui.tui.support.text import Align, Piece, printable, width
+from zktui.tui.support.text import Align, Piece, sanitize, width
 from zktui.tui.support.theme import Tone
 
 LEADER_SIGN = "★"
@@ -65,7 +65,7 @@ def pieces(cell: Cell) -> list[Piece]:
 
 def cells(cell: Cell) -> int:
     """Terminal cells that a table cell takes."""
-    return sum(width(printable(piece.text)) for piece in pieces(cell))
+    return sum(width(sanitize(piece.text)) for piece in pieces(cell))
 
 
 def padded(cell: Cell, to: int, align: Align = "left") -> list[Piece]:

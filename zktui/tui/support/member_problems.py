@@ -17,7 +17,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import Health, without_pod
 from zktui.core.zookeeper.separate_data import describe_separate_data
 from zktui.core.zookeeper.types import Member, Mode
-from zktui.util.text import clock, count, listed
+from zktui.util.text import format_count, format_time, join_names
 
 """Told last: they do it because of what is told before."""
 
@@ -106,13 +106,13 @@ def _runs(pod: Pod) -> bool:
 def told(out: Sequence[Missing], members: int) -> str:
     """Who is out and why, in one phrase: `zk-0 and zk-2 are silent, zk-1 waits for a node`."""
     if members > 1 and len(out) == members and len({each.many for each in out}) == 1 and not out[0].node:
-        return f"all {count(members, 'member')} {out[0].many}"
+        return f"all {format_count(members, 'member')} {out[0].many}"
     phrases: list[str] = []
     ordered = sorted(out, key=lambda each: (each.looks, each.many))
     for _, group in groupby(ordered, key=lambda each: each.many):
         alike = {each.node or each.name: each for each in group}
         first = next(iter(alike.values()))
-        phrases.append(f"{listed(alike)} {first.one if len(alike) == 1 else first.many}")
+        phrases.append(f"{join_names(alike)} {first.one if len(alike) == 1 else first.many}")
     return ", ".join(phrases)
 
 
@@ -136,7 +136,7 @@ class Onset(Struct, frozen=True):
     def told(self, now: float) -> str:
         """`14:03:12`, with the date once that is a day ago. `now` is wall time."""
         old = now - self.wall > LONG
-        when = time.strftime("%d %b %H:%M", time.localtime(self.wall)) if old else clock(self.wall)
+        when = time.strftime("%d %b %H:%M", time.localtime(self.wall)) if old else format_time(self.wall)
         return when if self.exact else f"before {when}"
 
 

@@ -15,7 +15,7 @@ from rich.style import Style as RichStyle
 from textual.content import Content
 
 from zktui.tui.support.theme import Tone
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 
 Align = Literal["left", "right"]
 
@@ -56,21 +56,21 @@ def content(*pieces: Piece | str) -> Content:
     parts: list[tuple[str, str] | str] = []
     for piece in pieces:
         text, tone = (piece, Tone.PLAIN) if isinstance(piece, str) else piece
-        shown = printable(text)
+        shown = sanitize(text)
         parts.append((shown, tone.value) if tone is not Tone.PLAIN else shown)
     return Content.assemble(*parts, end="") if parts else Content("")
 
 
 def plain(pieces: Iterable[Piece]) -> str:
     """The words of the pieces, printable, without their tones."""
-    return "".join(printable(piece.text) for piece in pieces)
+    return "".join(sanitize(piece.text) for piece in pieces)
 
 
 def segments(
     pieces: Sequence[Piece], cells: int, styles: Mapping[Tone, RichStyle], align: Align = "left"
 ) -> list[Segment]:
     """Pieces painted in exactly so many cells, for the line API."""
-    shown = [(printable(piece.text), styles[piece.tone]) for piece in pieces]
+    shown = [(sanitize(piece.text), styles[piece.tone]) for piece in pieces]
     total = sum(width(text) for text, _ in shown)
     base = styles[Tone.PLAIN]
     if total <= cells:

@@ -48,7 +48,7 @@ class LessonPanel(Fed, Pane):
         self._before: EnsembleView | None = None
         self._now: EnsembleView | None = None
         with suppress(OSError, ValueError):
-            self._number = int((session.settings.state / FILE).read_text("ascii")) % len(LESSONS)
+            self._number = int((session.settings.state_dir / FILE).read_text("ascii")) % len(LESSONS)
 
     def on_mount(self) -> None:
         self._show()
@@ -98,8 +98,8 @@ class LessonPanel(Fed, Pane):
 
     def _remember(self) -> None:
         with suppress(OSError):
-            self._session.settings.state.mkdir(mode=0o700, parents=True, exist_ok=True)
-            (self._session.settings.state / FILE).write_text(str(self._number), "ascii")
+            self._session.settings.state_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
+            (self._session.settings.state_dir / FILE).write_text(str(self._number), "ascii")
 
     @property
     def _kubectl(self) -> str:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from textual.content import Content
 from textual.widget import Widget
 
-from zktui.tui.support.text import Piece, content, fit, printable, width
+from zktui.tui.support.text import Piece, content, fit, sanitize, width
 
 
 class Part(Struct, frozen=True):
@@ -24,11 +24,11 @@ class Part(Struct, frozen=True):
 
     @property
     def cells(self) -> int:
-        return sum(width(printable(piece.text)) for piece in self.pieces)
+        return sum(width(sanitize(piece.text)) for piece in self.pieces)
 
     def shorter(self, by: int) -> Part:
-        at = max(range(len(self.pieces)), key=lambda n: width(printable(self.pieces[n].text)))
-        text, tone = printable(self.pieces[at].text), self.pieces[at].tone
+        at = max(range(len(self.pieces)), key=lambda n: width(sanitize(self.pieces[n].text)))
+        text, tone = sanitize(self.pieces[at].text), self.pieces[at].tone
         shortened = Piece(fit(text, max(1, width(text) - by)), tone)
         return replace(self, pieces=(*self.pieces[:at], shortened, *self.pieces[at + 1 :]))
 

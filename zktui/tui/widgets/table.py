@@ -15,7 +15,7 @@ from textual.geometry import Region, Size
 from textual.message import Message
 from textual.strip import Strip
 
-from zktui.tui.support.text import Piece, Tone, fit, plain, printable, segments, width
+from zktui.tui.support.text import Piece, Tone, fit, plain, sanitize, segments, width
 from zktui.tui.widgets.columns import Column, Placed, place
 from zktui.tui.widgets.line_view import LineView
 
@@ -241,7 +241,7 @@ class Grid(LineView, inherit_bindings=False):
                         new.add((index, one.pieces))
         grew = False
         for index, pieces in new:
-            needed = sum(width(printable(piece.text)) for piece in pieces)
+            needed = sum(width(sanitize(piece.text)) for piece in pieces)
             self._recent[index] = max(needed, self._recent[index])
             if needed > self._seen[index]:
                 self._seen[index] = needed

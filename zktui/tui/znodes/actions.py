@@ -17,7 +17,7 @@ from zktui.tui.znodes.pipe import PipeScreen
 from zktui.tui.znodes.search import HITS, USAGES, Rows, WalkScreen, hits, weights
 from zktui.tui.znodes.transfer import Carrying
 from zktui.tui.znodes.value import ValuePane
-from zktui.util.concurrency import aside
+from zktui.util.concurrency import run_in_daemon_thread
 from zktui.znodes.connection import Route, Router
 from zktui.znodes.edit.execute import WriteAccess
 from zktui.znodes.paths import name_of, typed_path
@@ -45,7 +45,7 @@ class Tools:
 
     async def close(self) -> None:
         for link in self._held:
-            await aside(link.close, 1.0)
+            await run_in_daemon_thread(link.close, 1.0)
 
     def begin(self, name: str, view: EnsembleView, path: str) -> None:
         if any(worker.group == WORK and not worker.is_finished for worker in self._app.workers):
@@ -102,7 +102,7 @@ class Tools:
     def _over(self, view: EnsembleView, route: Route | None = None) -> Carrying:
         settings, route = self._session.settings, route or self._router.route
         opener = partial(self._router.opener, view.ensemble, preferred(view))
-        access = None if settings.read_only else WriteAccess(opener(route.as_writable()), settings.state)
+        access = None if settings.read_only else WriteAccess(opener(route.as_writable()), settings.state_dir)
         return Carrying(self._app, opener(route), access)
 
     def _reach(self, view: EnsembleView, known: Sequence[EnsembleView], route: Route, name: str) -> Link:

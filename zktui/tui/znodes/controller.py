@@ -12,7 +12,7 @@ from zktui.core.interfaces import TreeError, Znode
 from zktui.core.zookeeper.types import Stat
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.watch import Watching
-from zktui.util.concurrency import begin
+from zktui.util.concurrency import spawn_task
 from zktui.znodes.connection import Route, Router
 from zktui.znodes.owners import Owners, explain
 from zktui.znodes.reader import Reader
@@ -199,7 +199,7 @@ class Browser:
     # -- how it is done
 
     def _run(self, work: Coroutine[None, None, None]) -> asyncio.Task[None]:
-        task = begin(work, "znodes", self._on_fault)
+        task = spawn_task(work, "znodes", self._on_fault)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task

@@ -17,7 +17,7 @@ from zktui.tui.widgets.external_editor import in_editor, keeps
 from zktui.tui.znodes.confirm import PlanDialog, Question
 from zktui.tui.znodes.forms import acl_form, create_form
 from zktui.tui.znodes.progress import DifferenceScreen, Doing, Task, merged, unresolved
-from zktui.util.text import clock, count, printable
+from zktui.util.text import format_count, format_time, sanitize
 from zktui.znodes.edit import basic
 from zktui.znodes.edit.backup import find_last_change
 from zktui.znodes.edit.delete import delete
@@ -68,7 +68,7 @@ class Changes:
         acl, recursive = answer
         edit = basic.set_acl(path, acl, recursive=recursive, seen=znode.stat)
         execution = await self._execute(edit, Question(f"Change the ACL of {path}?", "change it", path, typed=True))
-        return self._report(execution, lambda outcome: f"Changed the ACL of {count(outcome.made, 'znode')}")
+        return self._report(execution, lambda outcome: f"Changed the ACL of {format_count(outcome.made, 'znode')}")
 
     async def edit(self, path: str) -> bool:
         """Its text in the person's editor; then the difference, and a write over the very version that was read."""
@@ -126,7 +126,7 @@ class Changes:
             return False
         question = Question(f"Delete {path}?", "delete it", path, typed=True)
         execution = await self._execute(delete(path, recursive=True), question)
-        return self._report(execution, lambda outcome: f"Deleted {count(outcome.made, 'znode')}")
+        return self._report(execution, lambda outcome: f"Deleted {format_count(outcome.made, 'znode')}")
 
     async def undo(self) -> bool:
         """Undo the last change of this ensemble that is not undone."""
@@ -138,7 +138,7 @@ class Changes:
         if (backup := backups[0]) is None:
             self._say("There is no change of this ensemble to undo.", "information")
             return False
-        question = Question(f"Undo the last change? ({clock(backup.created_at)})", "undo it")
+        question = Question(f"Undo the last change? ({format_time(backup.created_at)})", "undo it")
         return self._report(await self._execute(undo(backup), question), lambda _: f"Undone: {backup.description}")
 
     async def _read(self, label: str, work: Callable[[Link, Pace], T]) -> T | None:
@@ -185,7 +185,7 @@ class Changes:
         if outcome.error is not None:
             self._say("\n".join([describe_failure(outcome, plan.total) + undo_hint, *problems]))
         elif is_undo and (missed := plan.skipped.count + outcome.skipped.count):
-            self._say("\n".join([f"{summarize(outcome)}, except for {count(missed, 'znode')}.", *problems]))
+            self._say("\n".join([f"{summarize(outcome)}, except for {format_count(missed, 'znode')}.", *problems]))
         else:
             message = summarize(outcome) if plan.total or is_undo else "There was nothing to change"
             self._say(f"{message}.{undo_hint}", "information")
@@ -205,7 +205,7 @@ class Changes:
 
     def _say(self, words: str, severity: str = "warning") -> None:
         timeout = 4 if severity == "information" else 12
-        words = "\n".join(map(printable, words.split("\n")))  # an ACL may contain control characters
+        words = "\n".join(map(sanitize, words.split("\n")))  # an ACL may contain control characters
         self._app.notify(words, severity="information" if timeout == 4 else "warning", markup=False, timeout=timeout)
 
 

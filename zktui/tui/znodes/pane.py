@@ -15,7 +15,7 @@ from zktui.core.interfaces import TreeError, Znode
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.session import Session
 from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece, middle, printable, width
+from zktui.tui.support.text import Piece, middle, sanitize, width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.prompt import Prompt
@@ -98,7 +98,7 @@ class ZnodePane(Fed, Horizontal):
         self._prompt = Prompt()
         self._left = Pane(id="znode-tree")
         self._value = ValuePane(session.clock.wall, id="znode-data")
-        self._router = Router(session.trees, lambda: session.links)
+        self._router = Router(session.browser_connector, lambda: session.znode_connector)
         self._browser = Browser(
             Reader(self._router, self._misread),
             self._tree,
@@ -108,7 +108,7 @@ class ZnodePane(Fed, Horizontal):
             self._value.explain,
             self._router,
         )
-        self._places = Places(session.settings.state, f"{session.place.context} {session.place.server}")
+        self._places = Places(session.settings.state_dir, f"{session.context.context} {session.context.server}")
         self._key: EnsembleKey | None = None
         self._served = False
         """As far as is known some member answers."""
@@ -226,7 +226,7 @@ class ZnodePane(Fed, Horizontal):
             user = f" as {route.access.login.user}" if route.access.login else ""
             told.insert(0, Piece(f" · by {through or route.address or route.member or 'any'}{user}", Tone.WAITING))
         room = self._left.size.width - 12 - sum(width(piece.text) for piece in told)
-        cursor = middle(printable(self._tree.cursor), max(20, room))
+        cursor = middle(sanitize(self._tree.cursor), max(20, room))
         self._left.titled(Piece("Znodes", Tone.STRONG), Piece(f"  {cursor}"), *told)
         self.refresh_bindings()
 
@@ -264,7 +264,9 @@ class ZnodePane(Fed, Horizontal):
             case "tool" if self._session.settings.served and parameters[0] in LOCAL:
                 return False
             case "tool":
-                able = self._view is not None and (self._session.make_links is not None or parameters[0] in OF_VALUES)
+                able = self._view is not None and (
+                    self._session.make_znode_connector is not None or parameters[0] in OF_VALUES
+                )
                 return able and not (self._session.settings.read_only and parameters[0] in CHANGING)
             case "back":
                 return self._places.way_back

@@ -24,7 +24,7 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, row
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.subscriptions import Fed
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 from zktui.znodes.errors import ChangeRefused, InvalidExport, StorageError
 from zktui.znodes.progress import Pace, Stopped
 
@@ -73,7 +73,7 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
         super().__init__()
         self._what, self._work, self._total = what, work, 0
         self._pace = Pace()
-        self._threads = Threads("znode-change", 1)
+        self._threads = DaemonThreadPool("znode-change", 1)
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="-early"):

@@ -21,8 +21,8 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.subscriptions import Fed
 from zktui.tui.widgets.table import Cell, Grid, Row, TableLayout, cell
-from zktui.util.concurrency import Threads
-from zktui.util.text import count
+from zktui.util.concurrency import DaemonThreadPool
+from zktui.util.text import format_count
 from zktui.znodes.fetch import ZnodeState
 from zktui.znodes.formats.render import size
 from zktui.znodes.progress import Pace, Stopped, stream
@@ -118,7 +118,7 @@ class WalkScreen(Fed, Screen[str]):
         self._pane = GridPane(self._grid, id="found")
         self._rows: list[Row] = []
         self._pace = Pace()
-        self._threads = Threads("znode-walk", 1)
+        self._threads = DaemonThreadPool("znode-walk", 1)
         self._begun = time.monotonic()
         self._ended = ""
 
@@ -176,7 +176,7 @@ class WalkScreen(Fed, Screen[str]):
         state = self._ended or f"{self._pace.read / took:,.0f} a second"
         if self._ended and not self._pace.stop.is_set():
             self._pace.stop.set()
-        denied = f" · {count(self._pace.denied, 'znode')} not readable" if self._pace.denied else ""
+        denied = f" · {format_count(self._pace.denied, 'znode')} not readable" if self._pace.denied else ""
         tone = Tone.BLOCKED if state.startswith("⚠") else Tone.DIM if self._ended else Tone.WAITING
         self._pane.titled(
             Piece(self._what, Tone.STRONG),

@@ -23,7 +23,7 @@ from zktui.tui.widgets.table import Cell, Grid, TableLayout, cell
 from zktui.tui.znodes.confirm import Question
 from zktui.tui.znodes.edit import Changes
 from zktui.tui.znodes.progress import difference
-from zktui.util.text import count
+from zktui.util.text import format_count
 from zktui.znodes.acl import format_entry
 from zktui.znodes.edit.actions import Action
 from zktui.znodes.edit.apply_diff import Comparison, apply_diff, find_obstacles, gather_differences, selection_problem
@@ -49,7 +49,7 @@ class Carrying(Changes):
         verb = "move" if move else "copy"
         question = Question(f"{verb.capitalize()} {source}?", f"{verb} it", source, typed=move)
         execution = await self._execute(copy(source, target, move=move), question)
-        copied = count(execution.plan.counts[Action.CREATE] if execution is not None else 0, "znode")
+        copied = format_count(execution.plan.counts[Action.CREATE] if execution is not None else 0, "znode")
         return self._report(execution, lambda _: f"{'Moved' if move else 'Copied'} {copied} to {target}")
 
     async def export(self, path: str, name: str) -> bool:
@@ -62,7 +62,7 @@ class Carrying(Changes):
 
         if (lines := await self._read("Exporting", write)) is None:
             return False
-        message = f"Exported {count(lines.count, 'znode')} to {name}."
+        message = f"Exported {format_count(lines.count, 'znode')} to {name}."
         if lines.is_complete:
             self._say(message, "information")
         else:
@@ -91,7 +91,7 @@ class Carrying(Changes):
         execution = await self._execute(
             apply_diff(path, chosen), Question(f"Change {path}?", "apply it", path, replaces)
         )
-        return self._report(execution, lambda outcome: f"Made {count(outcome.made, 'change')}")
+        return self._report(execution, lambda outcome: f"Made {format_count(outcome.made, 'change')}")
 
 
 class ComparisonScreen(Contained, Screen[list[Difference] | None]):

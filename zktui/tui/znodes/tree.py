@@ -13,7 +13,7 @@ from textual.binding import Binding, BindingType
 from textual.message import Message
 
 from zktui.core.zookeeper.types import Stat
-from zktui.tui.support.text import middle, printable, width
+from zktui.tui.support.text import middle, sanitize, width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import LongLines
 from zktui.tui.znodes.value import CHANGED
@@ -215,7 +215,7 @@ class ZnodeTree(LongLines):
         said = self._facts(spot, stat)
         fresh = spot.path in self._fresh and not spot.gone
         head = f"{indent[1:]}{' ' if spot.gone else mark} "
-        name = printable(name_of(spot.path))
+        name = sanitize(name_of(spot.path))
         space = self.scrollable_content_region.width - 1 - width(head)
         while len(said) > 1 and space - _cells(said) < min(LEAST, width(name)):
             said.pop()
@@ -253,11 +253,11 @@ class ZnodeTree(LongLines):
             case State.UNREAD | State.READING:
                 return "reading…", Tone.WAITING
             case State.FAILED:
-                return f"⚠ {printable(branch.why)} (r reads again)", Tone.BLOCKED
+                return f"⚠ {sanitize(branch.why)} (r reads again)", Tone.BLOCKED
             case State.TOO_MANY:
                 return f"{count} children: ⏎ lists all, g goes to one", Tone.WAITING
             case State.LISTED if branch.filter:
-                return f"{len(branch):,} of {len(branch.names):,} match “{printable(branch.filter)}”", Tone.KEY
+                return f"{len(branch):,} of {len(branch.names):,} match “{sanitize(branch.filter)}”", Tone.KEY
             case State.LISTED:
                 return "no children", Tone.DIM
 

@@ -21,11 +21,11 @@ from textual.widgets import Static
 
 from zktui.core.interfaces import TreeError, Znode
 from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece, content, fit, middle, printable, width
+from zktui.tui.support.text import Piece, content, fit, middle, sanitize, width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import LongLines
 from zktui.tui.widgets.pane import Pane
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 from zktui.znodes.formats.render import (
     UNREADABLE_NOT_WATCHED,
     Document,
@@ -114,7 +114,7 @@ class DataView(LongLines):
         tones = self.tones()
         edge = Segment(" ", tones[Tone.PLAIN])
         if self._notice is not None:
-            return [edge, Segment(printable(self._notice[0]), tones[self._notice[1]])]
+            return [edge, Segment(sanitize(self._notice[0]), tones[self._notice[1]])]
         if not self._rows:
             return []
         item = self._rows[row]
@@ -122,18 +122,18 @@ class DataView(LongLines):
             edge = Segment(CHANGED, tones[Tone.WAITING])
         if not isinstance(item, str):
             name, value = item
-            return [edge, Segment(fit(name, LABEL), tones[Tone.DIM]), Segment(printable(value), tones[Tone.PLAIN])]
+            return [edge, Segment(fit(name, LABEL), tones[Tone.DIM]), Segment(sanitize(value), tones[Tone.PLAIN])]
         match = _KEY.match(item) if self._form is Form.JSON else None
         if match is not None:
             styles = (tones[Tone.PLAIN], tones[Tone.DIM], tones[Tone.DIM], tones[Tone.PLAIN])
             return [
                 edge,
-                *(Segment(printable(part), style) for part, style in zip(match.groups(), styles, strict=True)),
+                *(Segment(sanitize(part), style) for part, style in zip(match.groups(), styles, strict=True)),
             ]
         if self._form is Form.HEX:
             offset, rest = item[:6], item[6:]
             return [edge, Segment(offset, tones[Tone.DIM]), Segment(rest, tones[Tone.PLAIN])]
-        return [edge, Segment(printable(item, 8), tones[Tone.PLAIN])]
+        return [edge, Segment(sanitize(item, 8), tones[Tone.PLAIN])]
 
     def action_rows(self, by: int) -> None:
         self.jump(self.scroll_offset.y + by)
@@ -183,7 +183,7 @@ class ValuePane(Pane):
         self._form = Form.AUTO
         self._said = ""
         """What the data turned out to be."""
-        self._threads = Threads("znode-value", 1)
+        self._threads = DaemonThreadPool("znode-value", 1)
         self.preparing = False
         """A long value is about to be shown."""
         self.stat = False
@@ -299,8 +299,8 @@ class ValuePane(Pane):
         pieces = [Piece(f" · {word}") for word in words]
         if self._gone:
             pieces.insert(0, Piece(" · deleted; its last value", Tone.BLOCKED) if self._znode else Piece(" · deleted"))
-        room = self.size.width - 4 - sum(width(printable(piece.text)) for piece in pieces)
-        self.titled(Piece(middle(printable(self.path), max(20, room))), *pieces)
+        room = self.size.width - 4 - sum(width(sanitize(piece.text)) for piece in pieces)
+        self.titled(Piece(middle(sanitize(self.path), max(20, room))), *pieces)
 
     # -- what the keys do
 

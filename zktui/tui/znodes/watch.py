@@ -11,7 +11,7 @@ from functools import partial
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import TreeError
 from zktui.core.interfaces.znodes import Happening, Link
-from zktui.util.concurrency import Threads, begin
+from zktui.util.concurrency import DaemonThreadPool, spawn_task
 from zktui.znodes.connection import Router
 from zktui.znodes.reader import preferred
 from zktui.znodes.tree_model import parent_of
@@ -40,7 +40,7 @@ class Watching:
         self._router = router
         self._on_change = on_change
         self._on_fault = on_fault
-        self._threads = Threads("znode-watch", 1)
+        self._threads = DaemonThreadPool("znode-watch", 1)
         self._view: EnsembleView | None = None
         self._link: Link | None = None
         self._tops: set[str] = set()
@@ -72,7 +72,7 @@ class Watching:
         wanted = {top for path in paths if (top := _top(path)) != "/"} - self._tops - self._deaf
         idle = self._work is None or self._work.done()
         if wanted and idle and self._view is not None and time.monotonic() >= self._again:
-            self._work = begin(self._listen(wanted), "watch znodes", self._on_fault)
+            self._work = spawn_task(self._listen(wanted), "watch znodes", self._on_fault)
 
     async def close(self) -> None:
         self._closed = True

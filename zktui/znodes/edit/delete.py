@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zktui.core.interfaces.znodes import Link, Why, ZnodeError
-from zktui.util.text import count
+from zktui.util.text import format_count
 from zktui.znodes.edit.basic import require_version
 from zktui.znodes.edit.operations import Blocker, DeleteZnode, Edit, PlanItem
 from zktui.znodes.errors import ChangeRefused
@@ -22,7 +22,7 @@ def delete(path: str, *, recursive: bool = False, version: int | None = None) ->
         znode = fetch_znode(link, path)
         require_version(znode, version)
         if znode.stat.children:
-            children = count(znode.stat.children, "child", "children")
+            children = format_count(znode.stat.children, "child", "children")
             raise ChangeRefused(f"{path} has {children}.", "Use -r to delete the subtree.")
         yield from delete_znode(znode)
 

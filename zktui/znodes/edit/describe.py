@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import NamedTuple
 
-from zktui.util.text import count
+from zktui.util.text import format_count
 from zktui.znodes.acl import OPEN, format_acl
 from zktui.znodes.edit.actions import Action
 from zktui.znodes.edit.plan import NotesByCause, PathNotes, Plan
@@ -26,7 +26,7 @@ def describe_plan(plan: Plan, limit: int) -> Iterator[Line]:
     for action in Action:
         if plan.counts[action]:
             data = "" if action is Action.ACL else f", {size(plan.sizes[action])} of data"
-            yield Line(f"{_VERBS[action]} {count(plan.counts[action], 'znode')}{data}")
+            yield Line(f"{_VERBS[action]} {format_count(plan.counts[action], 'znode')}{data}")
     if not plan.total:
         yield Line("Nothing to change")
     yield from map(Line, _describe_acls(plan, limit))
@@ -66,7 +66,7 @@ def describe_failure(outcome: Outcome, total: int) -> str:
     """Return why a change stopped and how far it got."""
     cause = str(outcome.error).rstrip(".") or "Interrupted"
     if outcome.unknown:
-        unknown = f"The reply for {count(outcome.unknown, 'more change')} was lost: either all were made or none"
+        unknown = f"The reply for {format_count(outcome.unknown, 'more change')} was lost: either all were made or none"
         return f"{cause}. {outcome.made:,} of {total:,} changes were confirmed. {unknown}."
     if outcome.made:
         return f"{cause}. {outcome.made:,} of {total:,} changes were made."
@@ -97,6 +97,6 @@ def _describe_sessions(plan: Plan, limit: int) -> Iterator[str]:
     for session, number in plan.sessions.most_common(limit):
         client = f" (client {plan.clients[session]})" if session in plan.clients else ""
         example = f"{'such as ' * (number > 1)}{plan.session_examples[session]}"
-        yield f"{count(number, 'live ephemeral znode')} of session {session}{client}: {example}"
+        yield f"{format_count(number, 'live ephemeral znode')} of session {session}{client}: {example}"
     if len(plan.sessions) > limit:
-        yield f"  and {count(len(plan.sessions) - limit, 'more session')}"
+        yield f"  and {format_count(len(plan.sessions) - limit, 'more session')}"

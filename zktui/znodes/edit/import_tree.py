@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 from zktui.core.interfaces.znodes import Link
-from zktui.util.text import count
+from zktui.util.text import format_count
 from zktui.znodes.acl import OPEN
 from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.actions import Skip
@@ -76,7 +76,7 @@ def _merge(
         if verdict is not Verdict.SAME:
             yield operation
     if conflicts and not options.overwrite:
-        message = f"{count(conflicts, 'znode')} would get other data or another ACL."
+        message = f"{format_count(conflicts, 'znode')} would get other data or another ACL."
         yield Blocker(ChangeRefused(message, "Use --overwrite to replace them; a backup is kept."))
 
 

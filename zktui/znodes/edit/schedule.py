@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 from zktui.core.interfaces.znodes import Acl, Check, Create, Delete, Link, Mode, Why, Write, ZnodeError
 from zktui.core.zookeeper.types import Stat
-from zktui.util.text import count
+from zktui.util.text import format_count
 from zktui.znodes.acl import ADMIN, CREATE, DELETE, READ, WRITE, format_entry, is_masked, keeps_readers
 from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Operation, UpdateZnode
 from zktui.znodes.edit.permissions import Permissions
@@ -221,7 +221,7 @@ class _Scheduler:
             obstacle = "that needs the create and delete permissions"
         else:
             self._plan.counters.put(node.path, Step(AdvanceCounter(node.path, steps), counted=False))
-            self._plan.counter_steps.add(node.path, f"to {node.highest_sequence + 1} ({count(steps, 'step')})")
+            self._plan.counter_steps.add(node.path, f"to {node.highest_sequence + 1} ({format_count(steps, 'step')})")
             return CREATE | DELETE
         self._plan.warnings.add(
             node.path,

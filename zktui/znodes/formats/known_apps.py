@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import cast
 
 from zktui.core.kube.unstructured import child, mapping
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 _NUMBERED = re.compile(r"((?<=[-_])-(?:\d{9}|[12]\d{9})|\d{10})$", re.ASCII)
 _HOST = re.compile(r"[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?")
@@ -79,7 +79,7 @@ def _topic(found: re.Match[str], fields: Fields, _: str) -> str:
         return ""
     replicas = {len(cast("Sequence[object]", brokers)) for brokers in assignments}
     copies = " or ".join(str(number) for number in sorted(replicas))
-    many = count(len(cast("dict[str, object]", parts)), "partition")
+    many = format_count(len(cast("dict[str, object]", parts)), "partition")
     return f"Kafka topic {found[1]}: {many}, {copies} replicas each"
 
 
@@ -112,7 +112,7 @@ def _shard(found: re.Match[str], fields: Fields, _: str) -> str:
 
 def _collection(found: re.Match[str], fields: Fields, _: str) -> str:
     shards = child(fields, found[1], "shards")
-    many = f": {count(len(cast('dict[str, object]', shards)), 'shard')}" if isinstance(shards, dict) else ""
+    many = f": {format_count(len(cast('dict[str, object]', shards)), 'shard')}" if isinstance(shards, dict) else ""
     return f"Solr collection {found[1]}{many}"
 
 

@@ -24,7 +24,7 @@ from zktui.maintenance.model.run import Event
 from zktui.maintenance.state.journal import FileJournal, path_for
 from zktui.session import Session
 from zktui.util import terminal
-from zktui.util.errors import NoEnsemble, UsageError, ZktuiError
+from zktui.util.errors import NoEnsembleError, UsageError, ZktuiError
 
 HEAD = "2026-09-21 14:00:00,123 [myid:1] - {} [main:Main@1] - {}"
 
@@ -159,7 +159,7 @@ async def test_no_ensemble(tmp_path: Path) -> None:
     nothing = World()
     nothing.ensemble(members=0)
     nothing.remove(Kind.STATEFULSETS, nothing.key.uid)
-    with pytest.raises(NoEnsemble):
+    with pytest.raises(NoEnsembleError):
         await logs(nothing.session(tmp_path), LogsRequest())
 
 
@@ -214,7 +214,7 @@ async def test_following_a_member_that_was_silent_begins_now(world: World, sessi
 async def test_it_ends_without_a_word_when_nobody_reads(
     session: Session, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(terminal, "is_lost", lambda: True)
+    monkeypatch.setattr(terminal, "is_stdout_lost", lambda: True)
     _, _, err = await printed(session, capsys, follow=True)
     assert err == ""
 

@@ -30,7 +30,7 @@ from zktui.maintenance.model.run import (
     RunStatus,
     Standing,
 )
-from zktui.util.text import count, format_age, printable
+from zktui.util.text import format_age, format_count, sanitize
 
 
 def plan(*findings: Finding) -> Plan:
@@ -126,7 +126,7 @@ def test_wide_characters_take_two_columns() -> None:
     [("plain", "plain"), ("\x1b[31mred\x07", "␛[31mred␇"), ("a\u202eb", "a\\u202eb"), ("tab\there", "tab␉here")],
 )
 def test_nothing_from_outside_is_obeyed(raw: str, shown: str) -> None:
-    assert printable(raw) == shown
+    assert sanitize(raw) == shown
     assert table([raw], TextColumn("A", str)).splitlines()[1] == shown
 
 
@@ -148,7 +148,11 @@ def test_ages_as_kubectl_shows_them(seconds: float, shown: str) -> None:
 
 
 def test_counting() -> None:
-    assert (count(1, "node"), count(2, "node"), count(0, "eviction")) == ("1 node", "2 nodes", "no evictions")
+    assert (format_count(1, "node"), format_count(2, "node"), format_count(0, "eviction")) == (
+        "1 node",
+        "2 nodes",
+        "no evictions",
+    )
 
 
 CLOSED = Gate(GateName.BUDGET, Standing.BLOCKED, "allows 0", 0.0)

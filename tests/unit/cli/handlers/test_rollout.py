@@ -21,7 +21,7 @@ from zktui.operations.rollout.preconditions import Code, Obstacle
 from zktui.operations.rollout.revisions import revisions_of
 from zktui.operations.rollout.rolling_update import End, Status
 from zktui.operations.rollout.snapshot import read
-from zktui.util.errors import Blocked, ConnectionFailed, NoEnsemble, NotPermitted, UsageError
+from zktui.util.errors import BlockedError, ConnectionFailedError, NoEnsembleError, NotPermittedError, UsageError
 
 NOT_WHOLE = (Obstacle(Code.MEMBERS, "2 of 3 voters serve"),)
 
@@ -98,7 +98,7 @@ def test_rollout_s_options() -> None:
 async def test_the_gate() -> None:
     assert await pass_gate((), "zk", "") == ""
     assert await pass_gate(NOT_WHOLE, "zk", "zk") == "zk"
-    with pytest.raises(Blocked) as caught:
+    with pytest.raises(BlockedError) as caught:
         await pass_gate(NOT_WHOLE, "zk", "")
     assert "2 of 3 voters serve" in str(caught.value)
     assert "--override zk" in str(caught.value)
@@ -117,10 +117,10 @@ async def test_nobody_is_asked_without_a_terminal() -> None:
 @pytest.mark.parametrize(
     ("reply", "error"),
     [
-        (Refused(404, "NotFound", "not found", 0.0), NoEnsemble),
-        (Refused(403, "Forbidden", "no", 0.0), NotPermitted),
-        (Refused(500, "InternalError", "no", 0.0), ConnectionFailed),
-        (Unanswered("cut", 0.0), ConnectionFailed),
+        (Refused(404, "NotFound", "not found", 0.0), NoEnsembleError),
+        (Refused(403, "Forbidden", "no", 0.0), NotPermittedError),
+        (Refused(500, "InternalError", "no", 0.0), ConnectionFailedError),
+        (Unanswered("cut", 0.0), ConnectionFailedError),
     ],
 )
 def test_what_can_t_be_read(reply: Any, error: type[Exception]) -> None:

@@ -12,7 +12,7 @@ from zktui.cli.handlers.runs import RunsRequest, runs
 from zktui.core.interfaces import ProbeGap
 from zktui.maintenance.model.run import Event
 from zktui.maintenance.state.journal import FileJournal
-from zktui.util.errors import EXIT_DONE, EXIT_FAILED, UsageError
+from zktui.util.errors import EXIT_FAILED, EXIT_OK, UsageError
 
 T0 = 1_800_000_000.0
 
@@ -34,7 +34,7 @@ def folder(tmp_path: Path) -> Path:
 
 
 def test_the_list_newest_first(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert runs(folder, RunsRequest()) == EXIT_DONE
+    assert runs(folder, RunsRequest()) == EXIT_OK
     printed = capsys.readouterr()
     rows = [line.split() for line in printed.out.splitlines()]
     assert rows[0][:4] == ["RUN", "BEGAN", "TOOK", "STATUS"]
@@ -46,22 +46,22 @@ def test_the_list_newest_first(folder: Path, capsys: pytest.CaptureFixture[str])
 
 
 def test_the_list_for_programs(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert runs(folder, RunsRequest(output="json")) == EXIT_DONE
+    assert runs(folder, RunsRequest(output="json")) == EXIT_OK
     document = json.loads(capsys.readouterr().out)
     assert [run["status"] for run in document["runs"]] == ["broken", "failed", "done"]
     assert document["runs"][0]["problem"]
     assert (document["runs"][2]["who"], document["runs"][2]["began"]) == ("ann", T0)
-    assert runs(folder, RunsRequest(output="jsonl")) == EXIT_DONE
+    assert runs(folder, RunsRequest(output="jsonl")) == EXIT_OK
     assert [json.loads(line)["kind"] for line in capsys.readouterr().out.splitlines()] == ["Run"] * 3
 
 
 def test_one_run_by_the_beginning_of_its_id(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert runs(folder, RunsRequest("20260101")) == EXIT_DONE
+    assert runs(folder, RunsRequest("20260101")) == EXIT_OK
     assert capsys.readouterr().out.startswith("# Maintenance of node-1: done\n")
-    assert runs(folder, RunsRequest("20260102", "json")) == EXIT_DONE
+    assert runs(folder, RunsRequest("20260102", "json")) == EXIT_OK
     document = json.loads(capsys.readouterr().out)
     assert (document["kind"], document["status"]) == ("Report", "failed")
-    assert runs(folder, RunsRequest("20260101", "jsonl")) == EXIT_DONE
+    assert runs(folder, RunsRequest("20260101", "jsonl")) == EXIT_OK
     assert json.loads(capsys.readouterr().out.splitlines()[0])["run"] == "20260101-000000-aaaa"
     with pytest.raises(UsageError, match="may be any of 20260103-000000-cccc, 20260102"):
         runs(folder, RunsRequest("2026"))
@@ -73,7 +73,7 @@ def test_one_run_by_the_beginning_of_its_id(folder: Path, capsys: pytest.Capture
 
 
 def test_where_none_was_made(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert runs(tmp_path, RunsRequest()) == EXIT_DONE
+    assert runs(tmp_path, RunsRequest()) == EXIT_OK
     assert "No run has been made from here" in capsys.readouterr().out
 
 

@@ -12,13 +12,13 @@ from msgspec.structs import replace
 from tests.ui.fake_cluster import FakeCluster
 from tests.ui.fakes import World
 from zktui.cli.handlers.status import status
-from zktui.config.settings import Config
+from zktui.config.settings import UserConfig
 from zktui.core.deltas import Kind, Reset
 from zktui.core.interfaces import Answer, Refused, Reply
 from zktui.core.kube.objects import Container, Owner, Pod, PodSpec, StatefulSet
 from zktui.core.kube.overrides import Override, Rule, Word, annotated
 from zktui.session import Session
-from zktui.util.errors import NoEnsemble
+from zktui.util.errors import NoEnsembleError
 
 KAFKA = Container("broker", "apache/kafka:3.6", ("kafka-server-start.sh", "--override", "zookeeper.connect=zk:2181"))
 
@@ -58,7 +58,7 @@ class Whole(FakeCluster):
 def session_of(world: World, folder: Path, *rules: Rule, refused: bool = False) -> Session:
     cluster = Whole(world)
     cluster.refused = refused
-    return dataclasses.replace(world.session(folder), cluster=cluster, config=Config(rules))
+    return dataclasses.replace(world.session(folder), cluster=cluster, config=UserConfig(rules))
 
 
 def section(text: str, title: str) -> str:
@@ -113,7 +113,7 @@ async def test_where_nothing_is_found_it_says_why(
     world = World()
     for kind in (Kind.NODES, Kind.PODS, Kind.STATEFULSETS, Kind.BUDGETS):
         world.store.apply((Reset(kind, (), world.clock.now()),))
-    with pytest.raises(NoEnsemble, match="zktui status --explain"):
+    with pytest.raises(NoEnsembleError, match="zktui status --explain"):
         await status(session_of(world, tmp_path), explain=True)
     assert "deployment/broker: image apache/kafka:3.6 runs" in capsys.readouterr().out
 

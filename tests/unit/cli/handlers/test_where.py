@@ -23,7 +23,7 @@ from zktui.core.kube.objects import Node
 from zktui.maintenance.model.read_errors import Unread
 from zktui.maintenance.model.run import Hold, HoldKind, NodeRun, NodeStep, Options, RunStatus, Unfinished
 from zktui.maintenance.resume.from_journals import Remembered
-from zktui.util.errors import Blocked, NotPermitted, UsageError
+from zktui.util.errors import BlockedError, NotPermittedError, UsageError
 
 NOW = 1_800_000_000.0
 RUN = Unfinished(
@@ -182,16 +182,16 @@ def test_a_run_of_another_context_is_named_with_the_command_that_leads_there(mon
     told = text(found, NOW)
     assert "context prod (https://prod:6443)" in told
     assert "zktui --context prod -n zoo where" in told
-    with pytest.raises(Blocked) as refused:
+    with pytest.raises(BlockedError) as refused:
         not_here(found, Taking())
     assert "is of context prod" in str(refused.value)
     assert f"zktui --context prod -n zoo resume {RUN.run_id}" in str(refused.value)
 
 
 def test_resume_does_not_call_finished_what_it_may_not_see() -> None:
-    with pytest.raises(NotPermitted, match=r"Whether anything is unfinished is not known.*cannot get"):
+    with pytest.raises(NotPermittedError, match=r"Whether anything is unfinished is not known.*cannot get"):
         not_here(replace(EMPTY, unread=(LEASE,)), Taking())
-    with pytest.raises(Blocked, match=f"Run {RUN.run_id} can't be resumed"):
+    with pytest.raises(BlockedError, match=f"Run {RUN.run_id} can't be resumed"):
         not_here(replace(EMPTY, unread=(LEASE,), remembered=(replace(IN_PROD, here=True),)), Taking())
     not_here(EMPTY, Taking())
 
@@ -226,11 +226,11 @@ def test_which_run_is_meant() -> None:
 @pytest.mark.parametrize(
     ("run", "taking", "error", "words"),
     [
-        (ALIVE, Taking(typed=RUN.run_id), Blocked, "under way"),
-        (ANOTHERS, Taking(yes=True), Blocked, f"zktui resume --take-over {RUN.run_id}"),
-        (ANOTHERS, Taking(yes=True, ending=True), Blocked, f"zktui abort --take-over {RUN.run_id}"),
+        (ALIVE, Taking(typed=RUN.run_id), BlockedError, "under way"),
+        (ANOTHERS, Taking(yes=True), BlockedError, f"zktui resume --take-over {RUN.run_id}"),
+        (ANOTHERS, Taking(yes=True, ending=True), BlockedError, f"zktui abort --take-over {RUN.run_id}"),
         (RUN, Taking(), UsageError, "no terminal to ask"),
-        (replace(RUN, refused="It is corrupted."), Taking(yes=True), Blocked, "It is corrupted."),
+        (replace(RUN, refused="It is corrupted."), Taking(yes=True), BlockedError, "It is corrupted."),
         (replace(RUN, options=Options()), Taking(yes=True), UsageError, "asks before it uncordons"),
     ],
 )
@@ -287,7 +287,7 @@ async def test_a_lease_that_is_not_read_once_is_watched_on(
     desk: Any = Watching(SILENT, ANOTHERS, SILENT, replace(ANOTHERS, free=True))
     assert (await free(desk, ANOTHERS)).free
     assert capsys.readouterr().err.count("no answer in 10 s") == 1
-    with pytest.raises(NotPermitted, match="not known: the lease"):
+    with pytest.raises(NotPermittedError, match="not known: the lease"):
         await free(cast(Any, Watching(LEASE)), ANOTHERS)
-    with pytest.raises(Blocked, match="has ended"):
+    with pytest.raises(BlockedError, match="has ended"):
         await free(cast(Any, Watching(None)), ANOTHERS)

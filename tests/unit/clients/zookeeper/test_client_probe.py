@@ -23,7 +23,7 @@ from zktui.clients.zookeeper.status.member_client import PodMembers
 from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Mode
-from zktui.util.concurrency import aside
+from zktui.util.concurrency import run_in_daemon_thread
 
 pytestmark = pytest.mark.cluster
 
@@ -290,8 +290,8 @@ async def test_an_unexpected_error_is_a_failure_and_does_not_end_the_probe(
 
 
 async def test_after_the_end_nothing_begins(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    join_in_thread = Mock(wraps=aside)
-    monkeypatch.setattr("zktui.clients.zookeeper.client_probe.aside", join_in_thread)
+    join_in_thread = Mock(wraps=run_in_daemon_thread)
+    monkeypatch.setattr("zktui.clients.zookeeper.client_probe.run_in_daemon_thread", join_in_thread)
     probe = bench.probe()
     await calm(probe, 5)
     felt = await asyncio.wait_for(probe.stop(), DEADLINE)

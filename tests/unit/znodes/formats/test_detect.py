@@ -14,7 +14,7 @@ import zlib
 
 import pytest
 
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 from zktui.znodes.formats import detect
 from zktui.znodes.formats.detect import peel
 from zktui.znodes.formats.known_apps import known
@@ -126,7 +126,7 @@ def test_bytes_that_begin_like_a_known_format_are_shown_whatever_follows(seed: i
         start = chance.choice(starts)
         data = start[: chance.randrange(1, len(start) + 1)] + chance.randbytes(chance.randrange(40))
         for row in document(data).rows:
-            assert not {unicodedata.category(char) for char in printable(row, 8)} & {"Cc", "Cf", "Cs"}, (seed, data)
+            assert not {unicodedata.category(char) for char in sanitize(row, 8)} & {"Cc", "Cf", "Cs"}, (seed, data)
 
 
 def test_a_topic_whose_partitions_are_not_lists_is_not_described() -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from zktui.core.interfaces import Znode
 from zktui.core.zookeeper.types import Stat
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 from zktui.znodes.formats import render as znodetext
 from zktui.znodes.formats.render import Form, document, moment, owner, pretty, size, stat_rows, summary
 
@@ -170,5 +170,5 @@ def test_any_data_can_be_shown_in_every_form_and_nothing_of_it_is_obeyed(seed: i
             shown = document(data or b"", form, chance.choice((8, 16)))
             assert bool(shown.rows) is bool(data)
             for row in shown.rows:
-                seen = {unicodedata.category(char) for char in printable(row, 8)}
+                seen = {unicodedata.category(char) for char in sanitize(row, 8)}
                 assert not seen & {"Cc", "Cf", "Cs", "Zl", "Zp"}, (seed, data, row)

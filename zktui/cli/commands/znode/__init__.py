@@ -131,7 +131,7 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     if not is_offline:
         access = access_of(args.auth, args.password_file, args.tls, args.tls_ca, args.tls_cert, args.tls_key, args.port)
     is_json = args.output == "json"
-    request = Request(settings.state, args.member, is_json, rate, settings.read_only_reason, _way(args), access)
+    request = Request(settings.state_dir, args.member, is_json, rate, settings.read_only_reason, _way(args), access)
     if is_offline:
         return offline(request, work)
     if args.connect:

@@ -25,19 +25,19 @@ from zktui.core.interfaces.znodes import Access, Link, LinkLost, Why, ZnodeError
 from zktui.core.kube.objects import Pod
 from zktui.session import Session
 from zktui.util import terminal
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.errors import (
     EXIT_BLOCKED,
     EXIT_FAILED,
     EXIT_FORBIDDEN,
     EXIT_INTERRUPTED,
-    Blocked,
-    ConnectionFailed,
-    NotPermitted,
+    BlockedError,
+    ConnectionFailedError,
+    NotPermittedError,
     UsageError,
     ZktuiError,
 )
-from zktui.util.text import listed, printable
+from zktui.util.text import join_names, sanitize
 from zktui.znodes.errors import ChangeRefused, InvalidExport, StorageError
 from zktui.znodes.progress import Pace, Stopped
 from zktui.znodes.reader import preferred
@@ -87,7 +87,7 @@ class Desk:
         link = self._open(member or self.request.member, self.request.access)
         self._links.append(link)
         if link.read_only:
-            warn(f"{printable(link.through)} has no quorum: it answers reads alone, and what it tells may be old.")
+            warn(f"{sanitize(link.through)} has no quorum: it answers reads alone, and what it tells may be old.")
         return link
 
     def writable_link(self) -> Link:
@@ -108,7 +108,7 @@ class Desk:
         shown = sys.stderr.isatty() and not terminal.is_plain() and (verb != "read" or not sys.stdout.isatty())
         if shown and now - max(self._shown, self._began + 1.0) >= _PROGRESS:
             self._shown = now
-            terminal.put_error(f"\r\x1b[K{pace.read:,} {verb}  {printable(pace.at)[:60]}")
+            terminal.write_stderr(f"\r\x1b[K{pace.read:,} {verb}  {sanitize(pace.at)[:60]}")
 
     def ask(self, question: str, yes: bool, answer: str) -> bool:
         """Whether a person typed just that answer. `yes` skips the question."""
@@ -120,7 +120,7 @@ class Desk:
                 "There is no terminal to confirm on. Nothing was changed.", "Use --yes to skip the question."
             )
         self.out.flush()
-        terminal.put(f"{question} ")
+        terminal.write_stdout(f"{question} ")
         self.asking = True
         typed = asyncio.run_coroutine_threadsafe(read_line(), self._loop)
         try:
@@ -133,7 +133,7 @@ class Desk:
     def quiet(self) -> None:
         """Take the progress off the screen."""
         if self._shown:
-            terminal.put_error("\r\x1b[K")
+            terminal.write_stderr("\r\x1b[K")
             self._shown = 0.0
 
     def close(self) -> None:
@@ -150,7 +150,7 @@ Work = Callable[[Desk], int]
 async def attend(open_link: OpenLink, request: Request, work: Work) -> int:
     """Carry it out. Ctrl-C and a closed pipe end it between two requests. Raises ZktuiError."""
     desk = Desk(open_link, request, asyncio.get_running_loop())
-    threads = Threads("znode", 1)
+    threads = DaemonThreadPool("znode", 1)
     told = asyncio.Event()
 
     def interrupt(_: object) -> None:
@@ -167,7 +167,7 @@ async def attend(open_link: OpenLink, request: Request, work: Work) -> int:
         waiting.cancel()
     if not done.done():
         if desk.asking:
-            terminal.put("\n")
+            terminal.write_stdout("\n")
         else:
             warn("Interrupted while the ensemble had not answered yet: what was sent last may have been done.")
         return EXIT_INTERRUPTED
@@ -178,7 +178,7 @@ def _carry_out(desk: Desk, work: Work) -> int:
     try:
         code = work(desk)
     except Stopped:
-        return EXIT_FAILED if terminal.is_lost() else EXIT_INTERRUPTED
+        return EXIT_FAILED if terminal.is_stdout_lost() else EXIT_INTERRUPTED
     except (TreeError, ChangeRefused, InvalidExport, StorageError) as error:
         raise failure(error) from error
     except OSError as error:
@@ -191,17 +191,17 @@ def _carry_out(desk: Desk, work: Work) -> int:
 
 def failure(error: Exception) -> ZktuiError:
     """For people, with its exit code."""
-    said = f"{printable(str(error)).rstrip('.')}."
+    said = f"{sanitize(str(error)).rstrip('.')}."
     if isinstance(error, ZnodeError):
         if error.why is Why.DENIED:
-            return NotPermitted(said, "Log in with --auth SCHEME:USER.")
-        return ZktuiError(said) if error.gone else Blocked(said)
+            return NotPermittedError(said, "Log in with --auth SCHEME:USER.")
+        return ZktuiError(said) if error.gone else BlockedError(said)
     if isinstance(error, LinkLost):
         if error.sent:
-            return Blocked(said, "What was sent last may have been done: look before you try again.")
-        return ConnectionFailed(said)
+            return BlockedError(said, "What was sent last may have been done: look before you try again.")
+        return ConnectionFailedError(said)
     if isinstance(error, ChangeRefused):
-        return Blocked(said, f"Nothing was changed. {printable(error.hint)}")
+        return BlockedError(said, f"Nothing was changed. {sanitize(error.hint)}")
     return ZktuiError(said, "Nothing was changed." if isinstance(error, InvalidExport) else "")
 
 
@@ -223,9 +223,9 @@ async def through(session: Session, request: Request, work: Work) -> int:
     if not found:
         raise nothing_found(session)
     if len(found) > 1:
-        names = listed(sorted(f"{each.ensemble.namespace}/{each.ensemble.name}" for each in found))
-        raise UsageError(f"There are several ensembles: {printable(names)}.", "Choose one with --ensemble.")
-    links = session.links
+        names = join_names(sorted(f"{each.ensemble.namespace}/{each.ensemble.name}" for each in found))
+        raise UsageError(f"There are several ensembles: {sanitize(names)}.", "Choose one with --ensemble.")
+    links = session.znode_connector
     if links is None:
         raise ZktuiError("There is no way to the servers here.")
 
@@ -252,6 +252,6 @@ def _pods(view: EnsembleView, member: str) -> list[Pod]:
     pods = preferred(view)
     chosen = [pod for pod in pods if member in ("", pod.name)]
     if member and not chosen:
-        names = listed([pod.name for pod in pods])
-        raise UsageError(f"{printable(member)} is no running member of {view.ensemble.name}; these are: {names}.")
+        names = join_names([pod.name for pod in pods])
+        raise UsageError(f"{sanitize(member)} is no running member of {view.ensemble.name}; these are: {names}.")
     return chosen

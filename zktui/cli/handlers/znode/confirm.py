@@ -12,8 +12,8 @@ from msgspec import Struct
 from zktui.cli.handlers.output import warn
 from zktui.cli.handlers.znode.common import Desk, code_of
 from zktui.core.interfaces.znodes import Link, ZnodeError
-from zktui.util.errors import EXIT_BLOCKED, EXIT_DONE, Blocked
-from zktui.util.text import printable
+from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError
+from zktui.util.text import sanitize
 from zktui.znodes.acl import format_entry
 from zktui.znodes.edit.actions import Action
 from zktui.znodes.edit.describe import describe_failure, describe_leftovers, describe_plan, describe_warnings
@@ -66,14 +66,14 @@ def run_edit(
     access = None
     if not confirmation.plan_only:
         if desk.request.read_only_reason:
-            raise Blocked(desk.request.read_only_reason, "Nothing was changed.")
+            raise BlockedError(desk.request.read_only_reason, "Nothing was changed.")
         access = WriteAccess(desk.writable_link, desk.request.state, hold)
     try:
         execution = execute(edit, reader or desk.link(), _Terminal(desk, confirmation, presentation), access)
     except ProtectedZnodes as error:
         flags = shlex.join(word for path in islice(error.reasons, _SHOWN) for word in ("--unprotect", path))
         action = "If it really has to go" if error.deletes else "To change it anyway"
-        raise Blocked(str(error), f"Nothing was changed. {action}: {flags}") from None
+        raise BlockedError(str(error), f"Nothing was changed. {action}: {flags}") from None
     desk.quiet()
     return _report(desk, execution, confirmation, presentation)
 
@@ -111,7 +111,7 @@ class _Terminal:
 
     def confirm(self, plan: Plan) -> bool:  # noqa: ARG002  # implements Frontend
         question, answer = self._presentation.question, self._presentation.answer
-        return not question or self._desk.ask(printable(question), self._confirmation.yes, answer)
+        return not question or self._desk.ask(sanitize(question), self._confirmation.yes, answer)
 
     def _plan_lines(self, plan: Plan) -> Iterable[str]:
         yield f"Plan for {plan.edit.description}:"
@@ -178,13 +178,13 @@ def _change_document(action: Action, operation: Operation) -> Document:
 def _report(desk: Desk, execution: Execution, confirmation: Confirmation, presentation: Presentation) -> int:
     plan, outcome = execution
     if outcome is None and confirmation.plan_only:
-        return EXIT_DONE
+        return EXIT_OK
     if desk.out.json:
         desk.out.document(outcome_document(outcome or Outcome()))
     if outcome is None:
         if not desk.out.json:
             desk.out.line("Nothing was changed.")
-        return EXIT_DONE
+        return EXIT_OK
     undo_hint = f" To undo it: {desk.command('undo', outcome.backup_id)}" if outcome.backup_id else ""
     desk.out.flush(end=True)
     _warn(describe_leftovers(outcome, _SHOWN))
@@ -196,9 +196,9 @@ def _report(desk: Desk, execution: Execution, confirmation: Confirmation, presen
     if plan.edit.undoes is not None and (missed := plan.skipped.count + outcome.skipped.count):
         _warn([f"Not restored: {missed:,}. To try again: {desk.command('undo', plan.edit.undoes.id)}"])
         return EXIT_BLOCKED
-    return EXIT_DONE
+    return EXIT_OK
 
 
 def _warn(lines: Iterable[str]) -> None:
     for line in lines:
-        warn(printable(line))
+        warn(sanitize(line))

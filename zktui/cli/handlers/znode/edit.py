@@ -16,8 +16,8 @@ from zktui.cli.handlers.znode.confirm import (
     run_edit,
 )
 from zktui.core.interfaces.znodes import Acl, Link
-from zktui.util.errors import EXIT_DONE, Blocked, UsageError
-from zktui.util.text import clock, count
+from zktui.util.errors import EXIT_OK, BlockedError, UsageError
+from zktui.util.text import format_count, format_time
 from zktui.znodes.acl import format_acl
 from zktui.znodes.edit import basic, copy_move
 from zktui.znodes.edit.actions import Action
@@ -63,12 +63,12 @@ def run_create(desk: Desk, znode: CreateZnode, confirmation: Confirmation, *, pa
     while held[0].alive:
         desk.stop.wait(0.2)
         pace.check()
-    raise Blocked(f"The session through {held[0].through} was lost, so the server will delete the znode.")
+    raise BlockedError(f"The session through {held[0].through} was lost, so the server will delete the znode.")
 
 
 def run_remove(desk: Desk, path: str, version: int | None, confirmation: Confirmation, *, recursive: bool) -> int:
     presentation = Presentation(
-        lambda _, outcome: f"Deleted {count(outcome.made, 'znode') if recursive else path}",
+        lambda _, outcome: f"Deleted {format_count(outcome.made, 'znode') if recursive else path}",
         question=f"Type {path} to delete this:" if recursive else "",
         answer=path,
         json_fields=partial(deletion_fields, path),
@@ -79,7 +79,7 @@ def run_remove(desk: Desk, path: str, version: int | None, confirmation: Confirm
 
 def run_set_acl(desk: Desk, path: str, acl: tuple[Acl, ...], confirmation: Confirmation, *, recursive: bool) -> int:
     presentation = Presentation(
-        lambda _, outcome: f"Changed the ACL of {count(outcome.made, 'znode')}",
+        lambda _, outcome: f"Changed the ACL of {format_count(outcome.made, 'znode')}",
         question=f"Type {path} to set {format_acl(acl)}:" if recursive else "",
         answer=path,
         json_fields=lambda _: {"path": path},
@@ -92,8 +92,8 @@ def run_copy(
 ) -> int:
     def summarize(plan: Plan, _: Outcome) -> str:
         if move:
-            return f"Moved {count(plan.counts[Action.DELETE], 'znode')} to {target}"
-        return f"Copied {count(plan.counts[Action.CREATE] + plan.counts[Action.WRITE], 'znode')} to {target}"
+            return f"Moved {format_count(plan.counts[Action.DELETE], 'znode')} to {target}"
+        return f"Copied {format_count(plan.counts[Action.CREATE] + plan.counts[Action.WRITE], 'znode')} to {target}"
 
     presentation = Presentation(summarize, json_fields=lambda _: {"path": source, "target": target})
     edit = copy_move.copy(source, target, move=move, overwrite=overwrite, acl=acl)
@@ -117,7 +117,9 @@ def run_import(desk: Desk, path: str, file: str, options: ImportOptions, confirm
         return deletion_fields(path, plan) if options.delete or (has_notes and confirmation.plan_only) else None
 
     presentation = Presentation(
-        lambda _, outcome: f"Made {count(outcome.made, 'change')} below {path}; {verdicts[Verdict.SAME]:,} unchanged",
+        lambda _, outcome: (
+            f"Made {format_count(outcome.made, 'change')} below {path}; {verdicts[Verdict.SAME]:,} unchanged"
+        ),
         question=f"Type {path} to import this:",
         answer=path,
         json_fields=json_fields,
@@ -138,8 +140,8 @@ def run_undo(desk: Desk, backup_id: str, acl: tuple[Acl, ...] | None, confirmati
         missing = f"There is no change {backup_id}" if backup_id else f"There is no change to undo on {reader.place}"
         raise UsageError(f"{missing}.", f"See {desk.command('undo', '--list')}")
     presentation = Presentation(
-        lambda _, outcome: f"Undid {count(outcome.made, 'change')}",
-        question=f"Undo {backup.description} of {clock(backup.created_at)}? Type yes:",
+        lambda _, outcome: f"Undid {format_count(outcome.made, 'change')}",
+        question=f"Undo {backup.description} of {format_time(backup.created_at)}? Type yes:",
         answer="yes",
         json_fields=lambda _: {**outcome_document(Outcome()), "id": backup.id},
     )
@@ -163,4 +165,4 @@ def list_changes(desk: Desk, backup_id: str = "") -> int:
         )
         for line in listing.split("\n"):
             desk.out.line(line)
-    return EXIT_DONE
+    return EXIT_OK

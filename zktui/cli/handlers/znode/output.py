@@ -8,7 +8,7 @@ import time
 from zktui.core.kube.unstructured import as_json
 from zktui.core.zookeeper.types import Stat
 from zktui.util import terminal
-from zktui.util.text import format_rfc3339, printable
+from zktui.util.text import format_rfc3339, sanitize
 from zktui.znodes.acl import format_entry, is_masked
 from zktui.znodes.progress import Stopped
 from zktui.znodes.stat import session_of
@@ -31,14 +31,14 @@ class Out:
 
     def line(self, text: str) -> None:
         """Of names, figures and the like."""
-        self._parts.append((printable(text, _TAB) if self.terminal else text) + "\n")
+        self._parts.append((sanitize(text, _TAB) if self.terminal else text) + "\n")
         self._size += len(text)
         if self._size >= _CHUNK or time.monotonic() >= self._due:
             self.flush()
 
     def document(self, document: dict[str, object]) -> None:
         """One JSON object a line."""
-        self._parts.append(as_json(document, ascii_only=not terminal.speaks_unicode()) + "\n")
+        self._parts.append(as_json(document, ascii_only=not terminal.supports_unicode()) + "\n")
         self._size += 100
         if self._size >= _CHUNK or time.monotonic() >= self._due:
             self.flush()
@@ -47,10 +47,10 @@ class Out:
         """A value, just as it is; for a terminal its lines, with whatever else is in it made visible."""
         self.flush()
         if not self.terminal:
-            terminal.put_raw(data)
+            terminal.write_stdout_bytes(data)
             return
         text = data.decode("utf-8", "backslashreplace")
-        terminal.put("".join(f"{printable(line, _TAB)}\n" for line in text.removesuffix("\n").split("\n")))
+        terminal.write_stdout("".join(f"{sanitize(line, _TAB)}\n" for line in text.removesuffix("\n").split("\n")))
 
     def flush(self, *, end: bool = False) -> None:
         """Raises Stopped when nobody reads it any more."""
@@ -59,10 +59,10 @@ class Out:
         if parts:
             text = "".join(parts)
             if self.terminal:
-                terminal.put(text)
+                terminal.write_stdout(text)
             else:
-                terminal.put_raw(text.encode("utf-8", "replace"))
-        if terminal.is_lost() and not end:
+                terminal.write_stdout_bytes(text.encode("utf-8", "replace"))
+        if terminal.is_stdout_lost() and not end:
             raise Stopped
 
 

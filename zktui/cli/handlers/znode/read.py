@@ -17,9 +17,9 @@ from zktui.core.interfaces import Znode
 from zktui.core.interfaces.znode_browser import TreeError
 from zktui.core.interfaces.znodes import Happening, Link, LinkLost, ZnodeError
 from zktui.core.zookeeper.types import Stat
-from zktui.util.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN
-from zktui.util.natsort import in_order
-from zktui.util.text import clock, count, printable
+from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK
+from zktui.util.natsort import sort_lexically
+from zktui.util.text import format_count, format_time, sanitize
 from zktui.znodes.acl import format_entry
 from zktui.znodes.fetch import ZnodeState, fetch_znode, is_readable
 from zktui.znodes.formats.render import UNREADABLE_NOT_WATCHED, size, stat_rows
@@ -48,9 +48,9 @@ def ls(desk: Desk, path: str, *, long: bool = False) -> int:
     _, (names,) = link.read((), (path,))
     if isinstance(names, ZnodeError):
         raise names
-    for name in in_order(names):
+    for name in sort_lexically(names):
         out.line(name)
-    return EXIT_DONE
+    return EXIT_OK
 
 
 def _row(found: ZnodeState) -> str:
@@ -72,7 +72,9 @@ def tree(desk: Desk, path: str, *, depth: int | None = None) -> int:
         level = 0 if found.path == "/" else found.path.count("/") - base
         name = found.path if level == 0 else name_of(found.path)
         hidden = (
-            f"  … {count(found.stat.children, 'child', 'children')}" if level == depth and found.stat.children else ""
+            f"  … {format_count(found.stat.children, 'child', 'children')}"
+            if level == depth and found.stat.children
+            else ""
         )
         desk.out.line(f"{'  ' * level}{name}{hidden}{f'  ({found.problem})' if found.problem else ''}")
     return _complete(pace)
@@ -83,15 +85,15 @@ def get(desk: Desk, path: str) -> int:
     link = desk.link()
     if desk.out.json:
         desk.out.document(document(to_record(fetch_znode(link, path)), path, data=True))
-        return EXIT_DONE
+        return EXIT_OK
     (value,), _ = link.read((path,))
     if isinstance(value, ZnodeError):
         raise value
     if value.data is None and desk.out.terminal:
-        warn(f"{printable(path)} has no data (null).")
+        warn(f"{sanitize(path)} has no data (null).")
     elif value.data:
         desk.out.data(value.data)
-    return EXIT_DONE
+    return EXIT_OK
 
 
 def stat(desk: Desk, path: str) -> int:
@@ -100,12 +102,12 @@ def stat(desk: Desk, path: str) -> int:
     znode = znode._replace(data=b"") if znode.stat.data_length else fetch_znode(link, path)  # null, or only empty?
     if desk.out.json:
         desk.out.document(document(to_record(znode), path, data=False))
-        return EXIT_DONE
+        return EXIT_OK
     rows = stat_rows(Znode(path, znode.data, znode.stat, tuple(map(format_entry, znode.acl or ()))), time.time())
     desk.out.line(path)
     for name, value in rows:
         desk.out.line(f"  {name:<15} {value}")
-    return EXIT_DONE
+    return EXIT_OK
 
 
 def show_acl(desk: Desk, path: str, *, recursive: bool) -> int:
@@ -128,7 +130,7 @@ def whoami(desk: Desk) -> int:
             desk.out.document({"scheme": scheme, "id": name})
         else:
             desk.out.line(f"{scheme}:{name}")
-    return EXIT_DONE
+    return EXIT_OK
 
 
 def search(desk: Desk, path: str, wanted: Wanted) -> int:
@@ -156,7 +158,7 @@ def match(desk: Desk, path: str, pattern: SearchPattern[bytes], *, names: bool =
             desk.out.line(hit.path)
         else:
             desk.out.line(f"{hit.path}:{hit.line}:{line}" if hit.line else f"{hit.path}: binary data matches")
-    return _complete(pace) or (EXIT_DONE if any_hit else EXIT_FAILED)
+    return _complete(pace) or (EXIT_OK if any_hit else EXIT_FAILED)
 
 
 def du(desk: Desk, path: str, *, depth: int = 1, top: int = 20) -> int:
@@ -183,15 +185,15 @@ def du(desk: Desk, path: str, *, depth: int = 1, top: int = 20) -> int:
     for line in listing.split("\n"):
         desk.out.line(line)
     if omitted := next(seen) - len(rows):
-        warn(f"{count(omitted, 'smaller subtree')} left out; --top shows more.")
+        warn(f"{format_count(omitted, 'smaller subtree')} left out; --top shows more.")
     return _complete(pace)
 
 
 def _complete(pace: Pace) -> int:
     """What could not be read is said, since the answer may lack what is in there."""
     if not pace.denied:
-        return EXIT_DONE
-    what = count(pace.denied, "znode")
+        return EXIT_OK
+    what = format_count(pace.denied, "znode")
     warn(f"The ACLs of {what} let you read neither data nor children. Log in with --auth SCHEME:USER.")
     return EXIT_FORBIDDEN
 
@@ -207,14 +209,14 @@ def watch(desk: Desk, path: str) -> int:
     link = desk.link()
     warn(f"Note: {UNREADABLE_NOT_WATCHED}")
     if not is_readable(link, path):
-        warn(f"The ACL of {printable(path)} forbids reading it, so expect no events for it. Log in with --auth.")
+        warn(f"The ACL of {sanitize(path)} forbids reading it, so expect no events for it. Log in with --auth.")
     while True:
         events: queue.SimpleQueue[_Event] = queue.SimpleQueue()
         link.watch(path, lambda what, where, to=events: to.put(_Event(what, where, time.time())))
         if not desk.out.json:
-            warn(f"Watching {printable(path)} through {printable(link.through)}; Ctrl-C ends it.")
+            warn(f"Watching {sanitize(path)} through {sanitize(link.through)}; Ctrl-C ends it.")
         _tell_events(desk, link, events)
-        warn(f"The session through {printable(link.through)} was lost: what happens until the next one is not told.")
+        warn(f"The session through {sanitize(link.through)} was lost: what happens until the next one is not told.")
         link = _again(desk)
 
 
@@ -247,7 +249,7 @@ def _tell_event(desk: Desk, event: _Event, now: Stat | None) -> None:
         return
     figures = f"  v{now.version}, {size(now.data_length)}" if now is not None else ""
     owner = f", session {session_of(now)}" if now is not None and now.ephemeral_owner else ""
-    desk.out.line(f"{clock(event.at)}  {event.what.value:<8} {event.path}{figures}{owner}")
+    desk.out.line(f"{format_time(event.at)}  {event.what.value:<8} {event.path}{figures}{owner}")
 
 
 def _again(desk: Desk) -> Link:
@@ -256,7 +258,7 @@ def _again(desk: Desk) -> Link:
         try:
             return desk.link()
         except TreeError as error:
-            warn(f"{printable(str(error))}; trying again.")
+            warn(f"{sanitize(str(error))}; trying again.")
             for _ in range(10):
                 pace.check()
                 time.sleep(_TICK)

@@ -10,8 +10,8 @@ from pathlib import Path
 from zktui.cli.handlers.output import warn
 from zktui.cli.handlers.znode.common import Desk
 from zktui.cli.handlers.znode.output import document
-from zktui.util.errors import EXIT_DONE, EXIT_FAILED, EXIT_FORBIDDEN
-from zktui.util.text import count, printable
+from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK
+from zktui.util.text import format_count, sanitize
 from zktui.znodes.acl import format_entry
 from zktui.znodes.formats.render import size
 from zktui.znodes.progress import RATE
@@ -28,21 +28,21 @@ def export_tree(desk: Desk, path: str, file: str, *, acls: bool = True, without:
         saved = save_export(Path(file), lines)
         desk.quiet()
         replaced = ", which replaced the previous file" if saved.replaced else ""
-        warn(printable(f"Exported {count(lines.count, 'znode')} ({size(pace.size)}) to {saved.file}{replaced}."))
+        warn(sanitize(f"Exported {format_count(lines.count, 'znode')} ({size(pace.size)}) to {saved.file}{replaced}."))
         if saved.file != Path(file):
-            warn(f"{printable(file)} was not replaced: it holds a complete export, and this one is incomplete.")
+            warn(f"{sanitize(file)} was not replaced: it holds a complete export, and this one is incomplete.")
     else:
         for line in lines:
             desk.out.line(line.decode().removesuffix("\n"))
     if lines.unread:
-        warn(f"ACLs forbid reading {count(lines.unread, 'znode')}. The export marks them as unread.")
+        warn(f"ACLs forbid reading {format_count(lines.unread, 'znode')}. The export marks them as unread.")
     if lines.masked:
         warn(
-            f"The ACL of {count(lines.masked, 'znode')} is masked without the admin permission and cannot be imported."
+            f"The ACL of {format_count(lines.masked, 'znode')} is masked without the admin permission and cannot be imported."
         )
     if not lines.is_complete:
         warn("For a complete export, log in with --auth SCHEME:USER.")
-    return EXIT_DONE if lines.is_complete else EXIT_FORBIDDEN
+    return EXIT_OK if lines.is_complete else EXIT_FORBIDDEN
 
 
 def diff(desk: Desk, left: str, right: str, *, acls: bool = True, unified: bool = False) -> int:
@@ -56,7 +56,7 @@ def diff(desk: Desk, left: str, right: str, *, acls: bool = True, unified: bool 
         if unread:
             warn("What could not be read for its ACL may differ or not. Log in with --auth SCHEME:USER.")
             return EXIT_FORBIDDEN
-        return EXIT_FAILED if differ else EXIT_DONE
+        return EXIT_FAILED if differ else EXIT_OK
 
 
 @contextmanager

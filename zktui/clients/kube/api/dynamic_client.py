@@ -13,7 +13,7 @@ from zktui.clients.kube.rest.official_client import JSON_PATCH
 from zktui.clients.kube.rest.transport import PAGE, Patience, Query, Transport, path_of
 from zktui.core.interfaces import Answer, Reply, Where
 from zktui.core.kube.unstructured import Document, text
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 
 T = TypeVar("T")
 
@@ -38,7 +38,7 @@ class KubeObjects:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._workers = Threads("zktui-objects", 4)
+        self._workers = DaemonThreadPool("zktui-objects", 4)
 
     async def read(self, where: Where, namespace: str, name: str) -> Reply[Document]:
         path = _path(where, namespace, name)

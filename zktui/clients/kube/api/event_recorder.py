@@ -9,7 +9,7 @@ from zktui.clients.kube.api.resources import CORE
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest.transport import Transport, path_of
 from zktui.core.interfaces import Notice, Reply
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.text import format_rfc3339
 
 COMPONENT = "zktui"
@@ -28,7 +28,7 @@ class EventWriter:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._workers = Threads("zktui-events", 1)
+        self._workers = DaemonThreadPool("zktui-events", 1)
 
     async def announce(self, notice: Notice) -> Reply[str]:
         body = _body(notice, self._transport.clock.wall())

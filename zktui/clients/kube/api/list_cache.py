@@ -14,7 +14,7 @@ from typing import NamedTuple, cast
 from zktui.core.deltas import Batch, Delta, Fact, Lost, Remove, Reset, Upsert
 from zktui.core.interfaces import Clock, Source
 from zktui.core.kube.objects import Node, Pod
-from zktui.util.concurrency import begin
+from zktui.util.concurrency import spawn_task
 
 IDLE = 60.0
 """Seconds after which a list that nobody asks for is not watched any more."""
@@ -65,7 +65,7 @@ class KeptLists:
                 self._asked.add(path)
                 return None
             kept = KeptList(self._clock, listed)
-            task = begin(kept.follow(source(listed.version if listed else "")), "a list that is watched")
+            task = spawn_task(kept.follow(source(listed.version if listed else "")), "a list that is watched")
             task.add_done_callback(lambda _: self._kept.pop(path, None))
             self._kept[path] = kept, task
         return self._kept[path][0]

@@ -24,7 +24,7 @@ from zktui.clients.kube.rest.transport import Query, Stream, StreamBroken, Trans
 from zktui.core.interfaces import LogBatch, Past, Refused, Unanswered
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
-from zktui.util.concurrency import contained
+from zktui.util.concurrency import report_handled_error
 from zktui.util.text import parse_timestamp
 
 READ_SIZE = 262_144
@@ -158,7 +158,7 @@ class _Follower:
                 else:
                     self._rest()
             except Exception as error:  # noqa: BLE001 - anyone who reads would wait for ever
-                ended = contained(error, f"the log of {self._pod.name}")
+                ended = report_handled_error(error, f"the log of {self._pod.name}")
         self._outbox.put((LogBatch((), self._blocks.cursor, ended, complete, denied),))
 
     def _rest(self) -> None:

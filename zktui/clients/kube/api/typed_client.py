@@ -35,7 +35,7 @@ from zktui.core.deltas import Fact, Kind
 from zktui.core.interfaces import Answer, Evicted, Refused, Reply, Source, Unanswered
 from zktui.core.kube.objects import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
 from zktui.core.kube.overrides import Rule
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 
 T = TypeVar("T")
 W = TypeVar("W", bound=structs.Object)
@@ -76,8 +76,8 @@ class KubeCluster:
         self._read_nodes: dict[str, Node] = {}
         """By name, as it was last read or changed."""
         self._asking: tuple[float, asyncio.Future[Refused | Unanswered | None]] | None = None
-        self._readers = Threads("zktui-read", READERS)
-        self._changers = Threads("zktui-change", CHANGERS)
+        self._readers = DaemonThreadPool("zktui-read", READERS)
+        self._changers = DaemonThreadPool("zktui-change", CHANGERS)
         self._discovered: dict[str, Mapping[str, structs.ApiResource]] = {}
 
     def share(self, resource: Resource[Any, Any], namespace: str, source: Source) -> Source:

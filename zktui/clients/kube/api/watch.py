@@ -26,7 +26,7 @@ from zktui.clients.kube.rest.errors import refusal
 from zktui.clients.kube.rest.transport import PATIENCE, Stream, StreamBroken, Transport
 from zktui.core.deltas import Alive, Batch, Delta, Fact, Kind, Lost, Remove, Reset, Upsert
 from zktui.core.interfaces import Answer, Refused, Unanswered
-from zktui.util.concurrency import contained
+from zktui.util.concurrency import report_handled_error
 
 _EVENT = structs.decoder(structs.Event)
 _OBJECT = structs.decoder(structs.Object)
@@ -233,7 +233,7 @@ class _Watch:
                 self._lose(failed)
             except Exception as error:  # noqa: BLE001 - a thread that ended here would leave old facts that look live
                 self._version = ""
-                self._lose(_Failed(contained(error, f"the watch of {self._kind}")))
+                self._lose(_Failed(report_handled_error(error, f"the watch of {self._kind}")))
 
     def _lose(self, failed: _Failed) -> None:
         self._live = False

@@ -10,8 +10,8 @@ from pathlib import Path
 from zktui.clients.kube.auth import exec_plugin
 from zktui.clients.kube.kubeconfig.loader import Chosen
 from zktui.clients.kube.kubeconfig.schema import User
-from zktui.util.errors import CredentialsRefused
-from zktui.util.redact import remember
+from zktui.util.errors import CredentialsRejectedError
+from zktui.util.redact import register_secrets
 
 READ_AGAIN = 60.0
 """Seconds after which a token file is read again: kubelets renew a service account's token there."""
@@ -35,7 +35,7 @@ class Credentials:
         """What the exec plugin gave, if it was asked."""
         self.expires_at: float | None = None
         """Seconds since the epoch; None where nothing tells."""
-        remember(user.token, user.password)
+        register_secrets(user.token, user.password)
         self._secure = chosen.secure
         own = bool(user.token or user.token_file or user.username)
         if self._secure and user.auth_provider is not None:
@@ -81,7 +81,7 @@ class Credentials:
         if re.search(r"[\x00-\x08\x0a-\x1f\x7f]", value):
             what = "token" if name == "Authorization" else name
             why = f"The {what} of {self._who} has a line break or another control character."
-            raise CredentialsRefused(why, "Log in again, or correct the kubeconfig.")
+            raise CredentialsRejectedError(why, "Log in again, or correct the kubeconfig.")
         return value.encode("utf-8", "surrogateescape").decode("latin-1")
 
     @property
@@ -99,12 +99,12 @@ class Credentials:
             if last:
                 return last
             why = error.strerror if isinstance(error, OSError) else "it holds no text"
-            raise CredentialsRefused(f"The token file {path} can't be read: {why}.", self._check_file) from None
+            raise CredentialsRejectedError(f"The token file {path} can't be read: {why}.", self._check_file) from None
         if not token:
             if last:
                 return last
-            raise CredentialsRefused(f"The token file {path} is empty.", self._check_file)
-        remember(token)
+            raise CredentialsRejectedError(f"The token file {path} is empty.", self._check_file)
+        register_secrets(token)
         self._token, self._read_at = token, time.monotonic()
         return token
 

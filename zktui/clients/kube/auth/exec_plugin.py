@@ -24,9 +24,9 @@ import msgspec
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.kubeconfig.loader import Chosen
 from zktui.clients.kube.kubeconfig.schema import Cluster, Exec
-from zktui.util.errors import CredentialsRefused, UsageError
-from zktui.util.redact import remember, without_secrets
-from zktui.util.text import parse_timestamp, printable
+from zktui.util.errors import CredentialsRejectedError, UsageError
+from zktui.util.redact import redact_secrets, register_secrets
+from zktui.util.text import parse_timestamp, sanitize
 
 BACKGROUND_TIMEOUT = 60.0
 """Seconds for a plugin that runs while the screen is taken; before that it may wait for its user."""
@@ -71,7 +71,7 @@ def run(chosen: Chosen, spec: Exec, *, foreground: bool) -> Credential:
     command, mode = spec.command, spec.interactive_mode
     terminal = foreground and sys.stdin is not None and sys.stdin.isatty()  # pyright: ignore[reportUnnecessaryComparison]
     if mode == "Always" and not terminal:
-        raise CredentialsRefused(
+        raise CredentialsRejectedError(
             f"The credential plugin {command} has to ask you, and there is no terminal for it now.",
             "Log in with it in another terminal, then try again.",
         )
@@ -98,7 +98,7 @@ def run(chosen: Chosen, spec: Exec, *, foreground: bool) -> Credential:
     if process.returncode != 0:
         why = f"The credential plugin {command} failed with exit code {process.returncode}"
         # What it says is for its user, and often the line to type: nothing is added to it.
-        raise CredentialsRefused(f"{why}: {said}") if said else CredentialsRefused(f"{why}.", _LOG_IN)
+        raise CredentialsRejectedError(f"{why}: {said}") if said else CredentialsRejectedError(f"{why}.", _LOG_IN)
     return _credential(command, spec.api_version, output)
 
 
@@ -119,7 +119,7 @@ def _await(process: subprocess.Popen[bytes], command: str, *, foreground: bool) 
                     shown = _show(running.stderr or b"", shown)
                 elif waited >= BACKGROUND_TIMEOUT:
                     why = f"The credential plugin {command} gave no answer within {BACKGROUND_TIMEOUT:g} s."
-                    raise CredentialsRefused(why, "Run it by hand to see what it waits for.") from None
+                    raise CredentialsRejectedError(why, "Run it by hand to see what it waits for.") from None
     finally:
         if process.returncode is None:
             with suppress(ProcessLookupError):
@@ -139,7 +139,7 @@ def _show(said: bytes, shown: int) -> int:
 
 def _harmless(text: str) -> str:
     """In one line, without colours, and nothing in it that a terminal obeys or that is a secret."""
-    return without_secrets(printable(" ".join(_SEQUENCE.sub("", text).split())))
+    return redact_secrets(sanitize(" ".join(_SEQUENCE.sub("", text).split())))
 
 
 def _environment(chosen: Chosen, spec: Exec, interactive: bool) -> dict[str, str]:
@@ -159,7 +159,7 @@ def _info(server: str, cluster: Cluster) -> dict[str, Any]:
             authority = Path(cluster.certificate_authority).read_bytes()
         except OSError as error:
             why = f"The certificate authority {cluster.certificate_authority} can't be read: {error.strerror}."
-            raise CredentialsRefused(why, "Check the file that the kubeconfig names.") from error
+            raise CredentialsRejectedError(why, "Check the file that the kubeconfig names.") from error
     told = {
         "tls-server-name": cluster.tls_server_name,
         "insecure-skip-tls-verify": cluster.insecure_skip_tls_verify,
@@ -187,8 +187,8 @@ def _answer(output: bytes) -> _ExecCredential | None:
 
 
 def _credential(command: str, version: str, output: bytes) -> Credential:
-    def refused(why: str, hint: str = "Run it by hand to see why.") -> CredentialsRefused:
-        return CredentialsRefused(f"The credential plugin {command} {why}.", hint)
+    def refused(why: str, hint: str = "Run it by hand to see why.") -> CredentialsRejectedError:
+        return CredentialsRejectedError(f"The credential plugin {command} {why}.", hint)
 
     answer = _answer(output)
     if answer is None:
@@ -197,7 +197,7 @@ def _credential(command: str, version: str, output: bytes) -> Credential:
         raise refused(f"did not answer with an ExecCredential of {version}", "Correct apiVersion in its exec entry.")
     status = answer.status or _Status()
     token, certificate, key = status.token or "", status.client_certificate_data or "", status.client_key_data or ""
-    remember(token, key)
+    register_secrets(token, key)
     if bool(certificate) != bool(key):
         raise refused("answered with a certificate or a key alone", _LOG_IN)
     if not token and not certificate:

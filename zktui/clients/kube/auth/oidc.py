@@ -19,8 +19,8 @@ from urllib.parse import quote_plus, urlencode, urlsplit
 from zktui.clients.kube.kubeconfig.loader import Chosen
 from zktui.clients.kube.kubeconfig.schema import AuthProvider
 from zktui.clients.kube.net.hostname import is_host
-from zktui.util.errors import CredentialsRefused, UsageError
-from zktui.util.redact import remember
+from zktui.util.errors import CredentialsRejectedError, UsageError
+from zktui.util.redact import register_secrets
 
 if TYPE_CHECKING:
     import urllib3
@@ -52,7 +52,7 @@ def login(chosen: Chosen, provider: AuthProvider, early: float) -> tuple[str, fl
     Raises UsageError or CredentialsRefused.
     """
     config, who = provider.config, chosen.user_entry
-    remember(*(config.get(name, "") for name in ("id-token", "refresh-token", "client-secret")))
+    register_secrets(*(config.get(name, "") for name in ("id-token", "refresh-token", "client-secret")))
     token = config.get("id-token", "")
     expires_at = _expiry(token, who) if token else 0.0
     if expires_at - time.time() > max(early, LEEWAY):
@@ -60,13 +60,13 @@ def login(chosen: Chosen, provider: AuthProvider, early: float) -> tuple[str, fl
     try:
         if not config.get("refresh-token"):
             why = f"The id-token of {who} {'has expired' if token else 'is missing'}, and there is no refresh-token."
-            raise CredentialsRefused(why, _LOG_IN)
+            raise CredentialsRejectedError(why, _LOG_IN)
         renewed = _renewed(config, who)
-    except (CredentialsRefused, UsageError):
+    except (CredentialsRejectedError, UsageError):
         if expires_at - time.time() > LEEWAY:
             return token, expires_at
         raise
-    remember(*renewed.values())
+    register_secrets(*renewed.values())
     if chosen.file is not None:
         # One that has changed since, or can't be written: this session goes on with what it has.
         with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
@@ -80,7 +80,7 @@ def _expiry(token: str, who: str) -> float:
         _, claims, _ = token.split(".")
         return float(json.loads(base64.urlsafe_b64decode(claims + "=" * (-len(claims) % 4)))["exp"])
     except (ValueError, KeyError, TypeError, OverflowError):
-        raise CredentialsRefused(f"The id-token of {who} is no JSON Web Token with an end.", _LOG_IN) from None
+        raise CredentialsRejectedError(f"The id-token of {who} is no JSON Web Token with an end.", _LOG_IN) from None
 
 
 def _renewed(config: Mapping[str, str], who: str) -> dict[str, str]:
@@ -96,7 +96,7 @@ def _renewed(config: Mapping[str, str], who: str) -> dict[str, str]:
     try:
         # Like kubectl: some issuers take the client's secret in a header alone, others in the form alone.
         answer = _ask(config, who, "POST", endpoint, wanted, {"Authorization": f"Basic {pair}"})
-    except CredentialsRefused:
+    except CredentialsRejectedError:
         own = {"client_id": client, **({"client_secret": secret} if secret else {})}
         answer = _ask(config, who, "POST", endpoint, {**wanted, **own})
     token, refresh = answer.get("id_token"), answer.get("refresh_token")
@@ -116,7 +116,9 @@ def _ask(
     from urllib3 import exceptions  # noqa: PLC0415 - rare
 
     if not _is_url(url):
-        raise CredentialsRefused(f"The login of {who} could not be renewed: its issuer's address is no URL.", _LOG_IN)
+        raise CredentialsRejectedError(
+            f"The login of {who} could not be renewed: its issuer's address is no URL.", _LOG_IN
+        )
     body = urlencode(form) if form is not None else None
     kind = {"Content-Type": "application/x-www-form-urlencoded"} if form is not None else {}
     try:
@@ -145,9 +147,9 @@ def _is_url(url: str) -> bool:
         return False
 
 
-def _refused(who: str, url: str, why: str) -> CredentialsRefused:
+def _refused(who: str, url: str, why: str) -> CredentialsRejectedError:
     host = urlsplit(url).netloc.rpartition("@")[2]
-    return CredentialsRefused(f"The login of {who} could not be renewed: {host} {why}.", _LOG_IN)
+    return CredentialsRejectedError(f"The login of {who} could not be renewed: {host} {why}.", _LOG_IN)
 
 
 def _pool(config: Mapping[str, str], url: str, who: str) -> urllib3.PoolManager:

@@ -14,7 +14,7 @@ from typing import NoReturn
 from zktui.clients.kube.auth.exec_plugin import Credential
 from zktui.clients.kube.kubeconfig.loader import Chosen
 from zktui.clients.kube.net import pem
-from zktui.util.errors import CredentialsRefused, UsageError
+from zktui.util.errors import CredentialsRejectedError, UsageError
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,9 @@ def material_of(chosen: Chosen, plugin: Credential | None) -> Material:
         certificate = user.client_certificate_data or _content(user.client_certificate, f"client-certificate of {who}")
         key = user.client_key_data or _content(user.client_key, f"client-key of {who}") if certificate else b""
         if user.client_certificate and not certificate:
-            raise CredentialsRefused(f"The client-certificate of {who} is empty: {user.client_certificate}.", _LOG_IN)
+            raise CredentialsRejectedError(
+                f"The client-certificate of {who} is empty: {user.client_certificate}.", _LOG_IN
+            )
     return Material(not cluster.insecure_skip_tls_verify, bytes(authority), bytes(certificate), bytes(key))
 
 
@@ -128,7 +130,7 @@ def _content(path: str, what: str) -> bytes:
         return Path(path).read_bytes()
     except FileNotFoundError as error:
         why = f"The {what} is not there: {path}."
-        raise CredentialsRefused(why, "Log in again, or check the file.") from error
+        raise CredentialsRejectedError(why, "Log in again, or check the file.") from error
     except OSError as error:
         why = f"The {what} can't be read: {path}: {error.strerror}."
-        raise CredentialsRefused(why, "Check its owner and its mode.") from error
+        raise CredentialsRejectedError(why, "Check its owner and its mode.") from error

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from urllib.parse import SplitResult, unquote, urlsplit
 
 from zktui.util.errors import UsageError
-from zktui.util.redact import remember
+from zktui.util.redact import register_secrets
 
 PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
 GIVEN = "proxy-url of the kubeconfig"
@@ -90,7 +90,7 @@ def _read(text: str, source: str) -> Proxy:
     if not host or parts.scheme not in PORTS:
         raise unusable
     user, password = unquote(parts.username or ""), unquote(parts.password or "")
-    remember(password, parts.password or "")
+    register_secrets(password, parts.password or "")
     return Proxy(parts.scheme, host, PORTS[parts.scheme] if port is None else port, source, user, password)
 
 

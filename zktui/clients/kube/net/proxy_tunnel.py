@@ -10,7 +10,7 @@ import ssl
 from zktui.clients.kube.net import http1
 from zktui.clients.kube.net.http1 import left
 from zktui.clients.kube.net.proxy import Proxy, ProxyFailed, authority
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 
 _SOCKS_REFUSALS = {
     1: "has failed",
@@ -87,7 +87,7 @@ def options() -> list[tuple[int, int, int]]:
 
 def refusal(proxy: Proxy, status: int, reason: str, where: str) -> ProxyFailed:
     """What an HTTP proxy's answer other than 200 means."""
-    said = f"{status} {printable(reason)[:80]}".strip()
+    said = f"{status} {sanitize(reason)[:80]}".strip()
     if status == 407:
         known = (
             "does not accept the user and password given" if authorization(proxy) else "requires a user and password"

@@ -13,8 +13,8 @@ from urllib3 import exceptions as http
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.net.proxy import ProxyFailed
 from zktui.core.interfaces import Cause, Refused, Unanswered
-from zktui.util.redact import without_secrets
-from zktui.util.text import printable
+from zktui.util.redact import redact_secrets
+from zktui.util.text import sanitize
 
 _WARNING = re.compile(r'\d{3} \S+ "((?:[^"\\]|\\.)*)"')
 # A gateway's verdicts, and those of an API server that could not find out what its storage did.
@@ -34,7 +34,7 @@ def refused(code: int, headers: HTTPHeaderDict, body: bytes, at: float, *, chang
     except structs.UNREADABLE:
         status = structs.Status(code=code, message=_beginning(body).rstrip(".") or f"HTTP {code}")
     if code < 400 and (target := headers.get("Location")):
-        page = printable(re.split(r"[?#]", target)[0][:200])  # a login page's query may hold secrets
+        page = sanitize(re.split(r"[?#]", target)[0][:200])  # a login page's query may hold secrets
         status = structs.Status(code=code, message=f"it redirects to {page}, and zktui follows no redirect")
     if change and _undecided(code, status):
         return Unanswered(f"the API server failed without reporting an outcome (HTTP {code}: {status.message})", at)
@@ -50,15 +50,15 @@ def refusal(status: structs.Status, code: int, at: float, retry_after: float | N
 def message_of(body: bytes) -> str:
     """What a refusal's body says in one line, be it a Status or anything else."""
     try:
-        text = without_secrets(_READ_STATUS.decode(body).message)
+        text = redact_secrets(_READ_STATUS.decode(body).message)
     except structs.UNREADABLE:
         text = _beginning(body)
-    return printable(" ".join(text.split()))
+    return sanitize(" ".join(text.split()))
 
 
 def _beginning(page: bytes) -> str:
     """Of a gateway's page, which may repeat the request. Secrets go first: one that is cut is not recognised."""
-    return " ".join(without_secrets(page[:_SEARCHED].decode("utf-8", "replace"))[:400].split())
+    return " ".join(redact_secrets(page[:_SEARCHED].decode("utf-8", "replace"))[:400].split())
 
 
 def unauthorized(why: str) -> str:

@@ -24,7 +24,7 @@ from zktui.clients.kube.rest.endpoint import Access
 from zktui.clients.kube.rest.official_client import Timeout
 from zktui.core.interfaces import Answer, Clock, Refused, Reply, Unanswered
 from zktui.util.errors import ZktuiError
-from zktui.util.redact import without_secrets
+from zktui.util.redact import redact_secrets
 
 T = TypeVar("T")
 W = TypeVar("W", bound=structs.Object)
@@ -320,9 +320,9 @@ class Transport:
         """
         verdict = errors.refused(response.status, response.headers, data, at, change=change)
         if isinstance(verdict, Unanswered):
-            return replace(verdict, why=without_secrets(verdict.why))
+            return replace(verdict, why=redact_secrets(verdict.why))
         trouble = self.access.trouble if response.status == 401 else ""
-        return replace(verdict, message=without_secrets(trouble or verdict.message))
+        return replace(verdict, message=redact_secrets(trouble or verdict.message))
 
 
 def _allow_silence(response: urllib3.BaseHTTPResponse, seconds: float) -> None:

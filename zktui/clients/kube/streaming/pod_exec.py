@@ -24,7 +24,7 @@ from zktui.clients.kube.streaming.upgrade import Upgrades, Way
 from zktui.clients.kube.streaming.websocket import BrokenFrame
 from zktui.core.interfaces import Answer, Clock, DialError, Executed, Refused, Reply, Unanswered
 from zktui.core.kube.objects import PodKey
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 
 STDOUT, STDERR, STATUS = 1, 2, 3
 WAYS = (Way("WebSocket", ("v5.channel.k8s.io", "v4.channel.k8s.io")), Way("SPDY", ("v4.channel.k8s.io",)))
@@ -40,7 +40,7 @@ class PodExec:
     def __init__(self, access: Access, clock: Clock) -> None:
         self._upgrades = Upgrades(access, "exec", WAYS)
         self._clock = clock
-        self._workers = Threads("zktui-exec", THREADS)
+        self._workers = DaemonThreadPool("zktui-exec", THREADS)
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144

@@ -30,7 +30,7 @@ class Streams:
 
     def begin(self) -> bytes:
         return b"".join(
-            self._framer.open(self._streams[channel], {"streamtype": kind, **self._headers})
+            self._framer.encode_syn_stream(self._streams[channel], {"streamtype": kind, **self._headers})
             for channel, kind in self._kinds.items()
         )
 
@@ -38,27 +38,27 @@ class Streams:
         found: list[tuple[int, bytes]] = []
         try:
             frames = self._framer.feed(data)
-        except spdy.Malformed as error:
+        except spdy.MalformedFrameError as error:
             raise BrokenFrame(str(error)) from error
         for each in frames:
             if each.kind == spdy.PING:
                 if each.stream == _PING:
                     self.confirmed = time.monotonic()
                 else:
-                    self.replies += spdy.ping(each.stream)
+                    self.replies += spdy.encode_ping(each.stream)
             elif each.kind in (spdy.DATA, spdy.SYN_REPLY, spdy.RST_STREAM) and each.stream in self._channels:
                 if each.data:
                     found.append((self._channels[each.stream], each.data))
-                if each.last or each.kind == spdy.RST_STREAM:
+                if each.fin or each.kind == spdy.RST_STREAM:
                     self.closed.add(self._channels[each.stream])
                     self.ended = self._required <= self.closed
         return found
 
     def pack(self, channel: int, data: bytes) -> bytes:
-        return spdy.data(self._streams[channel], data)
+        return spdy.encode_data(self._streams[channel], data)
 
     def ask(self) -> bytes:
-        return spdy.ping(_PING)
+        return spdy.encode_ping(_PING)
 
     def farewell(self) -> bytes:
         return b""

@@ -22,7 +22,7 @@ from zktui.clients.kube.rest.endpoint import Access
 from zktui.clients.kube.streaming.websocket import accept_of, new_key
 from zktui.core.interfaces import DialError
 from zktui.util.errors import ZktuiError
-from zktui.util.text import printable
+from zktui.util.text import sanitize
 
 IN_VAIN = 30.0
 """Seconds for which only one protocol is tried where all were refused: a broken pod is asked for each second."""
@@ -176,7 +176,7 @@ def _refusal(way: Way, status: int, fields: HTTPHeaderDict, body: bytes) -> _No:
         return _No(way, status, "it does not pass the Upgrade header on to the API server", "a gateway on the way")
     if errors.is_status(body):
         return _No(way, status, said or "the API server refused", "")
-    name = printable(fields.get("server", "") or fields.get("via", ""))[:40]
+    name = sanitize(fields.get("server", "") or fields.get("via", ""))[:40]
     hop = f"a gateway on the way ({name})" if name else "a gateway on the way, or the kubelet,"
     if status in (101, 200):
         said = f"it answers as if no {way.name} had been asked for"

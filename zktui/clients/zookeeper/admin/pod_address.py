@@ -23,7 +23,7 @@ from zktui.clients.zookeeper.connection.endpoints import Approach, Approaches
 from zktui.core.interfaces import Answer, Clock, Executor, Refused, why_not
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport, Mode
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 
 _BASH = (
     'LC_ALL=C; exec 3<>"/dev/tcp/$1/$2" || exit 1; printf %s "$3" >&3; '
@@ -53,7 +53,7 @@ class PodAddressFallback:
         self,
         looker: Looker,
         clock: Clock,
-        threads: Threads,
+        threads: DaemonThreadPool,
         approaches: Approaches,
         executor: Executor | None,
         inside: Inside | None,

@@ -16,7 +16,7 @@ from zktui.core.discovery.data_volumes import parse_data_dirs
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import DataDirs, Ensemble
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 
 TIMEOUT = 2.0
 """Seconds for each request to the server."""
@@ -33,7 +33,12 @@ class DataDirReader:
     """Caches the result for each start of a server, because the directories cannot change while it runs."""
 
     def __init__(
-        self, dialer: Dialer, clock: Clock, threads: Threads, approaches: Approaches, files: WrittenMembership | None
+        self,
+        dialer: Dialer,
+        clock: Clock,
+        threads: DaemonThreadPool,
+        approaches: Approaches,
+        files: WrittenMembership | None,
     ) -> None:
         self._dialer = dialer
         self._clock = clock

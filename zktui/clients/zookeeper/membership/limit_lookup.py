@@ -31,7 +31,7 @@ from zktui.clients.zookeeper.connection.slots import MemberSlots
 from zktui.core.interfaces import Clock
 from zktui.core.kube.objects import Container, Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport
-from zktui.util.concurrency import Threads, begin
+from zktui.util.concurrency import DaemonThreadPool, spawn_task
 
 TIMEOUT = 2.0
 """Seconds for each question to a server."""
@@ -67,7 +67,7 @@ class LimitLookup:
         self.approaches = approaches
         self._clock = clock
         self._files = files
-        self._threads = Threads("zk-limit", 16)
+        self._threads = DaemonThreadPool("zk-limit", 16)
         self._targets: dict[tuple[str, str], _Target] = {}
         """By the pod's namespace and name."""
         self._tasks: set[asyncio.Task[None]] = set()
@@ -147,7 +147,7 @@ class LimitLookup:
 
     def _start(self, target: _Target) -> asyncio.Task[None] | None:
         if target.task is None and target.is_due and not self._closed:
-            target.task = begin(self._look_up(target), f"connection limit of {target.pod.name}")
+            target.task = spawn_task(self._look_up(target), f"connection limit of {target.pod.name}")
             self._tasks.add(target.task)
             target.task.add_done_callback(self._tasks.discard)
         return target.task

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.timing import UNTOLD, Timing, declared, slowest
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
-from zktui.util.concurrency import begin
+from zktui.util.concurrency import spawn_task
 
 PATIENCE = 1.0
 """Seconds for which anyone who wants to know is kept waiting; it is known the next time."""
@@ -52,7 +52,7 @@ class Timings:
             known, key = self._told.get(pod.uid), (pod.uid, start)
             due = known is None or known[0] != start or known[2] <= time.monotonic()
             if due and key not in self._asking and not self._closed:
-                self._asking[key] = begin(self._ask(ensemble, pod, start), f"timing of {pod.name}")
+                self._asking[key] = spawn_task(self._ask(ensemble, pod, start), f"timing of {pod.name}")
             if key in self._asking:
                 asked.append(self._asking[key])
         if asked and self._known(pods) is None:

@@ -35,7 +35,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.server_address import names_nobody
 from zktui.core.zookeeper.timing import slowest
 from zktui.core.zookeeper.types import Count, Ensemble, EnsembleConfig, EnsembleKey, Seat, Server, ServerRole
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 
 CONFIG_PATH = "/zookeeper/config"
 PATIENCE = 5.0
@@ -91,7 +91,7 @@ class Counting:
         self,
         dialer: Dialer,
         clock: Clock,
-        threads: Threads,
+        threads: DaemonThreadPool,
         approaches: Approaches,
         written: WrittenMembership | None = None,
         logs: LogSource | None = None,

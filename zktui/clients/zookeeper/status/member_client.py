@@ -52,7 +52,7 @@ from zktui.core.zookeeper.types import (
     MemberSessions,
     Mode,
 )
-from zktui.util.concurrency import Threads
+from zktui.util.concurrency import DaemonThreadPool
 
 if TYPE_CHECKING:
     from zktui.clients.zookeeper.membership.data_dirs import DataDirReader
@@ -125,8 +125,8 @@ class PodMembers:
         """Every connection to a client port has to be dialled through this."""
         self._dialer = Ahead(self.limiter, clock)
         self._clock = clock
-        self._threads = Threads("zk-ask", threads)
-        self._queue_threads = Threads("zk-queue", _QUEUE_THREADS)
+        self._threads = DaemonThreadPool("zk-ask", threads)
+        self._queue_threads = DaemonThreadPool("zk-queue", _QUEUE_THREADS)
         """For questions that have to wait for a connection, so that they take no thread from other members."""
         self._questions = Counter[str]()
         """The number of questions in progress, by pod UID."""

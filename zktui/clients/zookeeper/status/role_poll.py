@@ -21,7 +21,7 @@ from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import parse_object
 from zktui.core.zookeeper.types import MemberReport, Mode
-from zktui.util.concurrency import Threads, begin
+from zktui.util.concurrency import DaemonThreadPool, spawn_task
 
 FIGURES = 10.0
 """Seconds for which figures that stand still are taken to do so. Then `srvr` is asked, by the port that clients use."""
@@ -142,7 +142,7 @@ class _Known:
 class Standing:
     """Of pods by UID. Used on one event loop alone."""
 
-    def __init__(self, dialer: Dialer, clock: Clock, threads: Threads) -> None:
+    def __init__(self, dialer: Dialer, clock: Clock, threads: DaemonThreadPool) -> None:
         self._dialer = dialer
         self._clock = clock
         self._threads = threads
@@ -162,7 +162,7 @@ class Standing:
         if not known.quiet or known.line is not None or known.opening is not None or approach.admin is None:
             return
         if report.at >= known.not_before and sum(each.line is not None for each in self._known.values()) < MOST:
-            known.opening = begin(self._open(pod, known, approach.admin), f"standing {pod.name}")
+            known.opening = spawn_task(self._open(pod, known, approach.admin), f"standing {pod.name}")
 
     def keeps(self, pod: PodKey) -> bool:
         """It is mostly asked for its role alone."""

@@ -24,7 +24,7 @@ from zktui.core.zookeeper.types import (
     MemberReport,
     Mode,
 )
-from zktui.util.concurrency import contained
+from zktui.util.concurrency import report_handled_error
 
 Population = Callable[[], Sequence[tuple[Ensemble, Sequence[Pod]]]]
 """The ensembles and their pods as the store has them now. Called several times a second, on the event loop."""
@@ -233,7 +233,7 @@ class MemberWatcher:
         try:
             report, reached = await self._members.look(ensemble, pod, detail=detail)
         except Exception as error:  # noqa: BLE001 - one answer that can't be read says nothing of the other members
-            why = contained(error, f"asking {pod.name}")
+            why = report_handled_error(error, f"asking {pod.name}")
             report, reached = MemberReport(pod.key, self._clock.now(), error=why), True
         if detail and report.mode.serving:
             asked.detail_due = report.at + DETAIL_EVERY
@@ -259,7 +259,7 @@ class MemberWatcher:
         try:
             reply = await self._members.config(ensemble, sorted(pods, key=preference))
         except Exception as error:  # noqa: BLE001 - as above
-            reply = Unanswered(contained(error, f"the configuration of {ensemble.name}"), self._clock.now())
+            reply = Unanswered(report_handled_error(error, f"the configuration of {ensemble.name}"), self._clock.now())
         if self._limits is not None:
             await self._note_limits(now, ensemble, pods, self._limits)
         match reply:

@@ -30,7 +30,7 @@ from zktui.operations.checks.inventory.peer_dns import (
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
 from zktui.operations.checks.rules.fixes import crews_of, mending, operated, owners_of, selector_of_all
 from zktui.operations.checks.rules.missing_voters import absent_voters, pod_of
-from zktui.util.text import count, listed
+from zktui.util.text import format_count, join_names
 
 
 def deployed(inventory: Inventory) -> Iterable[Check]:
@@ -52,7 +52,7 @@ def _members(inventory: Inventory) -> Check:
         if config is not None and config.hierarchical:
             everyone = Count(config.servers)
             spared = left(everyone, everyone.voters)
-            words = f"{count(voters, 'voter')} by groups and weights ({in_words(everyone)}): "
+            words = f"{format_count(voters, 'voter')} by groups and weights ({in_words(everyone)}): "
             words += f"any {spared} may be lost" if spared > 0 else "there is one that can't be spared"
             yield Evidence("", Result.PASS if spared > 0 else Result.WARN, words)
         elif not voters:
@@ -60,7 +60,7 @@ def _members(inventory: Inventory) -> Check:
             yield Evidence("", Result.UNKNOWN, separate or inventory.config.why or "the configuration names no voter")
         else:
             even = voters % 2 == 0
-            words = f"{count(voters, 'voter')}, {majority(voters)} {'is' if voters < 2 else 'are'} a quorum"
+            words = f"{format_count(voters, 'voter')}, {majority(voters)} {'is' if voters < 2 else 'are'} a quorum"
             yield Evidence("", Result.WARN if even else Result.PASS, words + (", as with one fewer" if even else ""))
         yield from _not_there(inventory)
         for member in inventory.members:
@@ -144,11 +144,11 @@ def _leads(inventory: Inventory, name: str, pods: Sequence[Pod]) -> Evidence:
                 "", Result.WARN, f"no service: the members are named by address ({', '.join(sorted(hosts))})"
             )
         by_set = "the StatefulSet names no service: " if inventory.ensemble.is_statefulset else ""
-        return Evidence("", Result.FAIL, f"{by_set}no service leads to {listed(missing)}")
+        return Evidence("", Result.FAIL, f"{by_set}no service leads to {join_names(missing)}")
     if service is None or len(missing) == len(pods):
         return Evidence("", Result.FAIL, f"no service {name} selects {_whom(inventory, pods)}")
     if missing:
-        return Evidence("", Result.FAIL, f"{name} does not select {listed(missing)}")
+        return Evidence("", Result.FAIL, f"{name} does not select {join_names(missing)}")
     if is_headless(service):
         return Evidence("", Result.PASS, f"{name} is headless and selects {_whom(inventory, pods)}")
     if names_pods(inventory, name):
@@ -157,7 +157,7 @@ def _leads(inventory: Inventory, name: str, pods: Sequence[Pod]) -> Evidence:
 
 
 def _whom(inventory: Inventory, pods: Sequence[Pod]) -> str:
-    return "the members" if len(pods) == len(inventory.pods) else listed([pod.name for pod in pods])
+    return "the members" if len(pods) == len(inventory.pods) else join_names([pod.name for pod in pods])
 
 
 def _client_ports(inventory: Inventory) -> set[int]:
@@ -200,9 +200,9 @@ def _budget(inventory: Inventory) -> Check:
         elif not budgets:
             yield Evidence("", Result.FAIL, "no budget covers them")
         elif bare:
-            yield Evidence("", Result.FAIL, f"no budget covers {listed(bare)}; {', '.join(budgets)} the others")
+            yield Evidence("", Result.FAIL, f"no budget covers {join_names(bare)}; {', '.join(budgets)} the others")
         elif len(budgets) > 1:
-            words = f"{listed(budgets)} cover some of the members each: none counts the others' disruptions"
+            words = f"{join_names(budgets)} cover some of the members each: none counts the others' disruptions"
             yield Evidence("", Result.FAIL, words)
         else:
             yield Evidence("", *_bound(next(iter(budgets.values())), inventory))

@@ -34,7 +34,7 @@ from zktui.operations.checks.inventory.run_as_user import server_in
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
 from zktui.operations.checks.rules.fixes import mending, patch, patches
 from zktui.operations.checks.rules.missing_voters import is_own_name, pod_of
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 _SERVER = re.compile(r"^\s*server\.(?P<id>\d+)\s*=\s*(?P<peers>[^;\s]+)", re.MULTILINE)
 _PEER = re.compile(r"(?P<host>\[[^\]]+\]|[^:]+):(?P<port>\d+)")
@@ -83,7 +83,7 @@ def _server_lines(inventory: Inventory) -> Check:
             ]
             wrong = [f"none for {', '.join(missing)}"] if missing else []
             wrong += _of_nobody(inventory, named) + _doubled(named)
-            lines = count(len(named), "server line")
+            lines = format_count(len(named), "server line")
             words = f"{lines}, {'; '.join(wrong)}" if wrong else f"{lines}, one for each member"
             yield Evidence(pod.name, Result.FAIL if wrong else Result.PASS, words)
 

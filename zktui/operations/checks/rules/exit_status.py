@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zktui.core.kube.unstructured import Document, mapping, number, text
 from zktui.operations.checks.model import Evidence, Result
-from zktui.util.text import count, format_age, parse_timestamp
+from zktui.util.text import format_age, format_count, parse_timestamp
 
 RECENT = 3600.0
 """Seconds for which an exit is news."""
@@ -21,11 +21,11 @@ def exit_of(member: str, status: Document, wall: float) -> Evidence:
         if waiting not in ("", "ContainerCreating", "PodInitializing"):
             return Evidence(member, Result.FAIL, waiting)
         if restarts:
-            return Evidence(member, Result.PASS, f"{count(restarts, 'restart')}, the last one long ago")
+            return Evidence(member, Result.PASS, f"{format_count(restarts, 'restart')}, the last one long ago")
         return Evidence(member, Result.PASS, "it has never ended")
     ended = parse_timestamp(text(last, "finishedAt"))
     age = wall - ended if ended is not None else 0.0
-    times = f"{count(restarts, 'restart')}, the last end" if restarts else "it has ended"
+    times = f"{format_count(restarts, 'restart')}, the last end" if restarts else "it has ended"
     when = f" {format_age(age)} ago" if ended is not None else ""
     words = f"{times}{when}: {exit_words(last)}"
     if now_ended or waiting == "CrashLoopBackOff":

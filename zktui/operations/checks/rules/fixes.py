@@ -19,7 +19,7 @@ from zktui.core.kube.unstructured import Document, flag, objects, text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Check, Result
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 
 def patch(namespace: str, kind: str, name: str, change: Document) -> str:
@@ -163,7 +163,7 @@ def names_last(crew: Ensemble) -> bool:
 
 def owners_of(crews: Iterable[Ensemble]) -> str:
     """In words, for the reader."""
-    return listed([owner for crew in crews for owner in crew.owners])
+    return join_names([owner for crew in crews for owner in crew.owners])
 
 
 def crews_of(inventory: Inventory, *kinds: str) -> tuple[Ensemble, ...]:

@@ -14,7 +14,7 @@ from zktui.operations.checks.inventory.model import STANDALONE, Inventory
 from zktui.operations.checks.inventory.peer_dns import hosts_of, is_address, leads_to, named_singly, subdomain
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
 from zktui.operations.checks.rules.fixes import names_last
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 
 def identity(inventory: Inventory) -> Iterable[Check]:
@@ -150,6 +150,6 @@ def _distinct(inventory: Inventory) -> Check:
     elif len(told) < len(ids) or not ids:
         found = Evidence("", Result.UNKNOWN, f"read of {len(told)} of {len(ids)} members")
     else:
-        found = Evidence("", Result.PASS, f"{count(len(told), 'member')}, {count(len(told), 'number')}")
+        found = Evidence("", Result.PASS, f"{format_count(len(told), 'member')}, {format_count(len(told), 'number')}")
     advice = "Two servers of one number break each other's connections: the ensemble flaps."
     return Check("identity.distinct", Chapter.IDENTITY, "No two members share a number", (found,), advice)

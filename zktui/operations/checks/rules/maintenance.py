@@ -16,7 +16,7 @@ from zktui.maintenance.model.run import Finding, Gate, GateName, Level, Needs, N
 from zktui.operations.checks.inventory.drain_preview import Foresight
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 BUDGET = "kubectl get pdb zk-pdb"
 DRAIN = (
@@ -61,8 +61,10 @@ def _start(seen: Foresight) -> Check:
     if not found:
         name = first.name if first is not None else ""
         allowed = next((m.allowed_before for n in plan.nodes for m in n.members), None)
-        budget = f"its budget allows {count(allowed, 'disruption')}" if allowed is not None else "no budget covers it"
-        cost = f"{count(plan.evictions, 'eviction')} and {count(plan.elections, 'election')} for all of its nodes"
+        budget = (
+            f"its budget allows {format_count(allowed, 'disruption')}" if allowed is not None else "no budget covers it"
+        )
+        cost = f"{format_count(plan.evictions, 'eviction')} and {format_count(plan.elections, 'election')} for all of its nodes"
         found.append(Evidence("", Result.PASS, f"go: nothing in the review of {name} says stop; {budget}; {cost}"))
     needed = [*against, *(gate for _, gate in closed)]
     return Check(

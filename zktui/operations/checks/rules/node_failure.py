@@ -17,7 +17,7 @@ from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
 from zktui.operations.checks.rules.fixes import mending, patches, selector_of_all
 from zktui.operations.checks.rules.missing_voters import absent_voters, pod_of
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 ZONE = "topology.kubernetes.io/zone"
 OLD_ZONE = "failure-domain.beta.kubernetes.io/zone"
@@ -178,7 +178,9 @@ def _together(inventory: Inventory) -> Evidence:
     if not loose:
         return Evidence("", Result.PASS, "required: no two members on one node, and one that finds none waits")
     whom = dict.fromkeys(owner for a, b in loose for owner in (*a.owners, *b.owners))
-    return Evidence("", Result.WARN, f"no required rule keeps pods of {listed(whom)} apart: where they are is chance")
+    return Evidence(
+        "", Result.WARN, f"no required rule keeps pods of {join_names(whom)} apart: where they are is chance"
+    )
 
 
 def _keeps_away(crew: Ensemble, other: Ensemble) -> bool:

@@ -24,7 +24,7 @@ from zktui.operations.checks.model import Chapter, Check, Evidence, Result
 from zktui.operations.checks.rules.discovery import hiding, publish
 from zktui.operations.checks.rules.exit_status import exit_of
 from zktui.operations.checks.rules.fixes import crews_of, mending, operated, patch_template, patched, patches, pods_of
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 SERVES = "'^Mode: (leader|follower|observer|standalone)'"
@@ -83,7 +83,7 @@ def _probe(inventory: Inventory, pod: Pod, which: str) -> Probe:
 def _words(probe: Probe) -> str:
     if probe.asks is Asks.NOTHING:
         return probe.asks
-    rhythm = f"every {probe.period} s, {count(probe.failures, 'failure')} to act on"
+    rhythm = f"every {probe.period} s, {format_count(probe.failures, 'failure')} to act on"
     return f"{probe.command} ({rhythm}): {'it tests ' * (probe.asks is not Asks.UNKNOWN)}{probe.asks}"
 
 

@@ -17,7 +17,7 @@ from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
 from zktui.operations.checks.rules.configuration import settings_in
 from zktui.operations.checks.rules.fixes import crews_of, mending, operated, patch, patched
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 FULL, FILLING = 90, 80
 """Percent of a disk in use from which a check fails, or warns."""
@@ -364,4 +364,4 @@ def _files(inventory: Inventory) -> Check:
 
 def _files_of(sizes: Sequence[int], what: str) -> str:
     """How many, and how large by what `ls` says: a log is made in advance for what is still to be written."""
-    return count(len(sizes), what) + (f" ({_size(sum(sizes) / 1024)})" if sizes else "")
+    return format_count(len(sizes), what) + (f" ({_size(sum(sizes) / 1024)})" if sizes else "")

@@ -8,7 +8,7 @@ from zktui.tui.support.format import OK, STOP, WAIT, bar, format_duration, key
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Row, row
-from zktui.util.text import count, listed
+from zktui.util.text import format_count, join_names
 
 UNCORDON = "u"
 KEYS = {ActionKind.UNCORDON: UNCORDON, ActionKind.OVERRIDE: "o", ActionKind.ABORT: "a"}
@@ -248,7 +248,7 @@ def stopped(run: Run) -> list[Row]:
             Piece("Nothing is sent until you press"),
             *key("space", "to resume."),
         ]
-        left = listed(run.cordoned, "")
+        left = join_names(run.cordoned, "")
         held = [row("   ", [Piece(f"Cordoned meanwhile: {left}.", Tone.DIM)])] if left else []
         return [row([Piece(" ‖ ", Tone.WAITING)], words), *held, BLANK]
     return []
@@ -281,9 +281,9 @@ def others(run: Run) -> list[Row]:
         return []
     stay = sum(pod.step is PodStep.STAYS for pod in pods)
     gone = sum(pod.step in (PodStep.GONE, PodStep.PLACED, PodStep.REJOINED) for pod in pods)
-    words = [f"{gone} of {count(len(pods) - stay, 'pod')} gone"] if len(pods) > stay else []
+    words = [f"{gone} of {format_count(len(pods) - stay, 'pod')} gone"] if len(pods) > stay else []
     if stay:
-        words.append(f"{count(stay, 'pod')} {'stays' if stay == 1 else 'stay'}")
+        words.append(f"{format_count(stay, 'pod')} {'stays' if stay == 1 else 'stay'}")
     return [BLANK, row(" ", [Piece(f"Others on {node.name}: "), Piece(", ".join(words), Tone.DIM)])]
 
 

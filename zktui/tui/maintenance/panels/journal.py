@@ -8,7 +8,7 @@ from zktui.maintenance.model.run import Event
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Row, row
-from zktui.util.text import clock
+from zktui.util.text import format_time
 
 TONES = {
     "failed": Tone.BLOCKED,
@@ -33,7 +33,7 @@ QUIET = ("renew", "poll")
 def rows(events: Sequence[Event]) -> list[Row]:
     return [
         row(
-            [Piece(f" {clock(event.wall)}  ", Tone.DIM), Piece(f"{event.kind:<9} ", Tone.DIM)],
+            [Piece(f" {format_time(event.wall)}  ", Tone.DIM), Piece(f"{event.kind:<9} ", Tone.DIM)],
             [Piece(event.text, TONES.get(event.kind, Tone.PLAIN))],
         )
         for event in events

@@ -13,10 +13,10 @@ from zktui.core.zookeeper.quorum import Quorum, judge, members_of
 from zktui.core.zookeeper.types import Member, Mode
 from zktui.maintenance.model.run import BudgetSample, PodRun, PodStep, Run
 from zktui.tui.support.format import LEADER_SIGN, Cell, cells, table
-from zktui.tui.support.text import Piece, fit, printable
+from zktui.tui.support.text import Piece, fit, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Row, row
-from zktui.util.text import clock
+from zktui.util.text import format_time
 
 LEAST_SPAN = 60.0
 """Seconds that the chart's width stands for at least, so that the first dip is not as wide as the run."""
@@ -68,7 +68,7 @@ def rows(
         tone = Tone.SAFE if level else Tone.WAITING
         lines.append(row([Piece(f" {label:>2} {'┤' if label else '│'}", Tone.DIM), Piece(_line(heights, level), tone)]))
     lines.append(_marks(marks, start, end, columns))
-    left, right = clock(start_wall, seconds=False), clock(start_wall + end - start, seconds=False)
+    left, right = format_time(start_wall, seconds=False), format_time(start_wall + end - start, seconds=False)
     room = max(1, min(len(known), columns) - len(left) - len(right))
     times = f"{left}{' ' * room}{right}" if len(known) >= len(left) + len(right) + 1 else left
     return [*lines, row([Piece(f"{'':{AXIS - 1}}{times}", Tone.DIM)])]
@@ -159,7 +159,7 @@ def ensemble(members: Sequence[Member], run: Run | None, now: float, width: int)
     lines: list[list[Cell]] = []
     for member in members:
         leads = member.role is Mode.LEADER and member.report.fresh(now)
-        node_name = printable(member.pod.node or "–")
+        node_name = sanitize(member.pod.node or "–")
         lines.append(
             [
                 Piece(f" {member.pod.name}"),

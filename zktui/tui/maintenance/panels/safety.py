@@ -12,7 +12,7 @@ from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.ensemble.bell import unplanned
 from zktui.tui.support.format import format_duration
-from zktui.util.text import listed
+from zktui.util.text import join_names
 
 
 class Light(enum.StrEnum):
@@ -70,7 +70,7 @@ def safety(run: Run, key: EnsembleKey | None, quorum: Quorum | None) -> Safety:
 
 def _each(servers: Sequence[int]) -> tuple[str, str]:
     """Who may go where weights let not everybody."""
-    names = listed(str(myid) for myid in servers)
+    names = join_names(str(myid) for myid in servers)
     return names if len(names) <= LONGEST else f"{len(servers)} servers", "may each go" if servers[1:] else "may go"
 
 
@@ -98,7 +98,7 @@ def _done(run: Run) -> Answer:
     if not skipped:
         return Answer(Light.SAFE, "✔", "DONE", _left(run, "Every node of the plan is done"))
     verb = "was" if len(skipped) == 1 else "were"
-    return Answer(Light.WAITING, "✔", "DONE", _left(run, f"All but {listed(skipped)}, which {verb} skipped"))
+    return Answer(Light.WAITING, "✔", "DONE", _left(run, f"All but {join_names(skipped)}, which {verb} skipped"))
 
 
 def _left(run: Run, why: str) -> str:
@@ -107,7 +107,7 @@ def _left(run: Run, why: str) -> str:
     if not run.cordoned:
         return f"{first} No node is left cordoned by this run."
     verb = "is" if len(run.cordoned) == 1 else "are"
-    return f"{first} {listed(run.cordoned)} {verb} still cordoned."
+    return f"{first} {join_names(run.cordoned)} {verb} still cordoned."
 
 
 def _going(run: Run, quorum: Quorum | None, now: float) -> Answer:
@@ -134,7 +134,7 @@ def _going(run: Run, quorum: Quorum | None, now: float) -> Answer:
         return Answer(Light.WAITING, "…", "WAITING", exposed)
     asked = [pod.pod.name for pod in (run.node.pods if run.node else ()) if pod.member and pod.step is PodStep.EVICT]
     if asked:
-        return Answer(Light.WAITING, "…", "WAITING", f"Asking the server to evict {listed(asked)}.")
+        return Answer(Light.WAITING, "…", "WAITING", f"Asking the server to evict {join_names(asked)}.")
     waiting = [gate for gate in run.gates if not gate.open]
     if waiting:
         return Answer(Light.WAITING, "…", "WAITING", f"{waiting[0].name.value.capitalize()}: {waiting[0].evidence}")
@@ -153,7 +153,7 @@ def _holding(run: Run, quorum: Quorum | None, now: float) -> Answer:
         return Answer(Light.WAITING, "?", "YOURS", f"{yours} Quorum is {quorum.phrase()}.")
     if not gone:
         return Answer(Light.SAFE, "●", "YOURS", yours)
-    names, since = listed(pod.pod.name for pod in gone), _since(gone, now)
+    names, since = join_names(pod.pod.name for pod in gone), _since(gone, now)
     away_for = f": away for {since}" if since else ""
     return Answer(Light.WAITING, "…", "YOURS", f"{yours} {names} can't come back before{away_for}.")
 
@@ -164,7 +164,7 @@ def _exposed(run: Run, now: float) -> str:
     if not gone:
         return ""
     note = f": {gone[0].note}" if len(gone) == 1 and gone[0].note else ""
-    names, since = listed(pod.pod.name for pod in gone), _since(gone, now)
+    names, since = join_names(pod.pod.name for pod in gone), _since(gone, now)
     verb = "are" if gone[1:] else "is"
     return f"{names} evicted {since} ago{note}." if since else f"{names} {verb} not back yet{note}."
 

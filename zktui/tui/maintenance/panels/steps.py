@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from zktui.maintenance.model.run import NodePlan, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.support.format import LEADER_SIGN, NEXT, NOW, OK, STOP, WAIT, format_duration, padded
-from zktui.tui.support.text import Piece, fit, printable
+from zktui.tui.support.text import Piece, fit, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Row, row
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 ORDER = (
     NodeStep.CLAIM,
@@ -89,7 +89,7 @@ def _carried(node: NodeRun, plan: NodePlan | None) -> str:
     planned = [member.pod.name for member in plan.members] if plan else []
     members = planned or [pod.pod.name for pod in node.pods if pod.member]
     others = len(plan.others) if plan else 0
-    return ", ".join(members) or (count(others, "pod") if others else "no member")
+    return ", ".join(members) or (format_count(others, "pod") if others else "no member")
 
 
 def _steps(node: NodeRun, now: float, ended: bool, ended_at: float | None) -> list[Row]:
@@ -132,7 +132,14 @@ def _pods(node: NodeRun) -> list[Row]:
     if hidden := len(others) - len(shown):
         over = sum(pod.step in (PodStep.GONE, PodStep.REJOINED, PodStep.STAYS, PodStep.SKIPPED) for pod in others)
         lines.append(
-            row([Piece(f"      {over} of {count(len(others), 'other pod')} settled, {hidden} not shown", Tone.DIM)])
+            row(
+                [
+                    Piece(
+                        f"      {over} of {format_count(len(others), 'other pod')} settled, {hidden} not shown",
+                        Tone.DIM,
+                    )
+                ]
+            )
         )
     return lines + [_pod(pod) for pod in members]
 
@@ -157,7 +164,7 @@ def _pod(pod: PodRun) -> Row:
             sign, tone = NEXT, Tone.DIM
         case _:
             sign, tone = " ", Tone.DIM
-    name = Piece(fit(printable(pod.pod.name), LABEL - 2), Tone.PLAIN if pod.member else Tone.DIM)
+    name = Piece(fit(sanitize(pod.pod.name), LABEL - 2), Tone.PLAIN if pod.member else Tone.DIM)
     return row(
         [
             Piece(f"     {sign} ", tone),

@@ -9,7 +9,7 @@ from zktui.tui.support.format import OK, STOP, WAIT, Cell, format_duration, tabl
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Row, row
-from zktui.util.text import count
+from zktui.util.text import format_count
 
 BLANK = row()
 ENDS = {
@@ -84,7 +84,7 @@ def _total(run: Run) -> list[Row]:
     evicted = [pod for node in run.nodes for pod in node.pods if _evicted(pod)]
     members = sum(pod.member for pod in evicted)
     rest = len(evicted) - members
-    words = count(members, "member") + (f" and {count(rest, 'other pod')}" if rest else "") + " evicted"
+    words = format_count(members, "member") + (f" and {format_count(rest, 'other pod')}" if rest else "") + " evicted"
     if run.started_at is not None and run.ended_at is not None:
         words += f" in {format_duration(run.ended_at - run.started_at)}"
     return [BLANK, row(" ", [Piece(f"{words[:1].upper()}{words[1:]}.")])]

@@ -37,7 +37,7 @@ def memory() -> Memory:
 def run(memory: Memory, tmp_path: Path) -> Run:
     async def typed(*words: str, read_only: bool = False) -> int:
         given = parser().parse_args(["znode", *words])
-        settings = Settings(state=tmp_path, read_only=read_only)
+        settings = Settings(state_dir=tmp_path, read_only=read_only)
         request = Request(tmp_path, json=given.output == "json", rate=1e9, read_only_reason=settings.read_only_reason)
         return await attend(memory.reopen, request, work_of(given, settings))
 

@@ -16,7 +16,7 @@ from zktui.clients.kube.auth import credentials
 from zktui.clients.kube.kubeconfig import loader
 from zktui.clients.kube.rest.endpoint import Access
 from zktui.demo.certificates import Certificate
-from zktui.util.errors import CredentialsRefused, UsageError
+from zktui.util.errors import CredentialsRejectedError, UsageError
 
 SERVER = "https://127.0.0.1:6443"
 
@@ -60,7 +60,7 @@ def test_the_service_account_of_a_pod(tmp_path: Path, monkeypatch: pytest.Monkey
     assert found.headers() == [("Authorization", "Bearer pod")]
     assert handshake(found, own) == ""
     (tmp_path / "ca.crt").unlink()
-    with pytest.raises(CredentialsRefused, match=r"is not there: .*ca\.crt"):
+    with pytest.raises(CredentialsRejectedError, match=r"is not there: .*ca\.crt"):
         Access.of(None, None, None).prepare()
 
 

@@ -27,7 +27,7 @@ from zktui.clients.kube.net.proxy import ProxyFailed, proxy_for
 from zktui.clients.kube.rest.transport import Stream, Timeouts
 from zktui.core.interfaces import Answer, DialError, Unanswered
 from zktui.demo.certificates import Certificate
-from zktui.util.errors import ConnectionFailed
+from zktui.util.errors import ConnectionFailedError
 
 PASSWORD = "p:w%/@ü"
 WRITTEN = "ops:p%3Aw%25%2F%40%C3%BC"
@@ -155,7 +155,7 @@ async def test_a_proxy_that_refuses_is_named(
     with proxying(scheme, 1, account=account, refusal=refusal) as proxy:
         connection = through(tmp_path, "https://127.0.0.1:1", proxy.url(WRITTEN), certificate)
         expected = HERE.format(scheme=scheme) + said
-        with pytest.raises(ConnectionFailed, match="(?i)^" + expected) as failed:
+        with pytest.raises(ConnectionFailedError, match="(?i)^" + expected) as failed:
             connection.prepare()
         assert "Check the proxy" in failed.value.hint
         with pytest.raises(DialError, match=expected) as refused:
@@ -173,7 +173,9 @@ def test_a_proxy_that_wants_a_password_says_where_to_write_it(tmp_path: Path, sc
     with proxying(scheme, 1, account=("ops", "pw")) as proxy:
         for server in ("https://127.0.0.1:1", "http://127.0.0.1:1"):
             connection = through(tmp_path, server, proxy.url())
-            with pytest.raises(ConnectionFailed, match=f"requires a user and password.*{scheme}://user:password@host"):
+            with pytest.raises(
+                ConnectionFailedError, match=f"requires a user and password.*{scheme}://user:password@host"
+            ):
                 connection.prepare()
             connection.close()
 
@@ -183,14 +185,14 @@ def test_a_dead_proxy_is_called_dead(tmp_path: Path, scheme: str) -> None:
     proxy = ProxyServer(scheme, 1)
     proxy.close()
     connection = through(tmp_path, "https://127.0.0.1:1", proxy.url())
-    with pytest.raises(ConnectionFailed, match="(?i)" + HERE.format(scheme=scheme) + "refuses connections"):
+    with pytest.raises(ConnectionFailedError, match="(?i)" + HERE.format(scheme=scheme) + "refuses connections"):
         connection.prepare()
     connection.close()
 
 
 def test_a_proxy_whose_name_is_none(tmp_path: Path) -> None:
     connection = through(tmp_path, "https://127.0.0.1:1", "http://a..b:1")
-    with pytest.raises(ConnectionFailed, match="has a name that can't be resolved"):
+    with pytest.raises(ConnectionFailedError, match="has a name that can't be resolved"):
         connection.prepare()
     connection.close()
 
@@ -207,7 +209,9 @@ def test_a_silent_proxy_is_given_up_in_time(scheme: str, socket_timeouts: list[f
 def test_an_https_proxy_must_be_vouched_for(tmp_path: Path, certificate: Certificate) -> None:
     with proxying("https", 1, certificate=Certificate.self_signed("127.0.0.1")) as proxy:
         connection = through(tmp_path, "https://127.0.0.1:1", proxy.url(), certificate)
-        with pytest.raises(ConnectionFailed, match="shows a certificate that the cluster's authority has not signed"):
+        with pytest.raises(
+            ConnectionFailedError, match="shows a certificate that the cluster's authority has not signed"
+        ):
             connection.prepare()
         connection.close()
 

@@ -19,7 +19,7 @@ from zktui.clients.kube.connect import Connection, connect
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.core.interfaces import Answer
 from zktui.core.kube.objects import PodKey, Taint
-from zktui.util.errors import ConnectionFailed, CredentialsRefused, UsageError, ZktuiError
+from zktui.util.errors import ConnectionFailedError, CredentialsRejectedError, UsageError, ZktuiError
 
 Open = Callable[..., Connection]
 KIND = '{"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", '
@@ -99,7 +99,7 @@ def test_an_unreachable_server(server: ApiServer, tmp_path: Path) -> None:
     path = server.kubeconfig(tmp_path)
     server.stop()
     error = prepared(path)
-    assert isinstance(error, ConnectionFailed)
+    assert isinstance(error, ConnectionFailedError)
     assert "refuses connections" in error.message
     assert "--context" in error.hint
 
@@ -110,7 +110,7 @@ def test_refused_credentials(server: ApiServer, tmp_path: Path) -> None:
 
     server.on("GET", "/version", unauthorized)
     error = prepared(server.kubeconfig(tmp_path))
-    assert isinstance(error, CredentialsRefused)
+    assert isinstance(error, CredentialsRejectedError)
     assert "credentials of u (401)" in error.message
 
 
@@ -119,14 +119,14 @@ def test_something_else_than_an_api_server(server: ApiServer, tmp_path: Path) ->
         return web.Response(text="<html>", content_type="text/html")
 
     server.on("GET", "/version", page)
-    assert isinstance(prepared(server.kubeconfig(tmp_path)), ConnectionFailed)
+    assert isinstance(prepared(server.kubeconfig(tmp_path)), ConnectionFailedError)
 
 
 def test_tls_with_a_server_that_speaks_none(server: ApiServer, tmp_path: Path) -> None:
     path = Path(server.kubeconfig(tmp_path))
     path.write_text(path.read_text().replace("http://", "https://"))
     error = prepared(str(path))
-    assert isinstance(error, ConnectionFailed)
+    assert isinstance(error, ConnectionFailedError)
     assert "TLS" in error.message
 
 
@@ -137,7 +137,7 @@ def test_a_failing_plugin_says_so_and_writes_nothing_on_the_screen(
     before = list(logging.getLogger().handlers)
     path = server.kubeconfig(tmp_path, plugin(tmp_path, "echo 'please log in' >&2; exit 3"))
     error = prepared(path)
-    assert isinstance(error, CredentialsRefused)
+    assert isinstance(error, CredentialsRejectedError)
     assert "exit code 3: please log in" in error.message
     assert capfd.readouterr() == ("", "")
     assert logging.getLogger().handlers == before

@@ -14,7 +14,7 @@ from tests.unit.clients.kube.apiserver import ApiServer, Handler, always, cut, i
 from zktui.clients.kube.connect import Connection
 from zktui.clients.kube.rest.transport import TRIES
 from zktui.core.interfaces import Answer, Refused, Reply, Where
-from zktui.util.errors import ConnectionFailed
+from zktui.util.errors import ConnectionFailedError
 
 Open = Callable[..., Connection]
 ASK = Where("/api/v1", "nodes", namespaced=False)
@@ -98,5 +98,5 @@ def test_the_first_question_waits_too(server: ApiServer, open_to: Open) -> None:
     connection.prepare()
     assert connection.version == "v1.37.2"
     server.on("GET", "/version", busy(seconds="3600"))
-    with pytest.raises(ConnectionFailed, match=r"has too much to do .*429"):
+    with pytest.raises(ConnectionFailedError, match=r"has too much to do .*429"):
         connection.prepare()

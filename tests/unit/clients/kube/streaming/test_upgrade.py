@@ -363,11 +363,11 @@ def test_any_bytes_end_in_channels_or_a_broken_frame() -> None:
     chance = random.Random(17)
     framer = spdy.Framer()
     known = [
-        spdy.data(1, b"x" * 9),
-        spdy.data(3, b"", last=True),
-        spdy.ping(1),
-        spdy.ping(2),
-        framer.open(5, {"a": "b"}),
+        spdy.encode_data(1, b"x" * 9),
+        spdy.encode_data(3, b"", fin=True),
+        spdy.encode_ping(1),
+        spdy.encode_ping(2),
+        framer.encode_syn_stream(5, {"a": "b"}),
     ]
     known += [b"\x82\x03abc", b"\x81\x00", b"\x88\x00", b"\x80\x7f" + b"\xff" * 8, b"\x80\x03\x00\x01\x00\x00\x00\x01"]
     for _ in range(3000):
@@ -384,21 +384,21 @@ def test_any_bytes_end_in_channels_or_a_broken_frame() -> None:
 def test_headers_that_swell_are_refused() -> None:
     """16 KiB that would become 16 MiB."""
     framer = spdy.Framer()
-    bomb = framer.open(1, {"a": "0" * 2**24})
+    bomb = framer.encode_syn_stream(1, {"a": "0" * 2**24})
     assert len(bomb) < 2**15
-    with pytest.raises(spdy.Malformed, match="without end"):
+    with pytest.raises(spdy.MalformedFrameError, match="without end"):
         spdy.Framer().feed(bomb)
 
 
 def test_frames_of_spdy_come_in_any_pieces() -> None:
     ours, theirs = spdy.Framer(), spdy.Framer()
     sent = (
-        ours.open(1, {"streamtype": "error", "port": "2181"})
-        + spdy.data(1, b"abc", last=True)
-        + ours.open(3, {"x": ""})
+        ours.encode_syn_stream(1, {"streamtype": "error", "port": "2181"})
+        + spdy.encode_data(1, b"abc", fin=True)
+        + ours.encode_syn_stream(3, {"x": ""})
     )
     frames = [frame for byte in sent for frame in theirs.feed(bytes((byte,)))]
-    assert [(frame.kind, frame.stream, frame.data, dict(frame.headers), frame.last) for frame in frames] == [
+    assert [(frame.kind, frame.stream, frame.data, dict(frame.headers), frame.fin) for frame in frames] == [
         (spdy.SYN_STREAM, 1, b"", {"streamtype": "error", "port": "2181"}, False),
         (spdy.DATA, 1, b"abc", {}, True),
         (spdy.SYN_STREAM, 3, b"", {"x": ""}, False),

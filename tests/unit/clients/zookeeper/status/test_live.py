@@ -34,7 +34,7 @@ from zktui.core.interfaces import Answer, Tree, TreeError, Unanswered
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import Health, judge, members_of
 from zktui.core.zookeeper.types import EnsembleConfig, MemberReport, Mode
-from zktui.util.concurrency import aside
+from zktui.util.concurrency import run_in_daemon_thread
 from zktui.znodes.tree_client import LinkTrees
 
 pytestmark = pytest.mark.cluster
@@ -257,8 +257,8 @@ async def test_the_tree_goes_on_through_another_member(live: Live) -> None:
 async def test_a_frozen_member_holds_up_neither_the_tree_nor_its_end(
     live: Live, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    close_in_thread = Mock(wraps=aside)
-    monkeypatch.setattr("zktui.znodes.tree_client.aside", close_in_thread)
+    close_in_thread = Mock(wraps=run_in_daemon_thread)
+    monkeypatch.setattr("zktui.znodes.tree_client.run_in_daemon_thread", close_in_thread)
     leader = await live.all_serving()
     first, second = [name for name in live.servers.hosts if name != leader][::-1]
     tree = live.trees.open(ENSEMBLE, [live.pod(first), live.pod(second)])

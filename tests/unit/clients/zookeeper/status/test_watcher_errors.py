@@ -10,7 +10,7 @@ import pytest
 from tests.unit.clients.zookeeper.status.test_watcher import watching
 from zktui.core.deltas import Configured, Polled
 from zktui.core.zookeeper.types import Mode
-from zktui.util.concurrency import CONTAINED
+from zktui.util.concurrency import HANDLED_KEY
 
 WHY = "zktui failed to read it (LookupError)"
 
@@ -40,7 +40,7 @@ async def test_an_answer_that_cannot_be_read_is_one_members(
     assert {(r.mode, r.error) for r in reports if r.pod.name == "zk-1"} == {(Mode.UNKNOWN, WHY)}
     assert len([r for r in reports if r.pod.name == "zk-1"]) >= 3, "it is asked again"
     assert {r.mode for r in reports if r.pod.name == "zk-2"} == {Mode.LEADER}
-    assert all(context[CONTAINED] for context in told)
+    assert all(context[HANDLED_KEY] for context in told)
     assert told
 
 
