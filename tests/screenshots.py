@@ -25,7 +25,7 @@ from tests.ui.pilots import screen_text
 from zktui.cli.bootstrap import open_session
 from zktui.clients.kube.connect import Connection, connect
 from zktui.config.settings import Settings
-from zktui.core.interfaces import Answer
+from zktui.core.interfaces import Success
 from zktui.tui.app import ZktuiApp
 
 FOLDER = Path(__file__).resolve().parent.parent / "screenshots"
@@ -260,10 +260,10 @@ async def blocked(shots: Photographer, connection: Connection, ensemble: Any) ->
     spare = next(n for n in ("node-1", "node-2", "node-3", "node-4") if n not in used)
     for name in (spare, first["node"]):
         await set_cordon(connection, name, cordoned=True)
-    pods = await connection.cluster.pods("default")
-    assert isinstance(pods, Answer)
+    pods = await connection.cluster.list_pods("default")
+    assert isinstance(pods, Success)
     victim = next(pod for pod in pods.value if pod.name == first["pod"])
-    assert isinstance(await connection.cluster.evict(victim.key), Answer)
+    assert isinstance(await connection.cluster.evict(victim.key), Success)
     await shots.see("quorum 2/3")
     await shots.press("m")
     await shots.see("Which nodes?")
@@ -285,9 +285,9 @@ async def blocked(shots: Photographer, connection: Connection, ensemble: Any) ->
 
 
 async def set_cordon(connection: Connection, name: str, *, cordoned: bool) -> None:
-    node = await connection.cluster.node(name)
-    assert isinstance(node, Answer)
-    assert isinstance(await connection.cluster.cordon(node.value, cordoned), Answer)
+    node = await connection.cluster.get_node(name)
+    assert isinstance(node, Success)
+    assert isinstance(await connection.cluster.cordon(node.value, cordoned), Success)
 
 
 def plant(stage: Stage) -> None:

@@ -9,10 +9,20 @@ from typing import TYPE_CHECKING
 
 from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig
 from zktui.core.cache.store import Store
-from zktui.core.interfaces import Clock, Cluster, Executor, LogSource, Members, Objects, Place, Probe, Trees
+from zktui.core.interfaces import (
+    BrowserConnector,
+    ClientProbe,
+    Clock,
+    ClusterContext,
+    DynamicClient,
+    KubeClient,
+    LogSource,
+    MemberClient,
+    PodExecutor,
+)
 
 if TYPE_CHECKING:
-    from zktui.core.interfaces.znodes import Links
+    from zktui.core.interfaces.znodes import ZnodeConnector
     from zktui.maintenance.engine.runner import Engine
     from zktui.maintenance.service import Desk
     from zktui.operations.checks.service import Inspects
@@ -28,27 +38,27 @@ class Session:
     """
 
     settings: Settings
-    context: Place
+    context: ClusterContext
     clock: Clock
     store: Store
-    cluster: Cluster
-    members: Members
+    cluster: KubeClient
+    members: MemberClient
     logs: LogSource
-    browser_connector: Trees
+    browser_connector: BrowserConnector
     make_maintenance: Callable[[], Desk]
     make_inspector: Callable[[], Inspects]
-    objects: Objects | None = None
+    objects: DynamicClient | None = None
     """The client for objects of any kind, or None if there is no API server (frozen views)."""
     make_drills: Callable[[], Drills] | None = None
     """None if there is no cluster to run drills in."""
-    make_znode_connector: Callable[[], Links] | None = None
+    make_znode_connector: Callable[[], ZnodeConnector] | None = None
     """None if there are no servers to connect to."""
-    make_probe: Callable[[bool], Probe] | None = None
+    make_probe: Callable[[bool], ClientProbe] | None = None
     """Creates a probe that is not yet started. With True, the probe also writes."""
     config: UserConfig = EMPTY_CONFIG
     start_streams: Callable[[], None] = lambda: None
     """Starts the streams. A second call does nothing."""
-    executor: Executor | None = None
+    executor: PodExecutor | None = None
     """Runs commands in pods. None if there is no API server."""
 
     @cached_property
@@ -85,7 +95,7 @@ class Session:
         return Workloads(clients, read_only=self.settings.read_only, read_only_reason=self.settings.read_only_reason)
 
     @cached_property
-    def znode_connector(self) -> Links | None:
+    def znode_connector(self) -> ZnodeConnector | None:
         """The connector for sessions that read znodes in bulk or change them."""
         return self.make_znode_connector() if self.make_znode_connector is not None else None
 

@@ -18,7 +18,7 @@ from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.cluster import Stage
 from tests.unit.clients.zookeeper.servers import ZooKeepers
 from zktui.clients.zookeeper.znode_connect import connect
-from zktui.core.interfaces.znodes import Access, Create, Link, LinkLost
+from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, CreateOp, ZnodeClient
 from zktui.demo.kubelet import zk_distribution
 from zktui.znodes.acl import OPEN
 from zktui.znodes.fetch import batched
@@ -66,23 +66,23 @@ def zk_shell(tmp_path_factory: pytest.TempPathFactory) -> str:
     return str(folder / "bin" / "zk-shell")
 
 
-def _connected(address: str) -> Link:
+def _connected(address: str) -> ZnodeClient:
     deadline = time.monotonic() + 60
     while True:
         try:
-            return connect(address, Access(writable=True))
-        except LinkLost:
+            return connect(address, ClientCredentials(writable=True))
+        except ConnectionLostError:
             assert time.monotonic() < deadline
             time.sleep(0.2)
 
 
-def _filling() -> Generator[Create]:
-    yield Create("/many", None, OPEN)
-    yield from (Create(f"/many/child-{n:06}", b"", OPEN) for n in range(MANY))
-    yield Create("/all", None, OPEN)
+def _filling() -> Generator[CreateOp]:
+    yield CreateOp("/many", None, OPEN)
+    yield from (CreateOp(f"/many/child-{n:06}", b"", OPEN) for n in range(MANY))
+    yield CreateOp("/all", None, OPEN)
     for folder in range(ALL // EACH):
-        yield Create(f"/all/{folder:04}", None, OPEN)
-        yield from (Create(f"/all/{folder:04}/{n:04}", b'{"number": %d}' % n, OPEN) for n in range(EACH - 1))
+        yield CreateOp(f"/all/{folder:04}", None, OPEN)
+        yield from (CreateOp(f"/all/{folder:04}/{n:04}", b'{"number": %d}' % n, OPEN) for n in range(EACH - 1))
 
 
 def test_znodes(server: str, found: zk_distribution.Distribution, zk_shell: str, page: Page, tmp_path: Path) -> None:

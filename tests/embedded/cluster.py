@@ -34,8 +34,8 @@ class Clock(SystemClock):
     def now(self) -> float:
         return super().now() + self.slept
 
-    def wall(self) -> float:
-        return super().wall() + self.ahead
+    def timestamp(self) -> float:
+        return super().timestamp() + self.ahead
 
 
 CLOCK: ContextVar[Clock] = ContextVar("CLOCK")

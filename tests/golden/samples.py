@@ -4,11 +4,11 @@ import shlex
 from pathlib import Path
 
 from zktui.cli.parser import parser
-from zktui.core.interfaces import Place, ProbeGap, ProbeSession, ProbeSummary
+from zktui.core.interfaces import ClusterContext, ProbeGap, ProbeSession, ProbeSummary
 from zktui.operations.drills.storage_recovery import unfinished
 
 STORED = Path(__file__).parent / "stored"
-STORED_CLUSTER = Place("zktui-demo", "", "https://cluster.example:6443", "", "default")
+STORED_CLUSTER = ClusterContext("zktui-demo", "", "https://cluster.example:6443", "", "default")
 """The cluster on which the stored files were written."""
 
 PROBE_SUMMARY = ProbeSummary(

@@ -1,10 +1,10 @@
 """Pins all values of the enums that are printed or stored, including those that no sample document has."""
 
 from tests.golden.compare import assert_golden
-from zktui.core.deltas import Kind
-from zktui.core.interfaces.znodes import Happening, Why
-from zktui.core.zookeeper.quorum import Health
-from zktui.core.zookeeper.types import Mode
+from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.znodes import WatchEventType, ZnodeErrorReason
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import ServerMode
 from zktui.demo.__main__ import State
 from zktui.logs.parser import Level as LogLevel
 from zktui.maintenance.model.eviction_result import Outcome
@@ -33,22 +33,22 @@ ENUMS = {
     "hold": HoldKind,
     "lease purpose": Work,
     "log level": LogLevel,
-    "member role": Mode,
+    "member role": ServerMode,
     "node step": NodeStep,
     "operator command": CommandKind,
     "plan action": PlanAct,
     "pod step": PodStep,
     "pod verdict": EvictionVerdict,
-    "quorum health": Health,
+    "quorum health": QuorumHealth,
     "repair": ActionKind,
     "rollout status": Status,
     "rollout verb": Verb,
     "run status": RunStatus,
-    "stale source": Kind,
+    "stale source": SourceKind,
     "znode change": Action,
     "znode difference": Differs,
-    "znode error": Why,
-    "znode event": Happening,
+    "znode error": ZnodeErrorReason,
+    "znode event": WatchEventType,
     "znode import verdict": ImportVerdict,
 }
 

@@ -21,7 +21,7 @@ from zktui.cli.handlers.maintain import _Attendant, options_of
 from zktui.cli.handlers.plan import document as build_plan_document
 from zktui.cli.handlers.runs import RunsRequest, runs
 from zktui.clients.kube.api.event_recorder import _body
-from zktui.core.discovery.membership import join
+from zktui.core.discovery.membership import merge_owner_groups
 from zktui.maintenance.model.errors import CannotBegin
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Level
@@ -86,7 +86,7 @@ def test_journal_lines_of_runs_with_faults():
     events = [event for operator in operators.values() for event in operator.journal]
     lines = describe_events("journal", [event for event in events if event.kind != "plan"])
     lines = {line for line in lines if ".options." not in line}  # Other tests pin plans and options, without chance.
-    (deployments,) = join(crews(ZOOS, LINES, LINES, LINES))
+    (deployments,) = merge_owner_groups(crews(ZOOS, LINES, LINES, LINES))
     lines |= describe_documents("lease record", [{"crews": crews_to_json(deployments.ensemble)}])
     lines |= describe_documents("lease record", [json.loads(to_record(state(Options())))])
     assert_golden("journal", lines)

@@ -32,7 +32,7 @@ from zktui.cli.handlers.unfinished import Overview
 from zktui.cli.handlers.where import document as build_where_document
 from zktui.cli.handlers.znode.common import Request, attend
 from zktui.config.settings import Settings
-from zktui.core.interfaces.znodes import Acl, Happening, Mode
+from zktui.core.interfaces.znodes import AclEntry, CreateMode, WatchEventType
 from zktui.core.kube.objects import Node
 from zktui.core.log_buffer import LogLine
 from zktui.logs.incident.from_logs import SIGNS
@@ -162,14 +162,14 @@ async def test_znode_commands_exports_and_undo_files(tmp_path, capfd, describe_o
     memory, export = Memory(), tmp_path / "export.jsonl"
     for path, data in {"/app/text": b"one", "/app/binary": b"\xff", "/other/text": b"1", "/other/more": b""}.items():
         memory.put(path, data)
-    memory.put("/owned/lock", b"", Mode.EPHEMERAL)
-    memory.put("/masked", b"", Mode.PERSISTENT, (Acl(1, "digest", "ann:x"),))
-    memory.put("/denied", b"", Mode.PERSISTENT, (Acl(2, "world", "anyone"),))
+    memory.put("/owned/lock", b"", CreateMode.EPHEMERAL)
+    memory.put("/masked", b"", CreateMode.PERSISTENT, (AclEntry(1, "digest", "ann:x"),))
+    memory.put("/denied", b"", CreateMode.PERSISTENT, (AclEntry(2, "world", "anyone"),))
 
     def watch_once(path, listener):
         memory.watch = Mock(side_effect=ZktuiError("end of the test"))
-        listener(Happening.CREATED, path)
-        listener(Happening.LOST, path)
+        listener(WatchEventType.CREATED, path)
+        listener(WatchEventType.SESSION_LOST, path)
 
     memory.watch = watch_once
 

@@ -109,14 +109,14 @@ def uncordon(stage: Stage, node: str) -> None:
     import asyncio
 
     from zktui.clients.kube.connect import connect
-    from zktui.core.interfaces import Answer
+    from zktui.core.interfaces import Success
 
     connection = connect(str(stage.kubeconfig))
 
     async def change() -> None:
-        found = await connection.cluster.node(node)
-        assert isinstance(found, Answer)
-        assert isinstance(await connection.cluster.cordon(found.value, False), Answer)
+        found = await connection.cluster.get_node(node)
+        assert isinstance(found, Success)
+        assert isinstance(await connection.cluster.cordon(found.value, False), Success)
 
     try:
         asyncio.run(change())

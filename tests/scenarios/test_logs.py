@@ -49,7 +49,7 @@ def test_followed_to_the_pods_end_and_on_from_the_next_ones_birth(stage: Stage, 
         async with asyncio.timeout(CLUSTER_DEADLINE):
             async for batch in stream:
                 first += batch.lines
-                ended = batch.ended or ended
+                ended = batch.end_reason or ended
         eventually("a pod of that name again", lambda: reborn(api, old))
         new = PodKey("default", old.name, pod(api, old.name)["metadata"]["uid"])
         following = connection.logs.follow(new, CONTAINER, tail=500)
@@ -67,7 +67,7 @@ def test_followed_to_the_pods_end_and_on_from_the_next_ones_birth(stage: Stage, 
 
     async def until(stream: AsyncIterator[LogBatch], word: str) -> AsyncIterator[LogLine]:
         async for batch in stream:
-            assert not batch.ended, batch.ended
+            assert not batch.end_reason, batch.end_reason
             for line in batch.lines:
                 yield line
             if any(word in line.text for line in batch.lines):

@@ -13,8 +13,8 @@ from tests.scenarios.api import Api, Reply
 from tests.scenarios.cluster import CLUSTER, Stage, eventually
 from tests.scenarios.sleeper_pods import LABELS, Sleepers, sleeping
 from zktui.clients.kube.connect import Connection, connect
-from zktui.core.interfaces import Answer, Evicted, Refused
-from zktui.core.kube.objects import Budget, PodKey
+from zktui.core.interfaces import EvictionReceipt, Rejection, Success
+from zktui.core.kube.objects import DisruptionBudget, PodKey
 
 pytestmark = pytest.mark.kwok
 
@@ -99,16 +99,16 @@ def test_one_eviction_at_a_time(sleepers: Sleepers, stage: Stage) -> None:
     assert sleepers.evict("sleep-0", uid).code == 201
     pod = PodKey(sleepers.namespace, "sleep-1", sleepers.uid("sleep-1"))
     reply = ask(stage, lambda connection: connection.cluster.evict(pod))
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     assert (reply.code, reply.reason, reply.message) == (429, "TooManyRequests", REFUSED)
-    assert reply.caused_by("DisruptionBudget")
+    assert reply.has_cause("DisruptionBudget")
     sleepers.reborn("sleep-0", uid)
     sleepers.settled("edge", disruptionsAllowed=0, currentHealthy=2)
     sleepers.all_ready()
     sleepers.settled("edge", disruptionsAllowed=1, currentHealthy=3)
     granted = ask(stage, lambda connection: connection.cluster.evict(pod))
-    assert isinstance(granted, Answer)
-    assert isinstance(granted.value, Evicted)
+    assert isinstance(granted, Success)
+    assert isinstance(granted.value, EvictionReceipt)
     sleepers.reborn("sleep-1", pod.uid)
 
 
@@ -191,16 +191,16 @@ def test_a_budget_whose_change_was_not_seen_yet(sleepers: Sleepers, stage: Stage
         assert_blocked(reply, "The disruption budget edge is still being processed by the server.")
         assert reply.headers["retry-after"] == "10"
         (seen,) = ask(stage, lambda connection: budgets_of(connection, sleepers.namespace))
-        assert (seen.observed_generation, seen.generation, seen.allowed) == (1, 2, 0)
+        assert (seen.observed_generation, seen.generation, seen.disruptions_allowed) == (1, 2, 0)
     finally:
         api.delete(f"{space}/pods/odd", 0)
         api.delete(f"{space}/configmaps/owner")
         api.gone(f"{space}/pods/odd")
 
 
-async def budgets_of(connection: Connection, namespace: str) -> tuple[Budget, ...]:
-    reply = await connection.cluster.budgets(namespace)
-    assert isinstance(reply, Answer)
+async def budgets_of(connection: Connection, namespace: str) -> tuple[DisruptionBudget, ...]:
+    reply = await connection.cluster.list_budgets(namespace)
+    assert isinstance(reply, Success)
     return reply.value
 
 

@@ -16,7 +16,7 @@ from tests.scenarios.cluster import Stage, eventually
 from tests.scenarios.fault_proxy import Between
 from tests.scenarios.waits import needs_kubectl, whole
 from zktui.clients.kube.connect import Connection, connect
-from zktui.core.interfaces import Answer, DialError
+from zktui.core.interfaces import DialError, Success
 from zktui.core.kube.objects import PodKey
 
 
@@ -61,8 +61,8 @@ async def test_by_spdy(stage: Stage, folder: Path, refused: int) -> None:
             with connection.dialer.dial(pod, 2181, 10.0) as sock:
                 assert said in ask(sock, word)
         ran = await connection.executor.run(pod, "kubernetes-zookeeper", ["cat", "/var/lib/zookeeper/data/myid", "/no"])
-    assert isinstance(ran, Answer), ran
-    assert (ran.value.code, ran.value.out, ran.value.err) == (
+    assert isinstance(ran, Success), ran
+    assert (ran.value.exit_code, ran.value.stdout, ran.value.stderr) == (
         1,
         f"{member['myid']}\n",
         "cat: /no: No such file or directory\n",

@@ -17,7 +17,7 @@ from tests.ui.fakes import World
 from tests.ui.maintenance import run_states as states
 from tests.ui.maintenance.test_wizard import FakeDesk
 from tests.ui.pilots import painted, screen_text
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.service import Desk
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import RunScreen
@@ -32,7 +32,7 @@ async def test_main(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int
     world = World()
     world.ensemble(leader=leader)
     if leader is None:
-        world.poll(Mode.LOOKING, Mode.SILENT, Mode.LOOKING)
+        world.poll(ServerMode.LOOKING, ServerMode.UNREACHABLE, ServerMode.LOOKING)
     app = ZktuiApp(world.session(tmp_path))
     async with app.run_test(size=size) as pilot:
         await painted(pilot)
@@ -74,8 +74,8 @@ async def test_checks(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[i
         elif state == "check":
             await at(pilot, "discovery.publish-not-ready")
         world.clock.advance(42)
-        world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
+        world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
         await painted(pilot)
-        app.painter.paint(world.store.refreshed())
+        app.painter.paint(world.store.rebuild_view())
         await pilot.pause()
         assert screen_text(pilot) == snapshot

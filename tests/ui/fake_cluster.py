@@ -7,9 +7,20 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
-from zktui.core.deltas import Kind
-from zktui.core.interfaces import Answer, Evicted, Refused, Reply
-from zktui.core.kube.objects import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
+from zktui.core.deltas import SourceKind
+from zktui.core.interfaces import EvictionReceipt, Rejection, Reply, Success
+from zktui.core.kube.objects import (
+    AttachLimits,
+    DisruptionBudget,
+    Lease,
+    Node,
+    PersistentVolume,
+    Pod,
+    PodKey,
+    StatefulSet,
+    Taint,
+    VolumeClaim,
+)
 from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions
 
 if TYPE_CHECKING:
@@ -25,27 +36,27 @@ class FakeMembers:
         self._world = world
 
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
-        view = self._world.store.view().ensemble(ensemble.key)
+        view = self._world.store.get_view().get_ensemble(ensemble.key)
         known = next((m.report for m in view.members if m.pod.uid == pod.uid), None) if view else None
         return replace(known, at=self._world.clock.now()) if known else MemberReport(pod.key, self._world.clock.now())
 
     async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        view = self._world.store.view().ensemble(ensemble.key)
+        view = self._world.store.get_view().get_ensemble(ensemble.key)
         if view is None or view.config is None:
-            return Refused(404, "NotFound", "no configuration in this world", self._world.clock.now())
-        return Answer(view.config, self._world.clock.now())
+            return Rejection(404, "NotFound", "no configuration in this world", self._world.clock.now())
+        return Success(view.config, self._world.clock.now())
 
-    async def sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
+    async def read_sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
         return MemberSessions()
 
-    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+    async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()
 
-    async def clients(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
+    async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
         return self._world.clients.get(pod.name, {})
 
-    async def synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
-        return Answer(True, self._world.clock.now())
+    async def check_synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
+        return Success(True, self._world.clock.now())
 
 
 class FakeCluster:
@@ -54,42 +65,44 @@ class FakeCluster:
     def __init__(self, world: World) -> None:
         self._world = world
 
-    async def node(self, name: str) -> Reply[Node]:
-        return self._one(self._world.store.view().node(name), name)
+    async def get_node(self, name: str) -> Reply[Node]:
+        return self._one(self._world.store.get_view().get_node(name), name)
 
-    async def nodes(self) -> Reply[tuple[Node, ...]]:
-        return self._answer(self._world.store.view().nodes)
+    async def list_nodes(self) -> Reply[tuple[Node, ...]]:
+        return self._answer(self._world.store.get_view().nodes)
 
-    async def pod(self, namespace: str, name: str) -> Reply[Pod]:
-        found = next((p for p in self._world.store.view().pods if (p.namespace, p.name) == (namespace, name)), None)
+    async def get_pod(self, namespace: str, name: str) -> Reply[Pod]:
+        found = next((p for p in self._world.store.get_view().pods if (p.namespace, p.name) == (namespace, name)), None)
         return self._one(found, name)
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
-        return self._answer(tuple(p for p in self._world.store.view().pods if p.namespace == namespace))
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
+        return self._answer(tuple(p for p in self._world.store.get_view().pods if p.namespace == namespace))
 
-    async def pods_on(self, node: str) -> Reply[tuple[Pod, ...]]:
-        return self._answer(tuple(p for p in self._world.store.view().pods if p.node == node))
+    async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
+        return self._answer(tuple(p for p in self._world.store.get_view().pods if p.node == node))
 
-    async def pods_at(self, address: str) -> Reply[tuple[Pod, ...]]:
-        return self._answer(tuple(p for p in self._world.store.view().pods if p.ip == address))
+    async def list_pods_by_ip(self, address: str) -> Reply[tuple[Pod, ...]]:
+        return self._answer(tuple(p for p in self._world.store.get_view().pods if p.ip == address))
 
-    async def budgets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[Budget, ...]]:
-        return self._answer(tuple(b for b in self._world.store.view().budgets if b.namespace == namespace))
+    async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
+        return self._answer(tuple(b for b in self._world.store.get_view().budgets if b.namespace == namespace))
 
-    async def statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
-        sets = self._world.store.view().statefulsets
+    async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
+        sets = self._world.store.get_view().statefulsets
         return self._one(next((s for s in sets if (s.namespace, s.name) == (namespace, name)), None), name)
 
-    async def statefulsets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        return self._answer(self._world.store.view().statefulsets)
+    async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
+        return self._answer(self._world.store.get_view().statefulsets)
 
-    async def claims(self, namespace: str) -> Reply[tuple[Claim, ...]]:
-        return self._answer(tuple(self._world.store.view().claims.values()))
+    async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
+        return self._answer(tuple(self._world.store.get_view().claims.values()))
 
-    async def volumes(self) -> Reply[tuple[Volume, ...]]:
-        return self._answer(tuple(self._world.store.view().volumes.values()))
+    async def list_volumes(self) -> Reply[tuple[PersistentVolume, ...]]:
+        return self._answer(tuple(self._world.store.get_view().volumes.values()))
 
-    async def attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
+    async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
         return self._answer(())
 
     async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
@@ -103,7 +116,7 @@ class FakeCluster:
     async def annotate_node(self, node: Node, annotations: Mapping[str, str | None]) -> Reply[Node]:
         kept = {**node.annotations, **{k: v for k, v in annotations.items() if v is not None}}
         changed = replace(node, annotations={k: v for k, v in kept.items() if annotations.get(k, v) is not None})
-        self._world.upsert(Kind.NODES, changed)
+        self._world.upsert(SourceKind.NODES, changed)
         return self._answer(changed)
 
     async def taint_node(
@@ -111,26 +124,26 @@ class FakeCluster:
     ) -> Reply[Node]:
         others = tuple(each for each in node.taints if each != taint)
         changed = replace(node, taints=(*others, taint) if present else others)
-        self._world.upsert(Kind.NODES, changed)
+        self._world.upsert(SourceKind.NODES, changed)
         return self._answer(changed)
 
-    async def create_budget(self, budget: Budget) -> Reply[Budget]:
-        self._world.upsert(Kind.BUDGETS, budget)
+    async def create_budget(self, budget: DisruptionBudget) -> Reply[DisruptionBudget]:
+        self._world.upsert(SourceKind.BUDGETS, budget)
         return self._answer(budget)
 
-    async def delete_claim(self, claim: Claim) -> Reply[bool]:
-        self._world.remove(Kind.CLAIMS, claim.uid)
+    async def delete_claim(self, claim: VolumeClaim) -> Reply[bool]:
+        self._world.remove(SourceKind.CLAIMS, claim.uid)
         return self._answer(True)
 
     async def delete_pod(self, pod: PodKey) -> Reply[bool]:
-        self._world.remove(Kind.PODS, pod.uid)
+        self._world.remove(SourceKind.PODS, pod.uid)
         return self._answer(True)
 
-    async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[Evicted]:
-        self._world.remove(Kind.PODS, pod.uid)
-        return self._answer(Evicted())
+    async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[EvictionReceipt]:
+        self._world.remove(SourceKind.PODS, pod.uid)
+        return self._answer(EvictionReceipt())
 
-    async def lease(self, namespace: str, name: str) -> Reply[Lease]:
+    async def get_lease(self, namespace: str, name: str) -> Reply[Lease]:
         return self._one(None, name)
 
     async def create_lease(self, lease: Lease) -> Reply[Lease]:
@@ -139,13 +152,13 @@ class FakeCluster:
     async def update_lease(self, lease: Lease) -> Reply[Lease]:
         return self._answer(lease)
 
-    async def allowed(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
+    async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
         return self._answer(True)
 
-    def _answer(self, value: T) -> Answer[T]:
-        return Answer(value, self._world.clock.now())
+    def _answer(self, value: T) -> Success[T]:
+        return Success(value, self._world.clock.now())
 
-    def _one(self, value: T | None, name: str) -> Answer[T] | Refused:
+    def _one(self, value: T | None, name: str) -> Success[T] | Rejection:
         if value is None:
-            return Refused(404, "NotFound", f"{name} not found", self._world.clock.now())
+            return Rejection(404, "NotFound", f"{name} not found", self._world.clock.now())
         return self._answer(value)

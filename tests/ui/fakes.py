@@ -12,20 +12,20 @@ from msgspec.structs import replace
 from tests.ui.fake_cluster import FakeCluster, FakeMembers
 from zktui.config.settings import Settings
 from zktui.core.cache.store import Store
-from zktui.core.deltas import Configured, Fact, Kind, Lost, Polled, Remove, Reset, Upsert
-from zktui.core.interfaces import LogBatch, Past, Place, TreeError, Znode
+from zktui.core.deltas import ConfigUpdate, PollResult, Remove, Reset, SourceFailure, SourceKind, Upsert, WatchedObject
+from zktui.core.interfaces import BrowserError, ClusterContext, LogBatch, LogRange, Znode
 from zktui.core.kube.labels import Selector
-from zktui.core.kube.objects import Budget, Container, Node, Owner, Pod, PodKey, PodSpec, StatefulSet
+from zktui.core.kube.objects import Container, DisruptionBudget, Node, OwnerReference, Pod, PodKey, PodSpec, StatefulSet
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.core.zookeeper.types import (
-    Children,
     Ensemble,
     EnsembleConfig,
     EnsembleKey,
     MemberReport,
-    Mode,
     Server,
+    ServerMode,
     Stat,
+    ZnodeChildren,
     Zxid,
 )
 from zktui.maintenance.service import Desk
@@ -48,7 +48,7 @@ class FakeClock:
     def now(self) -> float:
         return self.time
 
-    def wall(self) -> float:
+    def timestamp(self) -> float:
         return WALL + self.time - NOW
 
     async def sleep(self, seconds: float) -> None:
@@ -85,7 +85,7 @@ class World:
         return EnsembleKey(self.namespace, self.name, f"sts-{self.name}")
 
     def nodes(self, *names: str, **changes: object) -> None:
-        self._reset(Kind.NODES, [node(name, **changes) for name in names])
+        self._reset(SourceKind.NODES, [node(name, **changes) for name in names])
 
     def ensemble(self, members: int = 3, leader: int | None = 1, nodes: int = 4, *, budgets: bool = True) -> None:
         """A healthy ensemble like the tutorial's: `members` voters on node-1…, one budget, `nodes` nodes.
@@ -96,7 +96,7 @@ class World:
         labels = {"app": self.name}
         spec = PodSpec(containers=(Container("kubernetes-zookeeper", "registry.k8s.io/kubernetes-zookeeper:1.0"),))
         self._reset(
-            Kind.STATEFULSETS,
+            SourceKind.STATEFULSETS,
             [
                 StatefulSet(
                     self.namespace,
@@ -104,22 +104,24 @@ class World:
                     self.key.uid,
                     replicas=members,
                     ready_replicas=members,
-                    selector=Selector.of_labels(labels),
+                    selector=Selector.from_labels(labels),
                     template_labels=labels,
                     template=spec,
                 )
             ],
         )
-        self._reset(Kind.PODS, [self.pod(n, f"node-{n % nodes + 1}") for n in range(members)])
-        self._reset(Kind.SERVERS, [])
+        self._reset(SourceKind.PODS, [self.pod(n, f"node-{n % nodes + 1}") for n in range(members)])
+        self._reset(SourceKind.OTHER_PODS, [])
         if budgets:
-            self.budget(allowed=1, current=members, desired=members - 1, expected=members)
-        self._reset(Kind.CLAIMS, [])
-        self._reset(Kind.VOLUMES, [])
+            self.budget(
+                disruptions_allowed=1, current_healthy=members, desired_healthy=members - 1, expected_pods=members
+            )
+        self._reset(SourceKind.CLAIMS, [])
+        self._reset(SourceKind.VOLUMES, [])
         hosts = [Server(n + 1, f"{self.name}-{n}.zk-hs.{self.namespace}.svc") for n in range(members)]
         config = EnsembleConfig(tuple(hosts), source="test", at=self.clock.now())
-        self.store.apply((Configured(self.key, config, "", self.clock.now()),))
-        self.poll(*(Mode.LEADER if n == leader else Mode.FOLLOWER for n in range(members)))
+        self.store.apply((ConfigUpdate(self.key, config, "", self.clock.now()),))
+        self.poll(*(ServerMode.LEADER if n == leader else ServerMode.FOLLOWER for n in range(members)))
 
     def pod(self, number: int, node: str, uid: str = "", **changes: object) -> Pod:
         name = f"{self.name}-{number}"
@@ -130,29 +132,29 @@ class World:
             node=node,
             phase="Running",
             ready=True,
-            ready_since=self.clock.wall() - 7000,
+            ready_since=self.clock.timestamp() - 7000,
             containers_ready=1,
-            created_at=self.clock.wall() - 7200,
+            created_at=self.clock.timestamp() - 7200,
             labels={"app": self.name},
-            owner=Owner("StatefulSet", self.name, self.key.uid),
+            owner=OwnerReference("StatefulSet", self.name, self.key.uid),
             ip=f"10.2.0.{number + 1}",
             spec=PodSpec(containers=(Container("kubernetes-zookeeper"),)),
         )
         return replace(made, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
 
-    def upsert(self, kind: Kind, item: Fact) -> None:
+    def upsert(self, kind: SourceKind, item: WatchedObject) -> None:
         self.store.apply((Upsert(kind, item, self.clock.now()),))
 
     def unschedule(self) -> None:
         """No pod is on any node."""
-        pods = [m.pod for view in self.store.view().ensembles for m in view.members]
-        self._reset(Kind.PODS, [replace(pod, node="") for pod in pods])
+        pods = [m.pod for view in self.store.get_view().ensembles for m in view.members]
+        self._reset(SourceKind.PODS, [replace(pod, node="") for pod in pods])
 
-    def remove(self, kind: Kind, uid: str) -> None:
+    def remove(self, kind: SourceKind, uid: str) -> None:
         self.store.apply((Remove(kind, uid, self.clock.now()),))
 
-    def lost(self, kind: Kind, why: str, *, permanent: bool = False) -> None:
-        self.store.apply((Lost(kind, why, self.clock.now(), permanent),))
+    def lost(self, kind: SourceKind, why: str, *, permanent: bool = False) -> None:
+        self.store.apply((SourceFailure(kind, why, self.clock.now(), permanent),))
 
     def budget(self, **changes: object) -> None:
         """Replace the ensemble's budget; fields by name."""
@@ -160,33 +162,33 @@ class World:
             "namespace": self.namespace,
             "name": f"{self.name}-pdb",
             "uid": f"pdb-{self.name}",
-            "selector": Selector.of_labels({"app": self.name}),
+            "selector": Selector.from_labels({"app": self.name}),
             "max_unavailable": "1",
             "generation": 1,
             "observed_generation": 1,
-            "allowed": 1,
-            "current": 3,
-            "desired": 2,
-            "expected": 3,
+            "disruptions_allowed": 1,
+            "current_healthy": 3,
+            "desired_healthy": 2,
+            "expected_pods": 3,
         }
         self._reset(
-            Kind.BUDGETS,
-            [Budget(**(fields | changes))],  # pyright: ignore[reportArgumentType]  # fields by name
+            SourceKind.BUDGETS,
+            [DisruptionBudget(**(fields | changes))],  # pyright: ignore[reportArgumentType]  # fields by name
         )
 
-    def poll(self, *modes: Mode, zxid: int = 0xC_0000_1F3A, errors: Mapping[int, str] | None = None) -> None:
+    def poll(self, *modes: ServerMode, zxid: int = 0xC_0000_1F3A, errors: Mapping[int, str] | None = None) -> None:
         """One round of answers, one mode for each pod by ordinal; `errors` by ordinal make a member silent."""
         reports: list[MemberReport] = []
-        pods = sorted((m.pod for v in self.store.view().ensembles for m in v.members), key=lambda p: p.name)
+        pods = sorted((m.pod for v in self.store.get_view().ensembles for m in v.members), key=lambda p: p.name)
         for number, (pod, mode) in enumerate(zip(pods, modes, strict=False)):
             error = (errors or {}).get(number, "")
-            up = mode.serving and not error
+            up = mode.is_serving and not error
             reports.append(
                 MemberReport(
                     pod.key,
                     self.clock.now(),
-                    Mode.SILENT if error else mode,
-                    Zxid(zxid - (2 if mode is Mode.FOLLOWER and number else 0)) if up else None,
+                    ServerMode.UNREACHABLE if error else mode,
+                    Zxid(zxid - (2 if mode is ServerMode.FOLLOWER and number else 0)) if up else None,
                     "3.9.4",
                     connections=9 + 11 * number if up else None,
                     latency=(0.0, 0.2, 4.0) if up else None,
@@ -196,17 +198,17 @@ class World:
                     error=error,
                 )
             )
-        self.store.apply((Polled(self.key, tuple(reports), self.clock.now()),))
+        self.store.apply((PollResult(self.key, tuple(reports), self.clock.now()),))
 
     def session(self, state: Path, *, read_only: bool = False, desk: Desk | None = None) -> Session:
         """A Session over this world. `state` is a folder for journals (tmp_path)."""
         cluster, members = FakeCluster(self), FakeMembers(self)
-        place = Place("prod-eu1", "prod-eu1", "https://127.0.0.1:6443", "ann", self.namespace)
+        place = ClusterContext("prod-eu1", "prod-eu1", "https://127.0.0.1:6443", "ann", self.namespace)
         made = desk or Desk(
             cluster,
             members,
             self.clock,
-            self.store.view,
+            self.store.get_view,
             state_folder=state,
             holder="ann@desk",
             read_only=read_only,
@@ -229,7 +231,7 @@ class World:
     def _begun(self) -> None:
         self.begun += 1
 
-    def _reset(self, kind: Kind, items: Sequence[Fact]) -> None:
+    def _reset(self, kind: SourceKind, items: Sequence[WatchedObject]) -> None:
         self.store.apply((Reset(kind, tuple(items), self.clock.now()),))
 
 
@@ -263,7 +265,7 @@ class FakeLogs:
         """By UID, what `read` gives, in batches of three lines."""
         self.refused: dict[str, str] = {}
         """By UID, why a log can't be read to its end."""
-        self.read_as: list[tuple[PodKey, Past]] = []
+        self.read_as: list[tuple[PodKey, LogRange]] = []
         self.followed: list[tuple[PodKey, LogCursor | None]] = []
         """Every follow that was begun, in order."""
 
@@ -282,13 +284,13 @@ class FakeLogs:
         while True:
             batch = await queue.get()
             yield batch
-            if batch.ended:
+            if batch.end_reason:
                 return
 
-    async def read(self, pod: PodKey, container: str, past: Past) -> AsyncIterator[LogBatch]:
-        self.read_as.append((pod, past))
-        lines = [line for line in self.past.get(pod.uid, ()) if line.stamp >= past.since]
-        lines = lines[max(0, len(lines) - past.tail) :] if past.tail is not None else lines
+    async def read(self, pod: PodKey, container: str, log_range: LogRange) -> AsyncIterator[LogBatch]:
+        self.read_as.append((pod, log_range))
+        lines = [line for line in self.past.get(pod.uid, ()) if line.stamp >= log_range.since]
+        lines = lines[max(0, len(lines) - log_range.tail) :] if log_range.tail is not None else lines
         for at in range(0, len(lines), 3):
             batch = tuple(lines[at : at + 3])
             await asyncio.sleep(0)
@@ -305,8 +307,8 @@ class FakeTrees:
 
     def __init__(self, clock: FakeClock) -> None:
         self.data: dict[str, bytes | None] = {"/": b""}
-        self.errors: dict[str, TreeError] = {}
-        self.unlisted: dict[str, TreeError] = {}
+        self.errors: dict[str, BrowserError] = {}
+        self.unlisted: dict[str, BrowserError] = {}
         """Why the children of a znode can't be listed."""
         self._held: dict[str, asyncio.Event] = {}
         self.listed: list[str] = []
@@ -346,9 +348,9 @@ class FakeTrees:
         if path in self.errors:
             raise self.errors[path]
         if path not in self.data:
-            raise TreeError(f"{path} does not exist", gone=True)
+            raise BrowserError(f"{path} does not exist", not_found=True)
         at = int(WALL * 1000)
-        return Stat(1, 2, at, at, data_length=len(self.data[path] or b""), children=len(self.names(path)))
+        return Stat(1, 2, at, at, data_length=len(self.data[path] or b""), num_children=len(self.names(path)))
 
 
 class FakeTree:
@@ -357,15 +359,15 @@ class FakeTree:
         self.closed = False
 
     @property
-    def through(self) -> str:
+    def member_name(self) -> str:
         return self._trees.through
 
-    async def children(self, path: str) -> Children:
+    async def get_children(self, path: str) -> ZnodeChildren:
         await self._trees.turn("children")
         self._trees.listed.append(path)
         if path in self._trees.unlisted:
             raise self._trees.unlisted[path]
-        return Children(path, self._trees.names(path), self._trees.stat_of(path))
+        return ZnodeChildren(path, self._trees.names(path), self._trees.stat_of(path))
 
     async def stat(self, path: str) -> Znode:
         await self._trees.turn("stat")

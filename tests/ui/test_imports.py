@@ -13,7 +13,7 @@ from textual._styles_cache import StylesCache
 
 from tests.ui.fakes import World
 from tests.ui.pilots import painted
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
 
 LATER = (
@@ -56,7 +56,7 @@ async def test_the_first_screen_makes_nothing_that_acts_or_checks(tmp_path: Path
     """What drives runs is made to look for unfinished ones, once the members have answered."""
     world = World()
     world.ensemble()
-    world.poll(Mode.UNKNOWN, Mode.UNKNOWN, Mode.UNKNOWN)
+    world.poll(ServerMode.UNKNOWN, ServerMode.UNKNOWN, ServerMode.UNKNOWN)
     made: list[str] = []
 
     def making(name: str) -> Any:

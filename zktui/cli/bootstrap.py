@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Any
 from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig, is_absent
 from zktui.core import command_hints
 from zktui.core.cache.store import Store
-from zktui.core.deltas import Kind, Lost
-from zktui.core.interfaces import Breaker, Clock, Place, Source
+from zktui.core.deltas import SourceFailure, SourceKind
+from zktui.core.interfaces import Clock, ClusterContext, DeltaSource, FaultInjector
 from zktui.core.interfaces.clock import SystemClock
 from zktui.session import Session
 from zktui.util import gc_tuning, terminal
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from zktui.clients.kube.connect import Connection
     from zktui.clients.zookeeper.client_probe import SessionProbe
     from zktui.clients.zookeeper.znode_connect import PodLinks
-    from zktui.core.interfaces.znodes import Access, Link
+    from zktui.core.interfaces.znodes import ClientCredentials, ZnodeClient
     from zktui.maintenance.service import Desk
     from zktui.operations.checks.service import Inspector
     from zktui.operations.drills.service import Drills
@@ -60,7 +60,9 @@ def with_session(settings: Settings, command: Callable[[Session], Awaitable[int]
 
 
 def with_servers(
-    settings: Settings, address: str, command: Callable[[Callable[[str, Access], Link]], Awaitable[int]]
+    settings: Settings,
+    address: str,
+    command: Callable[[Callable[[str, ClientCredentials], ZnodeClient]], Awaitable[int]],
 ) -> int:
     """Carry out a command on the servers of a connect string, without a cluster. As `with_session` otherwise.
 
@@ -73,7 +75,7 @@ def with_servers(
     except NotAnAddress as error:
         raise UsageError(str(error), "--connect takes HOST:PORT,…/chroot.") from None
 
-    def way(member: str, access: Access) -> Link:
+    def way(member: str, access: ClientCredentials) -> ZnodeClient:
         try:
             return connect(address, access, member)
         except NotAnAddress as error:
@@ -87,7 +89,7 @@ async def _awaited(work: Awaitable[int]) -> int:
     return await work
 
 
-def run_interactive(settings: Settings, breaker: Breaker | None = None) -> int:
+def run_interactive(settings: Settings, breaker: FaultInjector | None = None) -> int:
     """The interactive program. Returns its exit code; raises ZktuiError for what is wrong before the screen.
 
     On a rehearsal cluster a `breaker` breaks what the operator wants to see broken.
@@ -116,14 +118,14 @@ def run_interactive(settings: Settings, breaker: Breaker | None = None) -> int:
 
 
 def _on_screen(
-    settings: Settings, connection: Connection, config: UserConfig, breaker: Breaker | None
+    settings: Settings, connection: Connection, config: UserConfig, breaker: FaultInjector | None
 ) -> tuple[int, Settings | None]:
     """One screen on one connection: its exit code, and where the user wants to go on."""
     wanted: Settings | None = None
 
     async def interact(faults: CrashReporter) -> int:
         nonlocal wanted
-        later = (Kind.SERVERS,)
+        later = (SourceKind.OTHER_PODS,)
         from zktui.cli.handlers.console import interrupts
 
         async with open_session(settings, connection, config, later=later) as session, cancel_leftover_tasks():
@@ -202,7 +204,7 @@ def _configured(settings: Settings) -> UserConfig:
     return config
 
 
-def place_of(settings: Settings) -> Place:
+def place_of(settings: Settings) -> ClusterContext:
     """Where the settings lead, once that cluster has answered. Raises ZktuiError."""
     with contextlib.closing(_connected(settings, _configured(settings))) as connection:
         return connection.place
@@ -228,7 +230,7 @@ async def open_session(
     config: UserConfig = EMPTY_CONFIG,
     *,
     poll: bool = True,
-    later: Collection[Kind] = (),
+    later: Collection[SourceKind] = (),
 ) -> AsyncGenerator[Session]:
     """A session over the connection, whose streams start with `Session.begin`. Closes both at the end.
 
@@ -242,10 +244,14 @@ async def open_session(
 
     settings = settings.restrict(config.read_only_reason(connection.place.context))
     clock = SystemClock()
-    store = Store(clock, only=lambda e: any(settings.selects_ensemble(e.namespace, name) for name in e.names))
+    store = Store(
+        clock, ensemble_filter=lambda e: any(settings.selects_ensemble(e.namespace, name) for name in e.names)
+    )
     asked = PodMembers(connection.dialer, clock, executor=connection.executor, logs=connection.logs)
     members = CrewMembers(asked)
-    watcher = MemberWatcher(asked, clock, lambda: store.view().crews, changes=store.changes, limits=asked.limits)
+    watcher = MemberWatcher(
+        asked, clock, lambda: store.get_view().owner_groups, changes=store.subscribe, limits=asked.limits
+    )
     namespace = None if settings.all_namespaces else connection.place.namespace
     feeds = _Feeds(store, clock, (*connection.sources(namespace), *([watcher] if poll else [])), later)
 
@@ -261,14 +267,14 @@ async def open_session(
             connection.cluster,
             members,
             clock,
-            store.view,
+            store.get_view,
             state_folder=settings.state_dir,
             holder=holder(),
             read_only=settings.read_only,
             read_only_reason=settings.read_only_reason,
             witness=probe,
             announcer=connection.announcer,
-            store_changes=store.changes,
+            store_changes=store.subscribe,
             executor=connection.executor,
             logs=connection.logs,
             objects=connection.objects,
@@ -340,7 +346,7 @@ async def open_session(
         start_streams=feeds.start,
     )
     try:
-        with command_hints.lead_to(connection.reach, connection.place):
+        with command_hints.use_cluster(connection.reach, connection.place):
             yield session
     finally:
         await feeds.stop()
@@ -352,7 +358,9 @@ async def open_session(
 class _Feeds:
     """One task for each source, carrying its batches into the store."""
 
-    def __init__(self, store: Store, clock: Clock, sources: Sequence[Source], later: Collection[Kind] = ()) -> None:
+    def __init__(
+        self, store: Store, clock: Clock, sources: Sequence[DeltaSource], later: Collection[SourceKind] = ()
+    ) -> None:
         self._store = store
         self._clock = clock
         self._sources = sources
@@ -369,21 +377,21 @@ class _Feeds:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _feed(self, source: Source) -> None:
+    async def _feed(self, source: DeltaSource) -> None:
         """For as long as it speaks. After an unexpected error what it said is stale, and it is opened again."""
         if any(kind in self._later for kind in source.kinds):
-            await self._store.until(lambda view: view.loaded, None)
+            await self._store.wait_for(lambda view: view.is_loaded, None)
         while True:
             try:
                 await self._carry(source)
             except Exception as error:  # noqa: BLE001  # whatever it is, the other sources still speak
                 why = report_handled_error(error, type(source).__name__)
-                self._store.apply(tuple(Lost(kind, why, self._clock.now()) for kind in source.kinds))
+                self._store.apply(tuple(SourceFailure(kind, why, self._clock.now()) for kind in source.kinds))
                 await self._clock.sleep(REOPEN)
             else:
                 return
 
-    async def _carry(self, source: Source) -> None:
+    async def _carry(self, source: DeltaSource) -> None:
         stream = source.open()
         async with contextlib.aclosing(stream):  # pyright: ignore[reportArgumentType]  # sources are async generators
             async for batch in stream:

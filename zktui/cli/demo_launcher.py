@@ -15,8 +15,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Any
 
-from zktui.core.interfaces import Breakage
-from zktui.core.kube.unstructured import mapping
+from zktui.core.interfaces import FaultChoice
+from zktui.core.kube.unstructured import get_mapping
 from zktui.util import terminal
 from zktui.util.errors import EXIT_USAGE, UsageError, ZktuiError
 
@@ -35,19 +35,19 @@ class Demo:
     def __init__(self, kubeconfig: Path) -> None:
         self._kubeconfig = kubeconfig
 
-    async def choices(self) -> tuple[tuple[Breakage, ...], str]:
+    async def list_choices(self) -> tuple[tuple[FaultChoice, ...], str]:
         found = await self._ask(None)
         broken: dict[str, str | list[str]] = found["broken"]
         named = {what: names if isinstance(names, str) else ", ".join(names) for what, names in broken.items()}
         targets = {"node": found["nodes"][:MOST], "member": [LEADER, *found["members"]], "seconds": [SECONDS]}
-        made = [Breakage(NOTHING, "", "Make everything whole again")]
+        made = [FaultChoice(NOTHING, "", "Make everything whole again")]
         for fault in found["faults"]:
             undone = UNDONE.get(fault["name"])
             names = broken.get(undone, []) if undone else targets[fault["target"]]
-            made += [Breakage(fault["name"], name, fault["words"]) for name in names]
+            made += [FaultChoice(fault["name"], name, fault["words"]) for name in names]
         return tuple(made), "; ".join(f"{what} {words}" for what, words in named.items() if words)
 
-    async def carry_out(self, choice: Breakage) -> str:
+    async def apply(self, choice: FaultChoice) -> str:
         body = {"mend": True} if choice.name == NOTHING else {"break": choice.name, "target": choice.target}
         return str((await self._ask(body))["done"])
 
@@ -109,7 +109,7 @@ def _told(line: str) -> dict[str, str]:
         found: object = json.loads(line)
     except ValueError:
         found = None
-    told = {key: str(value) for key, value in mapping(found).items()}
+    told = {key: str(value) for key, value in get_mapping(found).items()}
     return told if "text" in told else {"text": line}
 
 

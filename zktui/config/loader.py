@@ -21,8 +21,8 @@ from msgspec import Struct
 
 from zktui.config.guards import find_guard_key, infer_scope, infer_scope_from_text, resembles_context
 from zktui.config.settings import EVERY_CONTEXT, ContextSettings, ReadOnlyRule, ScreenSettings, UserConfig, is_absent
-from zktui.core.kube.overrides import WORDS, Rule, override
-from zktui.core.kube.unstructured import mapping
+from zktui.core.kube.overrides import OVERRIDE_KEYS, OverrideRule, parse_override
+from zktui.core.kube.unstructured import get_mapping
 from zktui.util.redact import redact_secrets
 from zktui.util.text import format_path, sanitize
 
@@ -139,7 +139,12 @@ class _ConfigParser:
         self._read_only_sections: list[ReadOnlyRule] = []
 
     def parse(self, text: str) -> UserConfig:
-        rules, contexts, screen, keys = list[Rule](), list[ContextSettings](), ScreenSettings(), dict[str, str]()
+        rules, contexts, screen, keys = (
+            list[OverrideRule](),
+            list[ContextSettings](),
+            ScreenSettings(),
+            dict[str, str](),
+        )
         for table in self._iter_tables(text):
             is_rejected = table.name != "context" and self._reject_misplaced_guard(table)
             match table.name:
@@ -171,7 +176,7 @@ class _ConfigParser:
     def _parse_values(self, table: _Table, schema: Mapping[str, _Validator]) -> dict[str, Any]:
         """Return the valid values of a section, and warn about the others."""
         values: dict[str, Any] = {}
-        for key, value in mapping(table.value).items():
+        for key, value in get_mapping(table.value).items():
             if key not in schema:
                 self._warn(
                     table.find_key_line(key), f"[{table.name}] has no key {key}{_format_suggestion(key, tuple(schema))}"
@@ -183,7 +188,7 @@ class _ConfigParser:
         return values
 
     def _parse_keys(self, table: _Table) -> Iterator[tuple[str, str]]:
-        for key, value in mapping(table.value).items():
+        for key, value in get_mapping(table.value).items():
             if isinstance(value, str) and _KEY_NAME_PATTERN.fullmatch(key) and _KEY_NAME_PATTERN.fullmatch(value):
                 yield key, value
             else:
@@ -191,7 +196,7 @@ class _ConfigParser:
 
     def _parse_context(self, table: _Table) -> Iterator[ContextSettings]:
         """Yield the valid part of a context section, and record each of its errors as a guard error."""
-        entry = mapping(table.value)
+        entry = get_mapping(table.value)
         for line, problem in _find_context_errors(table):
             self._reject(line, problem, infer_scope(entry))
         valid: dict[str, Any] = {
@@ -212,7 +217,7 @@ class _ConfigParser:
         """Reject another table that looks like a context section or holds a guard. Return whether it was rejected."""
         if resembles_context(table.name):
             problem = f"{table.name} must be written as a [[context]] section"
-            self._reject(table.find_key_line(table.name), problem, infer_scope(mapping(table.value)))
+            self._reject(table.find_key_line(table.name), problem, infer_scope(get_mapping(table.value)))
             return True
         if key := find_guard_key(table.name, table.value):
             self._reject(table.find_key_line(key), f"{key} is outside a [[context]] section", EVERY_CONTEXT)
@@ -230,10 +235,10 @@ class _ConfigParser:
     def _warn(self, line: int, message: str) -> None:
         self._warnings.append(self._format_at_line(line, f"{message}. This entry is not used"))
 
-    def _parse_workload(self, table: _Table) -> Iterator[Rule]:
+    def _parse_workload(self, table: _Table) -> Iterator[OverrideRule]:
         """Yield the rule of a workload section. One with an invalid selector is skipped, as it could match too much."""
-        entry = mapping(table.value)
-        known = (*_SELECTOR_KEYS, *WORDS)
+        entry = get_mapping(table.value)
+        known = (*_SELECTOR_KEYS, *OVERRIDE_KEYS)
         if unknown := next((key for key in entry if key not in known), ""):
             self._warn(
                 table.find_key_line(unknown), f"[[workload]] has no key {unknown}{_format_suggestion(unknown, known)}"
@@ -248,18 +253,20 @@ class _ConfigParser:
             if not patterns or not all(isinstance(pattern, str) and pattern for pattern in patterns):
                 self._warn(table.find_key_line(key), f"[[workload]] needs a {key} in quotes, such as {_EXAMPLES[key]}")
                 return
-        if not any(key in entry for key in WORDS):
+        if not any(key in entry for key in OVERRIDE_KEYS):
             self._warn(
                 table.line,
-                f"[[workload]] says nothing of {_format_value(entry['name'])}: it needs one of {', '.join(WORDS)}",
+                f"[[workload]] says nothing of {_format_value(entry['name'])}: it needs one of {', '.join(OVERRIDE_KEYS)}",
             )
             return
-        override = override(
+        override = parse_override(
             entry, lambda key, value: self._format_at_line(table.find_key_line(key), f"{key} = {_format_value(value)}")
         )
-        self._warnings += override.wrong
+        self._warnings += override.errors
         (namespace,), (context,) = selectors["namespace"], selectors["context"]
-        yield Rule(tuple(map(str, selectors["name"])), override._replace(wrong=()), str(namespace), str(context))
+        yield OverrideRule(
+            tuple(map(str, selectors["name"])), override._replace(errors=()), str(namespace), str(context)
+        )
 
     def _iter_tables(self, text: str) -> Iterator[_Table]:
         """Parse each section separately, so that an error in one does not affect the others."""
@@ -315,7 +322,7 @@ class _ConfigParser:
 
 def _find_context_errors(table: _Table) -> Iterator[tuple[int, str]]:
     """Yield the line and a description of each error in a context section."""
-    entry = mapping(table.value)
+    entry = get_mapping(table.value)
     if not table.is_array:
         yield table.find_key_line(table.name), "a context section must start with [[context]], in double brackets"
     for key, value in entry.items():

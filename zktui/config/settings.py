@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from zktui.core.interfaces import Place
-    from zktui.core.kube.overrides import Rule
+    from zktui.core.interfaces import ClusterContext
+    from zktui.core.kube.overrides import OverrideRule
 
 APP_NAME = "zktui"
 EVERY_CONTEXT = "*"
@@ -53,7 +53,7 @@ class Settings:
         """Return settings that are read-only for `reason`. An empty reason changes nothing, and an earlier one wins."""
         return replace(self, read_only=True, read_only_reason=reason) if reason and not self.read_only else self
 
-    def to_flags(self, context: Place) -> list[str]:
+    def to_flags(self, context: ClusterContext) -> list[str]:
         """Return the flags that point another zktui process at the same target, even if the current context changes."""
         options = {
             "kubeconfig": context.kubeconfig,
@@ -104,7 +104,7 @@ class ReadOnlyRule(NamedTuple):
 class UserConfig:
     """The contents of the user's configuration file. All fields have their defaults if there is no file."""
 
-    rules: tuple[Rule, ...] = ()
+    rules: tuple[OverrideRule, ...] = ()
     """The override rules from the `[[workload]]` sections."""
     warnings: tuple[str, ...] = ()
     """A message for each invalid entry, with its location and what was expected."""

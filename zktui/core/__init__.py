@@ -1,1 +1,1 @@
-"""The ensemble's model and its rules. It does no I/O, and depends on no library but msgspec."""
+"""The domain model and its rules. This package does no I/O, and depends on no library except msgspec."""

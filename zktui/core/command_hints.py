@@ -1,11 +1,10 @@
-"""Command lines for a person's shell: the one place where a `kubectl` or a `zktui` line is put together.
+"""Builds every `kubectl` and `zktui` command line that is shown to the user.
 
-A line that is shown, copied or written down is typed later, in a shell whose current context may be another one. So it
-carries whatever it takes to get to the cluster that it is about, and no more: where a bare line leads there it stays
-bare.
+Such a command runs later, in a shell whose current context may differ. It therefore includes the flags that are needed
+to reach the right cluster, and no others.
 
-Which cluster that is, is set once for the process, as a locale is (`lead_to`): there is one connection, and the rules
-that say what to type know nothing of it.
+The cluster is set once per process with `use_cluster`, like a locale. There is only one connection, and the code that
+suggests commands has no access to it.
 """
 
 from __future__ import annotations
@@ -18,81 +17,83 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from zktui.core.interfaces.kube import Place
+from zktui.core.interfaces.kube import ClusterContext
 
 
-class Reach(Struct, frozen=True):
-    """What a line needs to get to one cluster from a shell. Empty: nothing, a bare one leads there."""
+class ConnectionFlags(Struct, frozen=True):
+    """The flags that a command needs to reach one cluster. They are empty if a bare command reaches it."""
 
     context: str = ""
     kubeconfig: str = ""
-    """As $KUBECONFIG has it: one file, or several that are merged."""
+    """The kubeconfig in $KUBECONFIG format: one file, or several that are merged."""
     namespace: str = "default"
-    """Where a line without a namespace leads."""
+    """The namespace that a command uses if it names none."""
 
-    def kubectl(self, *words: str, namespace: str = "") -> str:
-        """The line, with each word quoted as a shell needs it. `namespace` for whatever is in one."""
-        # kubectl takes one file by --kubeconfig, and merges several only from the environment.
-        several = os.pathsep in self.kubeconfig and not Path(self.kubeconfig).exists()
-        begin = ["env", f"KUBECONFIG={self.kubeconfig}", "kubectl"] if several else ["kubectl"]
-        config = ["--kubeconfig", self.kubeconfig] if self.kubeconfig and not several else []
-        return shlex.join([*begin, *config, *self._context(), *(("-n", namespace) if namespace else ()), *words])
+    def format_kubectl(self, *args: str, namespace: str = "") -> str:
+        """Return a shell-quoted kubectl command. Pass `namespace` for namespaced objects."""
+        # --kubeconfig takes only one file. kubectl merges several only from the environment.
+        is_merged = os.pathsep in self.kubeconfig and not Path(self.kubeconfig).exists()
+        prefix = ["env", f"KUBECONFIG={self.kubeconfig}", "kubectl"] if is_merged else ["kubectl"]
+        config_flags = ["--kubeconfig", self.kubeconfig] if self.kubeconfig and not is_merged else []
+        return shlex.join(
+            [*prefix, *config_flags, *self._build_context_flags(), *(("-n", namespace) if namespace else ()), *args]
+        )
 
-    def zktui(self, *words: str, namespace: str = "") -> str:
-        """As `kubectl`; `namespace` only shows where zktui would look into another one by itself."""
-        config = ["--kubeconfig", self.kubeconfig] if self.kubeconfig else []
-        where = ["-n", namespace] if namespace not in ("", self.namespace) else []
-        return shlex.join(["zktui", *config, *self._context(), *where, *words])
+    def format_zktui(self, *args: str, namespace: str = "") -> str:
+        """Return a shell-quoted zktui command. `namespace` is included only if it differs from the default."""
+        config_flags = ["--kubeconfig", self.kubeconfig] if self.kubeconfig else []
+        namespace_flags = ["-n", namespace] if namespace not in ("", self.namespace) else []
+        return shlex.join(["zktui", *config_flags, *self._build_context_flags(), *namespace_flags, *args])
 
     @classmethod
-    def lasting(cls, context: str, kubeconfig: str) -> Reach:
-        """For a line that is written down, to be typed in any shell: only the usual kubeconfig goes without saying.
+    def for_any_shell(cls, context: str, kubeconfig: str) -> ConnectionFlags:
+        """Return flags for a saved command that must work in any shell. Only the default kubeconfig is omitted.
 
-        Without a kubeconfig it is the cluster of the pod that this runs in.
+        An empty `kubeconfig` means the in-cluster configuration of the pod that zktui runs in.
         """
-        return cls(context if kubeconfig else "", "" if kubeconfig == _usual() else kubeconfig, "")
+        return cls(context if kubeconfig else "", "" if kubeconfig == _get_default_kubeconfig() else kubeconfig, "")
 
-    def _context(self) -> list[str]:
+    def _build_context_flags(self) -> list[str]:
         return ["--context", self.context] if self.context else []
 
 
-def _usual() -> str:
-    """Empty for a user without a home."""
+def _get_default_kubeconfig() -> str:
+    """Return the path of ~/.kube/config, or "" if the user has no home directory."""
     try:
         return str(Path.home() / ".kube" / "config")
     except RuntimeError:
         return ""
 
 
-_led_to: list[tuple[Reach, Place | None]] = [(Reach(), None)]
-"""The last one counts. Not of a task or a thread: anyone who makes a line means the same cluster."""
+_cluster_stack: list[tuple[ConnectionFlags, ClusterContext | None]] = [(ConnectionFlags(), None)]
+"""The last entry is current. It is process-wide, because all tasks and threads use the same cluster."""
 
 
 @contextmanager
-def lead_to(reach: Reach, place: Place | None = None) -> Generator[None]:
-    """Every line that is made meanwhile leads to this cluster, and every journal that is begun names it."""
-    _led_to.append((reach, place))
+def use_cluster(connection_flags: ConnectionFlags, context: ClusterContext | None = None) -> Generator[None]:
+    """Within the block, make every command hint target this cluster, and every new journal record it."""
+    _cluster_stack.append((connection_flags, context))
     try:
         yield
     finally:
-        _led_to.remove((reach, place))
+        _cluster_stack.remove((connection_flags, context))
 
 
-def here() -> Reach:
-    """The way to the cluster that this process is connected to."""
-    return _led_to[-1][0]
+def get_connection_flags() -> ConnectionFlags:
+    """Return the flags that reach the connected cluster."""
+    return _cluster_stack[-1][0]
 
 
-def place() -> Place | None:
-    """The cluster that this process is connected to; None where it is to none."""
-    return _led_to[-1][1]
+def get_cluster_context() -> ClusterContext | None:
+    """Return the connected cluster, or None if there is none."""
+    return _cluster_stack[-1][1]
 
 
-def kubectl(*words: str, namespace: str = "") -> str:
-    """A kubectl line for the cluster that this process is connected to."""
-    return here().kubectl(*words, namespace=namespace)
+def format_kubectl(*args: str, namespace: str = "") -> str:
+    """Return a kubectl command for the connected cluster."""
+    return get_connection_flags().format_kubectl(*args, namespace=namespace)
 
 
-def zktui(*words: str, namespace: str = "") -> str:
-    """A zktui line for the cluster that this process is connected to."""
-    return here().zktui(*words, namespace=namespace)
+def format_zktui(*args: str, namespace: str = "") -> str:
+    """Return a zktui command for the connected cluster."""
+    return get_connection_flags().format_zktui(*args, namespace=namespace)

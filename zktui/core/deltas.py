@@ -1,4 +1,4 @@
-"""How facts travel from a source to the store: batches of small immutable changes, each with when it was seen."""
+"""The small, immutable changes that sources send to the store in batches, each with the time it was observed."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ import enum
 
 from msgspec import Struct
 
-from zktui.core.kube.objects import Budget, Claim, Node, Pod, StatefulSet, Volume
+from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, Pod, StatefulSet, VolumeClaim
 from zktui.core.zookeeper.types import EnsembleConfig, EnsembleKey, MemberReport
 
 
-class Kind(enum.StrEnum):
-    """A source of facts. Each has its own freshness."""
+class SourceKind(enum.StrEnum):
+    """A source of cluster data. The store tracks the status of each source separately."""
 
     NODES = "nodes"
     PODS = "pods"
-    """Those that StatefulSets have made."""
-    SERVERS = "pods of other owners"
-    """Of all others those that run a ZooKeeper server."""
+    """The pods that StatefulSets own."""
+    OTHER_PODS = "pods of other owners"
+    """The pods of other owners that run a ZooKeeper server."""
     STATEFULSETS = "statefulsets"
     BUDGETS = "poddisruptionbudgets"
     CLAIMS = "persistentvolumeclaims"
@@ -26,66 +26,66 @@ class Kind(enum.StrEnum):
     CONFIG = "configuration"
 
 
-Fact = Node | Pod | StatefulSet | Budget | Claim | Volume
+WatchedObject = Node | Pod | StatefulSet | DisruptionBudget | VolumeClaim | PersistentVolume
 
 
 class Reset(Struct, frozen=True):
-    """A full list: whatever is not in it is gone. Ends staleness."""
+    """A complete list, which replaces all objects of its kind and makes a stale source live again."""
 
-    kind: Kind
-    items: tuple[Fact, ...]
+    kind: SourceKind
+    items: tuple[WatchedObject, ...]
     seen_at: float
 
 
 class Upsert(Struct, frozen=True):
-    kind: Kind
-    item: Fact
+    kind: SourceKind
+    item: WatchedObject
     seen_at: float
 
 
 class Remove(Struct, frozen=True):
-    kind: Kind
+    kind: SourceKind
     uid: str
     seen_at: float
 
 
-class Alive(Struct, frozen=True):
-    """A heartbeat: nothing changed, and the connection is known to live (a bookmark, or an answer)."""
+class SourceHeartbeat(Struct, frozen=True):
+    """Nothing changed, but a bookmark or a reply shows that the connection is alive."""
 
-    kind: Kind
+    kind: SourceKind
     seen_at: float
 
 
-class Lost(Struct, frozen=True):
-    """The source does not speak any more. What it said is kept, and marked stale."""
+class SourceFailure(Struct, frozen=True):
+    """The source stopped delivering. Its data is kept and marked stale."""
 
-    kind: Kind
-    why: str
+    kind: SourceKind
+    error: str
     seen_at: float
     permanent: bool = False
-    """True when trying again can't help, such as a missing permission."""
-    patience: float = 0.0
-    """Seconds for which it is worth waiting until it speaks."""
+    """Whether a retry cannot help, as with a missing permission."""
+    grace_period: float = 0.0
+    """The seconds for which it is worth waiting for the source to recover."""
 
 
-class Polled(Struct, frozen=True):
-    """One round of asking members of one ensemble."""
+class PollResult(Struct, frozen=True):
+    """The reports from one round of polling an ensemble's members."""
 
     ensemble: EnsembleKey
     reports: tuple[MemberReport, ...]
     seen_at: float
 
 
-class Configured(Struct, frozen=True):
-    """The ensemble's running configuration, or why it could not be read (`config` None)."""
+class ConfigUpdate(Struct, frozen=True):
+    """The ensemble's running configuration. If `config` is None, `error` explains why it could not be read."""
 
     ensemble: EnsembleKey
     config: EnsembleConfig | None
-    why: str
+    error: str
     seen_at: float
     pending: bool = False
-    """Servers were asked for the first time, and may still answer."""
+    """Whether the first query is still in progress."""
 
 
-Delta = Reset | Upsert | Remove | Alive | Lost | Polled | Configured
+Delta = Reset | Upsert | Remove | SourceHeartbeat | SourceFailure | PollResult | ConfigUpdate
 Batch = tuple[Delta, ...]

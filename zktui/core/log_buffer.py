@@ -1,4 +1,4 @@
-"""A bounded, merged log: it keeps the newest lines and counts what it dropped."""
+"""A bounded buffer of merged log lines, which keeps the newest lines and counts the dropped ones."""
 
 from __future__ import annotations
 
@@ -14,28 +14,29 @@ from zktui.util.indexed_queue import make_uint32_queue
 
 
 class LogLine(NamedTuple):
-    """One line of a container's log. `text` is raw: sanitise it where it is painted."""
+    """One line of a container's log. `text` is raw, so sanitize it before it is displayed."""
 
     pod: str
     uid: str
     stamp: str
-    """RFC 3339 time with nanoseconds as the kubelet gave it; for a marker, when that happened or was noticed."""
+    """The kubelet's RFC 3339 time with nanoseconds. For a marker, the time when the event happened or was noticed."""
     text: str
     marker: bool = False
-    """A line that zktui put in: a pod was reborn, the stream was cut, lines were dropped."""
+    """Whether zktui inserted the line, because a pod was recreated, the stream broke or lines were dropped."""
 
 
 class LogCursor(Struct, frozen=True):
-    """Where a stream stood: resume from `stamp`, dropping the `seen` lines that carry that very stamp."""
+    """A position in a log stream. Resume from `stamp`, and skip the first `skip` lines with exactly that stamp."""
 
     stamp: str
-    seen: int = 1
+    skip: int = 1
 
 
 class LogRing:
-    """At most `capacity` lines. `first` is the number of the oldest line kept, counting from 0 for ever.
+    """A ring buffer of at most `capacity` lines. Line numbers start at 0 and do not shift when lines are dropped.
 
-    A line is kept as one string, which takes half the memory of a LogLine and none of the garbage collector's time.
+    `first` is the number of the oldest retained line. Each line is stored as one string, which takes half the memory of
+    a `LogLine` and no garbage collector time.
     """
 
     def __init__(self, capacity: int = 100_000) -> None:
@@ -43,49 +44,49 @@ class LogRing:
             raise ValueError("a log ring keeps at least one line")
         self.capacity = capacity
         self._lines = CompressedQueue()
-        """Stamp and text, with a newline between them, which no stamp has."""
-        self._owners = make_uint32_queue()
-        self._known: list[tuple[str, str, bool]] = []
-        """Pod, UID and whether it is a marker, by the number that stands for them in `_owners`."""
-        self._numbers: dict[tuple[str, str, bool], int] = {}
+        """Each entry is a stamp and a text, separated by a newline, which no stamp contains."""
+        self._origin_ids = make_uint32_queue()
+        self._origins: list[tuple[str, str, bool]] = []
+        """The (pod, UID, marker) of each id in `_origin_ids`."""
+        self._ids_by_origin: dict[tuple[str, str, bool], int] = {}
         self._total = 0
 
     def extend(self, lines: Sequence[LogLine]) -> int:
-        """Append lines; returns how many old ones were dropped for them."""
+        """Append lines, and return how many old lines were dropped to make room."""
         before = self.dropped
-        numbers = self._numbers
-        owners: list[int] = []
+        ids_by_origin = self._ids_by_origin
+        origin_ids: list[int] = []
         for pod, uid, _, _, marker in lines:
-            number = numbers.get((pod, uid, marker))
-            owners.append(self._new((pod, uid, marker)) if number is None else number)
-        self._owners.extend(owners)
+            origin_id = ids_by_origin.get((pod, uid, marker))
+            origin_ids.append(self._add_origin((pod, uid, marker)) if origin_id is None else origin_id)
+        self._origin_ids.extend(origin_ids)
         self._lines.extend([f"{line[2]}\n{line[3]}" for line in lines])
         self._total += len(lines)
-        self.forget(self._total - self.capacity)
+        self.drop_before(self._total - self.capacity)
         return self.dropped - before
 
-    def forget(self, upto: int) -> None:
-        """Let the lines before this number go."""
-        over = upto - self.dropped
-        if over > 0:
-            self._lines.drop(over)
-            self._owners.drop(over)
+    def drop_before(self, number: int) -> None:
+        """Drop the lines before line `number`."""
+        excess = number - self.dropped
+        if excess > 0:
+            self._lines.drop(excess)
+            self._origin_ids.drop(excess)
 
-    def _new(self, owner: tuple[str, str, bool]) -> int:
-        self._numbers[owner] = len(self._known)
-        self._known.append(owner)
-        return self._numbers[owner]
+    def _add_origin(self, origin: tuple[str, str, bool]) -> int:
+        self._ids_by_origin[origin] = len(self._origins)
+        self._origins.append(origin)
+        return self._ids_by_origin[origin]
 
     def clear(self) -> None:
         self._lines.clear()
-        self._owners.clear()
-        self._known = []  # lines from `since` may still be read
-        self._numbers.clear()
+        self._origin_ids.clear()
+        self._origins = []  # iterators from `iter_from` may still use the old list
+        self._ids_by_origin.clear()
         self._total = 0
 
     @property
     def total(self) -> int:
-        """Lines ever appended."""
+        """The number of lines that were ever appended."""
         return self._total
 
     @property
@@ -100,32 +101,41 @@ class LogRing:
         return len(self._lines)
 
     def __getitem__(self, number: int) -> LogLine:
-        """The line of that number, counting from 0 for ever. Raises IndexError when it was dropped or is to come."""
-        at = number - self.dropped
-        return _line(self._lines[at], self._owners[at], self._known)
+        """Return the line with this number. Raises IndexError if it was dropped or does not exist yet."""
+        index = number - self.dropped
+        return _decode_line(self._lines[index], self._origin_ids[index], self._origins)
 
-    def since(self, number: int, upto: int | None = None) -> Iterator[tuple[int, LogLine]]:
-        """Numbered lines from `number` on, or from the oldest one kept; up to `upto`, which is not among them.
+    def iter_from(self, number: int, stop: int | None = None) -> Iterator[tuple[int, LogLine]]:
+        """Iterate over the retained lines and their numbers, from `number` to `stop` (exclusive).
 
-        They are the lines kept now, even if they are read later or in another thread.
+        The iterator is a snapshot, so it can be consumed later or in another thread.
         """
         first = self.dropped
         start = max(number, first)
-        end = self._total if upto is None else upto
-        kept, owners = self._lines.slice(start - first, end - first), self._owners.slice(start - first, end - first)
-        return zip(range(start, end), map(_line, kept, owners, repeat(self._known)), strict=False)
+        end = self._total if stop is None else stop
+        entries, origin_ids = (
+            self._lines.slice(start - first, end - first),
+            self._origin_ids.slice(start - first, end - first),
+        )
+        return zip(range(start, end), map(_decode_line, entries, origin_ids, repeat(self._origins)), strict=False)
 
-    def firsts(self) -> list[LogLine]:
-        """The oldest line of each pod, without a look at the others. Markers do not count."""
-        owners = (owner for owner, (_, _, marker) in enumerate(self._known) if not marker)
-        return [self[self.first + at] for owner in owners for at in islice(self._owners.find_indexes(owner), 1)]
+    def list_first_lines(self) -> list[LogLine]:
+        """Return the oldest line of each pod, without decoding the other lines. Markers are ignored."""
+        origin_ids = (origin_id for origin_id, (_, _, marker) in enumerate(self._origins) if not marker)
+        return [
+            self[self.first + index]
+            for origin_id in origin_ids
+            for index in islice(self._origin_ids.find_indexes(origin_id), 1)
+        ]
 
-    def markers(self) -> list[LogLine]:
-        owners = (owner for owner, (_, _, marker) in enumerate(self._known) if marker)
-        return [self[self.first + at] for owner in owners for at in self._owners.find_indexes(owner)]
+    def list_markers(self) -> list[LogLine]:
+        origin_ids = (origin_id for origin_id, (_, _, marker) in enumerate(self._origins) if marker)
+        return [
+            self[self.first + index] for origin_id in origin_ids for index in self._origin_ids.find_indexes(origin_id)
+        ]
 
 
-def _line(kept: str, owner: int, known: Sequence[tuple[str, str, bool]]) -> LogLine:
-    pod, uid, marker = known[owner]
-    stamp, _, text = kept.partition("\n")
+def _decode_line(entry: str, origin_id: int, origins: Sequence[tuple[str, str, bool]]) -> LogLine:
+    pod, uid, marker = origins[origin_id]
+    stamp, _, text = entry.partition("\n")
     return make_tuple(LogLine, (pod, uid, stamp, text, marker))

@@ -23,8 +23,8 @@ SLICE = 5_000
 async def with_past(shown: Shown, past: AsyncIterator[list[LogLine]]) -> tuple[Shown, int]:
     """The lines shown with what `past` has before them, and how many that are. Members' lines are merged by time."""
     total = shown.ring.total
-    first = {line.uid: sort_key(line.stamp) for line in shown.ring.firsts()}
-    markers = set(shown.ring.markers())
+    first = {line.uid: sort_key(line.stamp) for line in shown.ring.list_first_lines()}
+    markers = set(shown.ring.list_markers())
     oldest = min(first.values(), default="~")
     second = min([oldest, *(marker.stamp for marker in markers)])[:19]
     made, older = Shown(LARGEST), LogRing(LARGEST)
@@ -47,7 +47,7 @@ async def with_past(shown: Shown, past: AsyncIterator[list[LogLine]]) -> tuple[S
     if not count:
         return shown, 0
     made.ring.capacity = min(count, LARGEST) + max(total - shown.ring.first, ROOM)
-    kept = (line for _, line in shown.ring.since(0, total))
+    kept = (line for _, line in shown.ring.iter_from(0, total))
     batch: list[LogLine] = []
     for _, line in merge(_keyed(_taken(older)), _keyed(kept), key=_key):
         batch.append(line)
@@ -61,7 +61,7 @@ async def with_past(shown: Shown, past: AsyncIterator[list[LogLine]]) -> tuple[S
             made.choose(shown.choice)
         made.look_back(SLICE)
         await asyncio.sleep(0)
-    made.extend([line for _, line in shown.ring.since(total)])  # they have come in the meantime
+    made.extend([line for _, line in shown.ring.iter_from(total)])  # they have come in the meantime
     return made, count
 
 
@@ -69,14 +69,14 @@ def _taken(ring: LogRing) -> Iterator[LogLine]:
     """All of its lines, each of which it forgets soon after: there is no room for two of a million."""
     while len(ring):
         upto = min(ring.first + SLICE, ring.total)
-        yield from [line for _, line in ring.since(0, upto)]
-        ring.forget(upto)
+        yield from [line for _, line in ring.iter_from(0, upto)]
+        ring.drop_before(upto)
 
 
 def with_late(shown: Shown, late: Iterable[LogLine]) -> Shown:
     """The lines kept with these among them where their time puts them. For a few thousand: it takes one turn."""
     made = Shown(shown.ring.capacity)
-    kept = (line for _, line in shown.ring.since(0))
+    kept = (line for _, line in shown.ring.iter_from(0))
     made.extend([line for _, line in merge(_keyed(kept), _keyed(late), key=_key)])
     made.choose(shown.choice)
     return made

@@ -75,7 +75,7 @@ class Shown:
 
     def lines(self, start: int, upto: int) -> Iterator[tuple[int, LogLine]]:
         """Those shown now, from number `start` up to `upto`. The work is done by whoever reads them."""
-        numbered = self.ring.since(start, upto)
+        numbered = self.ring.iter_from(start, upto)
         if self._rows is None:
             return numbered
         return _among(numbered, self._rows.slice(self.row_of(start), self.row_of(upto)))
@@ -152,7 +152,7 @@ class Shown:
     def _wanted(self, start: int, upto: int) -> list[int]:
         """Numbers of the lines to be shown from `start` up to `upto`, where no event is cut in two."""
         first = self.ring.first
-        lines = list(self.ring.since(start, upto))
+        lines = list(self.ring.iter_from(start, upto))
         back = self._back.slice(start - first, upto - first)
         heads = {start + at - up for at, up in enumerate(back) if up}
         if not heads:

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from msgspec import Struct, field
 
 from zktui.core.log_buffer import LogLine
-from zktui.core.zookeeper.own_sessions import is_ours, may_be_ours
+from zktui.core.zookeeper.own_sessions import is_own_session, starts_with_own_session
 from zktui.logs.parser import RANKS, Grouper, Level, gravity
 from zktui.logs.pattern import Needle
 
@@ -43,12 +43,12 @@ def is_poll(text: str) -> bool:
 def _of_no_client(text: str) -> bool:
     """About a session of ours, or a connection that said nothing. The slow expressions are tried last."""
     rest = text.partition(" 0x")[2]
-    if not (rest and (rest[0] == "0" or " 0x" in rest or may_be_ours(rest))):
+    if not (rest and (rest[0] == "0" or " 0x" in rest or starts_with_own_session(rest))):
         return False
     if (at := text.find(_SAID_NOTHING)) >= 0 and _NO_ID.search(text, at) is not None:
         return True
     found = _SESSION.search(text)
-    return found is not None and is_ours(int(found[1], 16))
+    return found is not None and is_own_session(int(found[1], 16))
 
 
 class Choice(Struct, frozen=True):

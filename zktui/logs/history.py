@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import cast
 
-from zktui.core.interfaces import LogBatch, LogSource, Past
+from zktui.core.interfaces import LogBatch, LogRange, LogSource
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.logs.merge import Order, sort_key
@@ -40,14 +40,14 @@ class _Stream:
             if batch.cursor is not None:
                 history.cursors[self.pod.uid] = batch.cursor
             self.count += len(batch.lines)
-            self.truncated = self.truncated or batch.truncated
+            self.truncated = self.truncated or batch.truncation_reason
             # A rotated beginning does not matter if the last `tail` lines are all there.
-            if self.truncated and (tail is None or (batch.ended and self.count < tail)):
+            if self.truncated and (tail is None or (batch.end_reason and self.count < tail)):
                 history.failed[self.pod.name] = self.truncated
-            if batch.ended:
+            if batch.end_reason:
                 self.ended = True
                 if not batch.complete:
-                    history.failed[self.pod.name] = batch.ended
+                    history.failed[self.pod.name] = batch.end_reason
                 history.denied = history.denied or batch.denied
 
 
@@ -64,7 +64,7 @@ class History:
         """One of them is not whole for want of a right."""
 
     async def read(
-        self, containers: Sequence[tuple[Pod, str]], past: Past, markers: Sequence[LogLine] = ()
+        self, containers: Sequence[tuple[Pod, str]], past: LogRange, markers: Sequence[LogLine] = ()
     ) -> AsyncGenerator[list[LogLine]]:
         """Lines of all of them in their order, some thousands at a time; `markers` stand among them by their time."""
         async with AsyncExitStack() as stack:

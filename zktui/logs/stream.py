@@ -102,7 +102,9 @@ class LogFeed:
                 continue
             if pod.restarts > stream.pod.restarts:
                 words = f"the container of {pod.name} was restarted, {pod.restarts} times so far"
-                stream.mark(words, pod.started(ensemble.crew_of(pod).container) or self._clock.wall())
+                stream.mark(
+                    words, pod.get_start_time(ensemble.get_owner_group(pod).container) or self._clock.timestamp()
+                )
                 self._schedule()
             stream.pod = pod
         started = [pod for pod in pods if pod.uid not in self._streams and has_log(pod)]
@@ -140,10 +142,10 @@ class LogFeed:
         if before is not None and before != pod.uid:
             stream.order.key = max(other.order.key for other in self._streams.values())
             words = f"{pod.name} has a new pod on {pod.node or 'no node yet'} (uid {pod.uid[:8]})"
-            stream.mark(words, self._clock.wall())
+            stream.mark(words, self._clock.timestamp())
             self._schedule()
         self._born[pod.name] = pod.uid
-        task = spawn_task(self._follow(ensemble.crew_of(pod).container, stream), f"log {pod.name}")
+        task = spawn_task(self._follow(ensemble.get_owner_group(pod).container, stream), f"log {pod.name}")
         stream.task = task
         self._ending.add(task)
         task.add_done_callback(self._ending.discard)
@@ -166,7 +168,7 @@ class LogFeed:
                 async for batch in self._logs.follow(stream.pod.key, container, cursor=cursor, tail=TAIL):
                     cursor = batch.cursor or cursor
                     lines += len(batch.lines)
-                    why = batch.ended or why
+                    why = batch.end_reason or why
                     for line in batch.lines:
                         stream.add(line)
                     self._heard(stream)
@@ -176,7 +178,7 @@ class LogFeed:
             failures = 0 if lines else failures + 1
             words = _ended(stream, why)
             if lines or words != said:
-                stream.mark(words, self._clock.wall())
+                stream.mark(words, self._clock.timestamp())
                 said = words
             self._heard(stream)
             await self._clock.sleep(BACKOFF[min(failures, len(BACKOFF) - 1)])
@@ -223,6 +225,6 @@ def has_log(pod: Pod) -> bool:
 
 def _ended(stream: _Stream, why: str) -> str:
     name = stream.pod.name
-    if stream.gone_at is not None or stream.pod.terminating:
+    if stream.gone_at is not None or stream.pod.is_terminating:
         return f"{name} has stopped"
     return f"the stream was cut: {why}" if why else "the stream ended"

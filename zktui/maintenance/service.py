@@ -10,11 +10,20 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.cache.view import View
+from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.absences import CauseFinder
-from zktui.core.interfaces import Announcer, Clock, Cluster, Executor, LogSource, Members, Objects, Probe
+from zktui.core.interfaces import (
+    ClientProbe,
+    Clock,
+    DynamicClient,
+    EventRecorder,
+    KubeClient,
+    LogSource,
+    MemberClient,
+    PodExecutor,
+)
 from zktui.core.kube.objects import Node
-from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Mode
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey, ServerMode
 from zktui.maintenance.engine.manual_cordon import set_cordon
 from zktui.maintenance.engine.remediate import act
 from zktui.maintenance.engine.runner import Engine, Watched
@@ -51,21 +60,21 @@ class Desk:
 
     def __init__(
         self,
-        cluster: Cluster,
-        members: Members,
+        cluster: KubeClient,
+        members: MemberClient,
         clock: Clock,
-        store_view: Callable[[], View],
+        store_view: Callable[[], ClusterView],
         *,
         state_folder: Path,
         holder: str,
         read_only: bool,
         read_only_reason: str = READ_ONLY_REASON,
-        witness: Callable[[bool], Probe] | None = None,
-        announcer: Announcer | None = None,
+        witness: Callable[[bool], ClientProbe] | None = None,
+        announcer: EventRecorder | None = None,
         store_changes: Callable[[], AbstractAsyncContextManager[asyncio.Event]] | None = None,
-        executor: Executor | None = None,
+        executor: PodExecutor | None = None,
         logs: LogSource | None = None,
-        objects: Objects | None = None,
+        objects: DynamicClient | None = None,
     ) -> None:
         """`holder` is who the lease will name (user@host); journals go to `state_folder`/runs.
 
@@ -100,7 +109,7 @@ class Desk:
         """Read everything fresh and plan. Changes nothing and raises nothing: refusals are STOP findings."""
         names = tuple(dict.fromkeys(nodes))
         view = self._view()
-        leaders = frozenset(m.pod.uid for e in view.ensembles for m in e.members if m.role is Mode.LEADER)
+        leaders = frozenset(m.pod.uid for e in view.ensembles for m in e.members if m.role is ServerMode.LEADER)
         first = await survey(self._cluster, self._members, self._clock, Scope((), names, select=True))
         # Whatever the view was narrowed to, an ensemble with a member on one of these nodes is part of the plan.
         shown = (e.ensemble for e in view.ensembles)
@@ -132,7 +141,7 @@ class Desk:
         keys = {member.ensemble for node in plan.nodes for member in node.members}
         accepted = plan.options.acknowledged
         checks = [
-            check_certificates(self._executor, self._logs, e, facts.members_pods(e), self._clock.wall(), accepted)
+            check_certificates(self._executor, self._logs, e, facts.members_pods(e), self._clock.timestamp(), accepted)
             for e in ensembles
             if e.key in keys
         ]
@@ -145,7 +154,7 @@ class Desk:
             lease = facts.leases[namespace].value if namespace in facts.leases else None
             text = unfinished_in(lease, own) if lease is not None else ""
             if text:
-                look = command_hints.zktui("where")
+                look = command_hints.format_zktui("where")
                 yield Finding(Level.STOP, text, look, "unfinished", command=look)
 
     async def nodes_for(
@@ -177,7 +186,7 @@ class Desk:
         ensembles = [self._reviewed[key] for key in plan.ensembles if key in self._reviewed]
         if len(ensembles) < len(plan.ensembles):
             raise CannotBegin("The plan was not reviewed here: nothing was changed.", "Review it again.")
-        run_id = new_number(self._clock.wall())
+        run_id = new_number(self._clock.timestamp())
         state = begin(run_id, plan, ensembles, f"{self.holder} ({run_id})", note)
         large = too_large(state)
         if large:
@@ -237,7 +246,7 @@ class Desk:
     def _journal(self) -> FileJournal:
         """For what is done outside of a run."""
         try:
-            return FileJournal(self._folder / "acts" / f"{new_number(self._clock.wall())}.jsonl")
+            return FileJournal(self._folder / "acts" / f"{new_number(self._clock.timestamp())}.jsonl")
         except JournalError as error:
             raise CannotBegin(str(error), MAKE_ROOM) from error
 
@@ -256,7 +265,7 @@ class Desk:
             raise CannotBegin(text, "Nothing was changed. Try again.")
         if mine is None:
             raise CannotBegin(
-                f"Run {which.run_id} is not there any more.", f"Look again: {command_hints.zktui('where')}"
+                f"Run {which.run_id} is not there any more.", f"Look again: {command_hints.format_zktui('where')}"
             )
         may_be_taken(which, mine, self._lookout.standing(mine), typed)
         return mine
@@ -297,8 +306,8 @@ class Desk:
 
 def _renewed(ensemble: Ensemble, facts: Facts) -> Ensemble:
     """The ensemble with its StatefulSets, and its servers' own settings, as just read."""
-    timed = ensemble.timed(facts.config(ensemble))
+    timed = ensemble.with_timing(facts.config(ensemble))
     if not ensemble.is_statefulset:
-        return replace(timed, crews=tuple(_renewed(crew, facts) for crew in ensemble.crews))
+        return replace(timed, owner_groups=tuple(_renewed(crew, facts) for crew in ensemble.owner_groups))
     fresh = facts.statefulset(ensemble).value
     return timed if fresh is None else replace(timed, statefulset=fresh)

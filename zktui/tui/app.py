@@ -19,8 +19,8 @@ from textual.widgets import Input
 from textual.worker import Worker, WorkerFailed, get_current_worker  # pyright: ignore[reportUnknownVariableType]  # open
 
 from zktui.config.settings import Settings
-from zktui.core.cache.view import View
-from zktui.core.interfaces import Breaker
+from zktui.core.cache.view import ClusterView
+from zktui.core.interfaces import FaultInjector
 from zktui.maintenance.model.run import Command, CommandKind
 from zktui.session import Session
 from zktui.tui.ensemble.bell import Alarm
@@ -65,7 +65,7 @@ class ZktuiApp(Keyboard):
         self,
         session: Session,
         on_fault: Callable[[BaseException], str] | None = None,
-        breaker: Breaker | None = None,
+        breaker: FaultInjector | None = None,
     ) -> None:
         super().__init__()
         self._breaker = breaker
@@ -147,7 +147,7 @@ class ZktuiApp(Keyboard):
         """For what is done for no pane of its own: the main screen tells of it."""
         return self._main.containing(what) if self._main is not None else nullcontext()
 
-    def _watch_alarm(self, view: View) -> None:
+    def _watch_alarm(self, view: ClusterView) -> None:
         engine = self.session.engine
         with self._containing("watch for an alarm"):
             self._alarm.watch(engine.run if engine is not None else None, view)

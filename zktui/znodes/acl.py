@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from zktui.core.interfaces.znodes import Acl
+from zktui.core.interfaces.znodes import AclEntry
 
 READ, WRITE, CREATE, DELETE, ADMIN = 1, 2, 4, 8, 16
 ALL = 31
 WORLD = ("world", "anyone")
-OPEN = (Acl(ALL, *WORLD),)
+OPEN = (AclEntry(ALL, *WORLD),)
 _LETTERS = {"c": CREATE, "d": DELETE, "r": READ, "w": WRITE, "a": ADMIN}
 _MASK = "x"
 
@@ -18,29 +18,29 @@ class InvalidAcl(ValueError):
     """The text is not an ACL entry."""
 
 
-def format_entry(entry: Acl) -> str:
+def format_entry(entry: AclEntry) -> str:
     letters = "".join(letter for letter, bit in _LETTERS.items() if entry.perms & bit)
     return f"{entry.scheme}:{entry.id}:{letters}"
 
 
-def format_acl(acl: Iterable[Acl]) -> str:
+def format_acl(acl: Iterable[AclEntry]) -> str:
     return ", ".join(map(format_entry, acl))
 
 
-def parse_entry(text: str) -> Acl:
+def parse_entry(text: str) -> AclEntry:
     """Parse one entry. The id may contain colons, and the permissions may be empty. Raises InvalidAcl."""
     scheme, first_colon, rest = text.partition(":")
     name, last_colon, letters = rest.rpartition(":")
     if not (scheme and first_colon and last_colon) or set(letters) - set(_LETTERS):
         raise InvalidAcl(f"{text[:80]!r} is not SCHEME:ID:PERMS, with PERMS out of cdrwa (such as world:anyone:r).")
-    return Acl(sum(_LETTERS[letter] for letter in set(letters)), scheme, name)
+    return AclEntry(sum(_LETTERS[letter] for letter in set(letters)), scheme, name)
 
 
-def parse_acl(texts: Iterable[str]) -> tuple[Acl, ...]:
+def parse_acl(texts: Iterable[str]) -> tuple[AclEntry, ...]:
     return tuple(map(parse_entry, texts))
 
 
-def is_masked(acl: Iterable[Acl] | None) -> bool:
+def is_masked(acl: Iterable[AclEntry] | None) -> bool:
     """Return whether the server replaced a password hash with `x`, as it does without the admin permission.
 
     No password matches such an entry, so writing it back would lock its owner out.
@@ -48,11 +48,11 @@ def is_masked(acl: Iterable[Acl] | None) -> bool:
     return any(entry.scheme == "digest" and entry.id.partition(":")[2] == _MASK for entry in acl or ())
 
 
-def is_same(first: Iterable[Acl], second: Iterable[Acl]) -> bool:
+def is_same(first: Iterable[AclEntry], second: Iterable[AclEntry]) -> bool:
     return set(first) == set(second)
 
 
-def is_known_to_differ(first: tuple[Acl, ...], second: tuple[Acl, ...]) -> bool:
+def is_known_to_differ(first: tuple[AclEntry, ...], second: tuple[AclEntry, ...]) -> bool:
     """Return whether the ACLs differ. If one is masked, password hashes are left out of the comparison."""
     if first == second:
         return False
@@ -61,15 +61,15 @@ def is_known_to_differ(first: tuple[Acl, ...], second: tuple[Acl, ...]) -> bool:
     return not is_same(first, second)
 
 
-def is_world_readable(acl: Iterable[Acl]) -> bool:
+def is_world_readable(acl: Iterable[AclEntry]) -> bool:
     return any(entry.perms & READ and (entry.scheme, entry.id) == WORLD for entry in acl)
 
 
-def keeps_readers(old: tuple[Acl, ...], new: tuple[Acl, ...]) -> bool:
+def keeps_readers(old: tuple[AclEntry, ...], new: tuple[AclEntry, ...]) -> bool:
     """Return whether every client that may read under `old` may also read under `new`."""
     old_readers, new_readers = ({(e.scheme, e.id) for e in acl if e.perms & READ} for acl in (old, new))
     return WORLD in new_readers or old_readers <= new_readers
 
 
-def _mask(entry: Acl) -> Acl:
+def _mask(entry: AclEntry) -> AclEntry:
     return entry._replace(id=f"{entry.id.partition(':')[0]}:{_MASK}") if entry.scheme == "digest" else entry

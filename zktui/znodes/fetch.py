@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
-from zktui.core.interfaces.znodes import Acl, Acls, Link, Value, Why, ZnodeError
+from zktui.core.interfaces.znodes import AclEntry, ZnodeAcl, ZnodeClient, ZnodeError, ZnodeErrorReason, ZnodeValue
 from zktui.core.zookeeper.types import Stat
 from zktui.util.fast_tuple import make_tuple
 
@@ -31,12 +31,12 @@ class ZnodeState(NamedTuple):
     stat: Stat
     """All zeros if the server refused it."""
     data: bytes | None = None
-    acl: tuple[Acl, ...] | None = None
+    acl: tuple[AclEntry, ...] | None = None
     problem: str = ""
     """The reason why its data or its children could not be read."""
 
     def as_denied(self) -> ZnodeState:
-        return self._replace(problem=Why.DENIED.value)
+        return self._replace(problem=ZnodeErrorReason.NO_AUTH.value)
 
 
 def batched(items: Iterable[T], size_of: Callable[[T], int], max_count: int = MAX_BATCH) -> Iterator[list[T]]:
@@ -54,30 +54,30 @@ def batched(items: Iterable[T], size_of: Callable[[T], int], max_count: int = MA
         yield batch
 
 
-def fetch_stats(link: Link, paths: Sequence[str]) -> list[ZnodeState | None]:
+def fetch_stats(link: ZnodeClient, paths: Sequence[str]) -> list[ZnodeState | None]:
     """Return the stat of each path, or None if it does not exist."""
     return [
         make_tuple(ZnodeState, (path, reply, None, None, ""))
         if isinstance(reply, Stat)
         else _failed(ZnodeState(path, Stat()), reply)
-        for path, reply in zip(paths, link.stats(paths) if paths else (), strict=True)
+        for path, reply in zip(paths, link.get_stats(paths) if paths else (), strict=True)
     ]
 
 
-def fetch_acls(link: Link, paths: Sequence[str]) -> list[ZnodeState | None]:
+def fetch_acls(link: ZnodeClient, paths: Sequence[str]) -> list[ZnodeState | None]:
     """Return the stat and the ACL of each path, or None if it does not exist."""
-    replies = link.acls(paths) if paths else []
+    replies = link.get_acls(paths) if paths else []
     denied = [reply.path for reply in replies if isinstance(reply, ZnodeError) and reply.denied]
     stats = dict(zip(denied, fetch_stats(link, denied), strict=True))  # older servers give a stat to any client
     return [
         make_tuple(ZnodeState, (path, reply.stat, None, reply.entries, ""))
-        if isinstance(reply, Acls)
+        if isinstance(reply, ZnodeAcl)
         else _failed(stats.get(path) or ZnodeState(path, Stat()), reply)
         for path, reply in zip(paths, replies, strict=True)
     ]
 
 
-def fetch_values(link: Link, znodes: Iterable[ZnodeState | None]) -> Iterator[ZnodeState | None]:
+def fetch_values(link: ZnodeClient, znodes: Iterable[ZnodeState | None]) -> Iterator[ZnodeState | None]:
     """Yield each znode with its data added, or None if it does not exist. The stats must be recent."""
     for batch in batched(znodes, _value_size):
         paths = [znode.path for znode in batch if znode is not None and not znode.problem]
@@ -86,20 +86,20 @@ def fetch_values(link: Link, znodes: Iterable[ZnodeState | None]) -> Iterator[Zn
             yield znode if znode is None or znode.problem else _with_value(znode, next(replies))
 
 
-def fetch_znodes(link: Link, paths: Sequence[str]) -> Iterator[ZnodeState | None]:
+def fetch_znodes(link: ZnodeClient, paths: Sequence[str]) -> Iterator[ZnodeState | None]:
     """Yield the stat, the ACL and the data of each path, or None if it does not exist."""
     return fetch_values(link, fetch_acls(link, paths))
 
 
-def fetch_znode(link: Link, path: str, *, value: bool = True) -> ZnodeState:
+def fetch_znode(link: ZnodeClient, path: str, *, value: bool = True) -> ZnodeState:
     """Return one znode with its ACL. Raises ZnodeError if it does not exist or cannot be read."""
     (znode,) = fetch_znodes(link, [path]) if value else fetch_acls(link, [path])
     if znode is None or znode.problem:
-        raise ZnodeError(path, Why.GONE if znode is None else Why.DENIED)
+        raise ZnodeError(path, ZnodeErrorReason.NO_NODE if znode is None else ZnodeErrorReason.NO_AUTH)
     return znode
 
 
-def is_readable(link: Link, path: str) -> bool:
+def is_readable(link: ZnodeClient, path: str) -> bool:
     """Return False if the znode exists and its ACL forbids reading it."""
     (znode,) = fetch_values(link, fetch_stats(link, [path]))
     return znode is None or not znode.problem
@@ -108,12 +108,12 @@ def is_readable(link: Link, path: str) -> bool:
 class ChildLister:
     """Reads child lists in bounded batches. The allowance for a name grows when longer names turn up."""
 
-    def __init__(self, link: Link) -> None:
+    def __init__(self, link: ZnodeClient) -> None:
         self._link = link
         self._allowance = NAME_ALLOWANCE
 
     def estimate_size(self, znode: ZnodeState) -> int:
-        return _REPLY_OVERHEAD + znode.stat.children * self._allowance
+        return _REPLY_OVERHEAD + znode.stat.num_children * self._allowance
 
     def fetch(self, znodes: Iterable[ZnodeState]) -> Iterator[list[str] | ZnodeError]:
         for batch in batched(znodes, self.estimate_size):
@@ -127,7 +127,7 @@ def _value_size(znode: ZnodeState | None) -> int:
     return 0 if znode is None else _REPLY_OVERHEAD + znode.stat.data_length
 
 
-def _with_value(znode: ZnodeState, reply: Value | ZnodeError) -> ZnodeState | None:
+def _with_value(znode: ZnodeState, reply: ZnodeValue | ZnodeError) -> ZnodeState | None:
     if isinstance(reply, ZnodeError):
         return _failed(znode, reply)
     # If the ACL is already out of date, keep its stat, so that a change based on it fails its version check.
@@ -138,7 +138,7 @@ def _with_value(znode: ZnodeState, reply: Value | ZnodeError) -> ZnodeState | No
 
 def _failed(znode: ZnodeState, error: ZnodeError) -> ZnodeState | None:
     """Return None for a missing znode and mark a forbidden one. Any other error is raised."""
-    if error.gone:
+    if error.not_found:
         return None
     if error.denied:
         return znode.as_denied()

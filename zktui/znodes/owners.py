@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Protocol
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.interfaces import Answer, Reply, TreeError, Znode
+from zktui.core.interfaces import BrowserError, Reply, Success, Znode
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, Stat
 from zktui.znodes.formats.detect import peel
@@ -33,13 +33,13 @@ _QUEUES = re.compile(r"lock|latch|elect|leader|mutex|semaphore|barrier", re.IGNO
 class Clients(Protocol):
     """`core.interfaces.Members`, as far as it is needed here."""
 
-    async def clients(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]: ...
+    async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]: ...
 
 
 class Pods(Protocol):
     """`core.interfaces.Cluster`, likewise."""
 
-    async def pods_at(self, address: str) -> Reply[tuple[Pod, ...]]: ...
+    async def list_pods_by_ip(self, address: str) -> Reply[tuple[Pod, ...]]: ...
 
 
 class Owners:
@@ -71,8 +71,8 @@ class Owners:
         view, self._asked = self._view, time.monotonic()
         if view is None:
             return
-        pods = [member.pod for member in view.members if member.role.serving]
-        told = await asyncio.gather(*(self._members.clients(view.ensemble, pod) for pod in pods))
+        pods = [member.pod for member in view.members if member.role.is_serving]
+        told = await asyncio.gather(*(self._members.read_client_addresses(view.ensemble, pod) for pod in pods))
         self._clients = {session: address for one in told for session, address in one.items()}
 
     async def _pod(self, address: str) -> str:
@@ -80,9 +80,9 @@ class Owners:
             return ""
         at, name = self._pods.get(address, (-4 * KEPT, ""))
         if time.monotonic() - at > 4 * KEPT:
-            reply = await self._cluster.pods_at(address)
+            reply = await self._cluster.list_pods_by_ip(address)
             # Pods of the host's network share its address: of several it can be any.
-            found = reply.value if isinstance(reply, Answer) else ()
+            found = reply.value if isinstance(reply, Success) else ()
             name = f"pod {found[0].namespace}/{found[0].name}" if len(found) == 1 else ""
             self._pods[address] = time.monotonic(), name
         return name
@@ -95,7 +95,7 @@ async def explain(reader: Reader, owners: Owners, znode: Znode, names: Sequence[
     if session := session_of(znode.stat):
         who = await owners.of(znode.stat)
         lines.append(f"Ephemeral: session {session}{f' of {who}' if who else ''}")
-    with suppress(TreeError):  # whoever held it has just gone, or its ACL keeps it from being read
+    with suppress(BrowserError):  # whoever held it has just gone, or its ACL keeps it from being read
         lines.append(await _queue(reader, owners, znode, names))
     return [line for line in lines if line]
 
@@ -107,11 +107,11 @@ async def _queue(reader: Reader, owners: Owners, znode: Znode, names: Sequence[s
     if mine:
         path = parent_of(path)
         stat = (await reader.stat(path)).stat
-    elif not (stat.children and (in_turn(names[:MOST]) or _QUEUES.search(name_of(path)))):
+    elif not (stat.num_children and (in_turn(names[:MOST]) or _QUEUES.search(name_of(path)))):
         return ""
-    if stat.children > MOST:
+    if stat.num_children > MOST:
         return ""
-    queue = in_turn(names if names and not mine else (await reader.children(path)).names)
+    queue = in_turn(names if names and not mine else (await reader.get_children(path)).names)
     if not queue:
         return ""
     first = await reader.get(join(path, queue[0]))

@@ -153,7 +153,7 @@ def usage(walk: Iterable[ZnodeState], top: str, depth: int = 1) -> Iterator[Usag
         counted.znodes += 1
         counted.size += found.stat.data_length
         counted.ephemerals += kind_of(found.stat) is Kind.EPHEMERAL
-        counted.denied += bool(found.problem and (found.stat.children or not found.stat.czxid))
+        counted.denied += bool(found.problem and (found.stat.num_children or not found.stat.czxid))
     while above:
         yield _close(above)
 

@@ -7,10 +7,17 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from typing import TypeVar
 
-from zktui.core.interfaces import Tree, TreeError, Znode
-from zktui.core.interfaces.znodes import Access, Acls, Link, LinkLost, Links, ZnodeError
+from zktui.core.interfaces import BrowserError, BrowserSession, Znode
+from zktui.core.interfaces.znodes import (
+    ClientCredentials,
+    ConnectionLostError,
+    ZnodeAcl,
+    ZnodeClient,
+    ZnodeConnector,
+    ZnodeError,
+)
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import Children, Ensemble
+from zktui.core.zookeeper.types import Ensemble, ZnodeChildren
 from zktui.util.concurrency import DaemonThreadPool, run_in_daemon_thread
 from zktui.util.natsort import sort_naturally
 from zktui.znodes.acl import format_entry
@@ -28,11 +35,11 @@ _CLOSED = "the tree is closed"
 class LinkTrees:
     """Implements `Trees`: anonymous reads through an ensemble's pods. `get_links` is called in a worker thread."""
 
-    def __init__(self, get_links: Callable[[], Links]) -> None:
+    def __init__(self, get_links: Callable[[], ZnodeConnector]) -> None:
         self._get_links = get_links
 
-    def open(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Tree:
-        return LinkTree(lambda failed: self._get_links().open(ensemble, order_pods(pods, failed), Access()))
+    def open(self, ensemble: Ensemble, pods: Sequence[Pod]) -> BrowserSession:
+        return LinkTree(lambda failed: self._get_links().open(ensemble, order_pods(pods, failed), ClientCredentials()))
 
 
 def order_pods(pods: Sequence[Pod], failed: Collection[str]) -> list[Pod]:
@@ -43,29 +50,29 @@ def order_pods(pods: Sequence[Pod], failed: Collection[str]) -> list[Pod]:
 class LinkTree:
     """Implements `Tree` over one link at a time. It has its own threads, so a long listing delays nothing else."""
 
-    def __init__(self, open_link: Callable[[Collection[str]], Link]) -> None:
+    def __init__(self, open_link: Callable[[Collection[str]], ZnodeClient]) -> None:
         """`open_link` gets the names of the members that have just failed, and should try the others first."""
         self._open_link = open_link
         self._threads = DaemonThreadPool("zk-tree", 3)
         self._lock = threading.Lock()
-        self._link: Link | None = None
+        self._link: ZnodeClient | None = None
         self._closed = False
         self._last_failure = (0.0, "")
         """When no member could be reached, by `time.monotonic`, and the reason."""
 
     @property
-    def through(self) -> str:
+    def member_name(self) -> str:
         link = self._link
-        if link is None or self._closed or not link.alive:
+        if link is None or self._closed or not link.is_alive:
             return ""
-        return f"{link.through} (no quorum: read-only, may be old)" if link.read_only else link.through
+        return f"{link.member_name} (no quorum: read-only, may be old)" if link.is_read_only else link.member_name
 
-    async def children(self, path: str) -> Children:
-        def read(link: Link) -> Children:
+    async def get_children(self, path: str) -> ZnodeChildren:
+        def read(link: ZnodeClient) -> ZnodeChildren:
             # The stat comes first, so a list that changes in between looks outdated and is read again.
-            stat = _unwrap(link.stats([path], timeout=READ_TIMEOUT))
-            _, lists = link.read((), [path], timeout=READ_TIMEOUT + stat.children * _SECONDS_PER_CHILD)
-            return Children(path, sort_naturally(_unwrap(lists)), stat)
+            stat = _unwrap(link.get_stats([path], timeout=READ_TIMEOUT))
+            _, lists = link.read((), [path], timeout=READ_TIMEOUT + stat.num_children * _SECONDS_PER_CHILD)
+            return ZnodeChildren(path, sort_naturally(_unwrap(lists)), stat)
 
         return await self._run(read)
 
@@ -75,7 +82,7 @@ class LinkTree:
     async def get(self, path: str, limit: int = 1_048_576) -> Znode:
         """Return the znode with at most `limit` bytes of its data. The server always sends all of it."""
 
-        def read(link: Link) -> Znode:
+        def read(link: ZnodeClient) -> Znode:
             znode = _read_stat(link, path)
             values, _ = link.read([path], timeout=READ_TIMEOUT + znode.stat.data_length * _SECONDS_PER_BYTE)
             data, stat = _unwrap(values)
@@ -90,57 +97,57 @@ class LinkTree:
         if self._link is not None:
             await run_in_daemon_thread(self._link.close, _CLOSE_TIMEOUT)
 
-    async def _run(self, read: Callable[[Link], T]) -> T:
+    async def _run(self, read: Callable[[ZnodeClient], T]) -> T:
         try:
             return await self._threads.run(lambda: self._read_with_failover(read))
         except RuntimeError:
             if not self._closed:
                 raise
-            raise TreeError(_CLOSED) from None
+            raise BrowserError(_CLOSED) from None
         except UnicodeDecodeError:
-            raise TreeError("the reply contains a name that is not valid UTF-8") from None
+            raise BrowserError("the reply contains a name that is not valid UTF-8") from None
 
-    def _read_with_failover(self, read: Callable[[Link], T]) -> T:
+    def _read_with_failover(self, read: Callable[[ZnodeClient], T]) -> T:
         """Retry through other members, until none is reachable or one fails for the second time."""
         failed: set[str] = set()
         while True:
             link = self._connect(failed)
             try:
                 return read(link)
-            except LinkLost:
-                if link.through in failed:
+            except ConnectionLostError:
+                if link.member_name in failed:
                     raise
-                failed.add(link.through)
+                failed.add(link.member_name)
 
-    def _connect(self, failed: Collection[str]) -> Link:
+    def _connect(self, failed: Collection[str]) -> ZnodeClient:
         requested_at = time.monotonic()
         with self._lock:
-            if not self._closed and (self._link is None or not self._link.alive):
+            if not self._closed and (self._link is None or not self._link.is_alive):
                 failed_at, reason = self._last_failure
                 if failed_at > requested_at:  # another read tried every member while this one waited for the lock
-                    raise LinkLost(reason)
+                    raise ConnectionLostError(reason)
                 if self._link is not None:
                     self._link.close()
                 try:
                     self._link = self._open_link(failed)
-                except LinkLost as error:
+                except ConnectionLostError as error:
                     self._last_failure = time.monotonic(), error.reason
                     raise
                 if self._closed:
                     self._link.close()
             if self._closed or self._link is None:
-                raise TreeError(_CLOSED)
+                raise BrowserError(_CLOSED)
             return self._link
 
 
-def _read_stat(link: Link, path: str) -> Znode:
+def _read_stat(link: ZnodeClient, path: str) -> Znode:
     """Return the stat, with the ACL if it is readable."""
-    (reply,) = link.acls([path], timeout=READ_TIMEOUT)
-    if isinstance(reply, Acls):
+    (reply,) = link.get_acls([path], timeout=READ_TIMEOUT)
+    if isinstance(reply, ZnodeAcl):
         return Znode(path, b"", reply.stat, tuple(map(format_entry, reply.entries)))
-    if reply.gone:
+    if reply.not_found:
         raise reply
-    return Znode(path, b"", _unwrap(link.stats([path], timeout=READ_TIMEOUT)))
+    return Znode(path, b"", _unwrap(link.get_stats([path], timeout=READ_TIMEOUT)))
 
 
 def _unwrap(replies: Sequence[T | ZnodeError]) -> T:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from zktui.core.interfaces.znodes import Link, Why, ZnodeError
+from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.util.natsort import sort_lexically
 from zktui.znodes.acl import is_world_readable
 from zktui.znodes.fetch import MAX_BATCH, REPLY_BUDGET, ChildLister, ZnodeState, fetch_acls, fetch_stats, fetch_values
@@ -18,7 +18,7 @@ _MAX_READ_AHEAD = 4 * MAX_BATCH
 
 
 def walk(
-    link: Link,
+    link: ZnodeClient,
     top: str = "/",
     pace: Pace | None = None,
     *,
@@ -81,7 +81,7 @@ class _Walker:
     """Keeps the remaining work on a stack, next item on top. Each round reads as much of the top as fits."""
 
     def __init__(
-        self, link: Link, pace: Pace, depth: int | None, without: frozenset[str], *, acls: bool, probe: bool
+        self, link: ZnodeClient, pace: Pace, depth: int | None, without: frozenset[str], *, acls: bool, probe: bool
     ) -> None:
         """With `probe`, leaves are listed too, which shows whether they are readable without fetching their data."""
         self._link = link
@@ -98,7 +98,7 @@ class _Walker:
         self._pace.check()
         roots = self._fetch(self._link, [top])
         if roots[0] is None:
-            raise ZnodeError(top, Why.GONE)
+            raise ZnodeError(top, ZnodeErrorReason.NO_NODE)
         self._push(roots, 0)
         stack = self._stack
         while stack:
@@ -156,7 +156,7 @@ class _Walker:
         for znode in reversed(znodes):
             if znode is None or znode.path in self._without:
                 continue
-            must_list = znode.stat.children or (self._probe and not is_world_readable(znode.acl or ()))
+            must_list = znode.stat.num_children or (self._probe and not is_world_readable(znode.acl or ()))
             self._stack.append(_Parent(znode, depth) if descend and must_list and not znode.problem else znode)
 
     def _push_children(self, parent: _Parent, names: list[str] | ZnodeError) -> None:
@@ -164,7 +164,7 @@ class _Walker:
         if isinstance(names, ZnodeError):
             if names.denied:
                 self._stack.append(znode.as_denied())
-            elif not names.gone:
+            elif not names.not_found:
                 raise names
             return
         if names:

@@ -130,7 +130,7 @@ async def test_a_look_goes_on_while_keys_work_and_tells_for_how_long(world: Worl
         assert pane(pilot).query_one(ChecksGrid).cursor_uid == "chapter 3", "the cursor moves meanwhile"
         assert world.inspector.asked == [()], "one look at a time"
         world.clock.advance(7)
-        app_of(pilot).painter.paint(world.store.refreshed())
+        app_of(pilot).painter.paint(world.store.rebuild_view())
         await pilot.pause()
         assert "… looking, every chapter: 7s" in screen_text(pilot)
         await pilot.press("1")
@@ -140,7 +140,7 @@ async def test_a_look_goes_on_while_keys_work_and_tells_for_how_long(world: Worl
         await pilot.press("4")
         await until(pilot, lambda: "looked at just now" in screen_text(pilot))
         world.clock.advance(90)
-        app_of(pilot).painter.paint(world.store.refreshed())
+        app_of(pilot).painter.paint(world.store.rebuild_view())
         await pilot.pause()
         assert "looked at 90s ago" in screen_text(pilot)
 
@@ -264,9 +264,9 @@ async def test_each_ensemble_has_its_own_results(world: World, session: Session)
         assert pane(pilot).findings
         other = World(world.clock, "other")
         other.ensemble()
-        pane(pilot).show(other.store.view().ensembles[0])
+        pane(pilot).show(other.store.get_view().ensembles[0])
         assert not pane(pilot).findings
-        pane(pilot).show(world.store.view().ensembles[0])
+        pane(pilot).show(world.store.get_view().ensembles[0])
         assert pane(pilot).findings
 
 

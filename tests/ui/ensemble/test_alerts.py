@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from tests.ui.fakes import World, node
 from tests.ui.maintenance import run_states as states
 from tests.ui.pilots import app_of, main_screen, painted, screen_text, until
-from zktui.core.deltas import Configured, Kind
-from zktui.core.zookeeper.quorum import Health, Quorum
-from zktui.core.zookeeper.types import Count, EnsembleConfig, EnsembleKey, Mode, Server
+from zktui.core.deltas import ConfigUpdate, SourceKind
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
+from zktui.core.zookeeper.types import EnsembleConfig, EnsembleKey, Server, ServerMode, VoterView
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.alerts import PATIENCE, SERVER, Helpers, Trouble, worst
@@ -22,7 +22,7 @@ from zktui.tui.ensemble.health_bar import Healths
 from zktui.tui.ensemble.picker import EnsemblesScreen
 from zktui.tui.support.member_problems import Onsets
 
-F, L, SILENT = Mode.FOLLOWER, Mode.LEADER, Mode.SILENT
+F, L, SILENT = ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE
 LONG = 5.0
 """Seconds after which whatever is wrong is said."""
 
@@ -38,20 +38,20 @@ def utc(monkeypatch: pytest.MonkeyPatch) -> Generator[None]:
 
 def another(world: World, name: str = "zoo", namespace: str = "default") -> EnsembleKey:
     """A second ensemble of three beside the first. `world.poll` takes its members after those of the first."""
-    first = world.store.view().ensembles[0]
+    first = world.store.get_view().ensembles[0]
     key = EnsembleKey(namespace, name, f"sts-{name}")
     labels = {"app": name}
     world.upsert(
-        Kind.STATEFULSETS,
+        SourceKind.STATEFULSETS,
         replace(first.ensemble.statefulset, namespace=namespace, name=name, uid=key.uid, template_labels=labels),
     )
     for number, member in enumerate(first.members):
         pod = member.pod
         assert pod.owner is not None
         mine = replace(pod, namespace=namespace, name=f"{name}-{number}", uid=f"uid-{name}-{number}", labels=labels)
-        world.upsert(Kind.PODS, replace(mine, owner=replace(pod.owner, name=name, uid=key.uid)))
+        world.upsert(SourceKind.PODS, replace(mine, owner=replace(pod.owner, name=name, uid=key.uid)))
     servers = tuple(Server(n + 1, f"{name}-{n}.zk-hs.{namespace}.svc") for n in range(3))
-    world.store.apply((Configured(key, EnsembleConfig(servers), "", world.clock.now()),))
+    world.store.apply((ConfigUpdate(key, EnsembleConfig(servers), "", world.clock.now()),))
     world.poll(F, L, F, F, L, F)
     return key
 
@@ -66,7 +66,7 @@ class Watcher:
         self.say()
 
     def found(self) -> tuple[Trouble, str] | None:
-        view = self.world.store.refreshed()
+        view = self.world.store.rebuild_view()
         self.onsets.see(view)
         return worst(view, view.ensembles[0], self.helpers, self.onsets)
 
@@ -86,9 +86,9 @@ async def test_nothing_is_said_while_all_is_well(world: World) -> None:
 async def test_members_that_count_different_voters_are_told_with_what_each_counts(world: World) -> None:
     at = Watcher(world)
     servers = tuple(Server(n + 1, f"zk-{n}.zk-hs.default.svc") for n in range(3))
-    counts = {f"uid-zk-{n}": Count(servers if n else servers[:2], "conf") for n in range(3)}
-    key = world.store.view().ensembles[0].key
-    world.store.apply((Configured(key, EnsembleConfig(servers, counts=counts), "", world.clock.now()),))
+    counts = {f"uid-zk-{n}": VoterView(servers if n else servers[:2], "conf") for n in range(3)}
+    key = world.store.get_view().ensembles[0].key
+    world.store.apply((ConfigUpdate(key, EnsembleConfig(servers, voter_views=counts), "", world.clock.now()),))
     assert at.say() == ""
     world.clock.advance(PATIENCE)
     world.poll(F, L, F)
@@ -159,16 +159,16 @@ async def test_what_keeps_a_pod_from_running_is_told_with_the_key_that_shows_it(
     at.say()
     world.clock.advance(LONG)
     world.poll(F, L, SILENT)
-    world.upsert(Kind.NODES, node("node-3", ready=None))
+    world.upsert(SourceKind.NODES, node("node-3", ready=None))
     assert at.say().startswith("node-3 is not ready: zk can lose none")
     assert at.say().endswith("| n")
-    world.upsert(Kind.PODS, world.pod(2, "", phase="Pending", ready=False))
+    world.upsert(SourceKind.PODS, world.pod(2, "", phase="Pending", ready=False))
     assert at.say().startswith("zk-2 waits for a node: ")
     assert at.say().endswith("| n")
-    world.upsert(Kind.PODS, world.pod(2, "node-1", ready=False, reason="CrashLoopBackOff"))
+    world.upsert(SourceKind.PODS, world.pod(2, "node-1", ready=False, reason="CrashLoopBackOff"))
     assert at.say().startswith("zk-2 does not run: CrashLoopBackOff: ")
     assert at.say().endswith("| 2")
-    world.remove(Kind.PODS, "uid-zk-2")
+    world.remove(SourceKind.PODS, "uid-zk-2")
     assert at.say().startswith("zk-2 has no pod: zk can lose none")
 
 
@@ -199,7 +199,7 @@ async def test_several_others_without_quorum_are_named_together(world: World) ->
     world.poll(F, L, F, F, L, F, F, L, F)
     at = Watcher(world)
     world.poll(F, L, F, SILENT, SILENT, SILENT, SILENT, SILENT, SILENT)
-    view = world.store.view()
+    view = world.store.get_view()
     at.onsets.see(view)
     shown = next(each for each in view.ensembles if each.ensemble.name == "zk")
     found = worst(view, shown, Helpers(), at.onsets)
@@ -219,7 +219,7 @@ async def test_an_api_server_out_of_reach_is_one_trouble_and_not_six(world: Worl
 async def test_one_list_that_is_cut_is_not_taken_for_the_api_server(world: World) -> None:
     at = Watcher(world)
     world.clock.advance(LONG)
-    world.lost(Kind.NODES, "connection reset")
+    world.lost(SourceKind.NODES, "connection reset")
     world.poll(F, L, F)
     assert at.say() == "The list of nodes can't be renewed: connection reset | 14:13:20 | -"
 
@@ -227,8 +227,8 @@ async def test_one_list_that_is_cut_is_not_taken_for_the_api_server(world: World
 # -- every ensemble's health
 
 
-def quorum(serving: int, voters: int = 3) -> Quorum:
-    return Quorum(Health.QUORUM if serving > voters // 2 else Health.NO_QUORUM, voters, serving)
+def quorum(serving: int, voters: int = 3) -> QuorumStatus:
+    return QuorumStatus(QuorumHealth.QUORUM if serving > voters // 2 else QuorumHealth.NO_QUORUM, voters, serving)
 
 
 MANY = Healths(
@@ -236,7 +236,7 @@ MANY = Healths(
         ("chat", quorum(3)),
         ("kafka", quorum(2)),
         ("orders", quorum(1)),
-        ("search", Quorum(Health.UNKNOWN, 3, 0)),
+        ("search", QuorumStatus(QuorumHealth.UNKNOWN, 3, 0)),
         ("zk", quorum(3)),
     ),
     shown="zk",
@@ -256,7 +256,12 @@ def test_ensembles_keep_their_order_where_all_fit_and_the_worst_come_first_where
 
 
 def test_a_frozen_leaders_ensemble_is_not_shown_as_two_of_three() -> None:
-    one = Healths(ensembles=(("zk", Quorum(Health.NO_QUORUM, 3, 2)), ("zoo", Quorum(Health.NO_QUORUM, 0, 0))))
+    one = Healths(
+        ensembles=(
+            ("zk", QuorumStatus(QuorumHealth.NO_QUORUM, 3, 2)),
+            ("zoo", QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0)),
+        )
+    )
     assert one.within(60).plain.startswith("✗ zk no leader  ✗ zoo  ")
 
 
@@ -282,7 +287,9 @@ async def test_another_ensembles_death_is_on_the_screen(world: World, session: S
         assert text[len(lines)].endswith("since 14:13:20  e ensembles")
 
 
-@pytest.mark.parametrize("kinds", [SERVER, (Kind.NODES,), (Kind.MEMBERS,)], ids=["all", "one list", "members"])
+@pytest.mark.parametrize(
+    "kinds", [SERVER, (SourceKind.NODES,), (SourceKind.MEMBERS,)], ids=["all", "one list", "members"]
+)
 async def test_what_a_login_needs_is_on_the_screen_to_its_end(world: World, session: Session, kinds) -> None:
     why = "The credential plugin /usr/local/bin/sso failed with exit code 255: the token of prod has expired. " * 2
     async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:
@@ -374,5 +381,5 @@ async def test_a_trouble_that_lasts_is_painted_once(
         for _ in range(5):
             world.clock.advance(1.2)
             world.poll(SILENT, SILENT, SILENT)
-            app_of(pilot).painter.paint(world.store.refreshed())
+            app_of(pilot).painter.paint(world.store.rebuild_view())
         assert drawn == []

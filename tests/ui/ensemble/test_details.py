@@ -9,8 +9,8 @@ from textual.pilot import Pilot
 
 from tests.ui.fakes import WALL, World, node
 from tests.ui.pilots import painted, screen_text, until
-from zktui.core.deltas import Kind
-from zktui.core.interfaces import Answer, Refused, Reply, Where
+from zktui.core.deltas import SourceKind
+from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.core.kube.unstructured import Document
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
@@ -82,17 +82,17 @@ class Api:
         self.documents = {name.replace("_", "-"): found for name, found in documents.items()}
         self.events: list[Document] = []
 
-    async def read(self, _where: Where, _namespace: str, name: str) -> Reply[Document]:
+    async def read(self, _where: ApiResource, _namespace: str, name: str) -> Reply[Document]:
         if name not in self.documents:
-            return Refused(404, "NotFound", f'"{name}" not found', 0.0)
-        return Answer(self.documents[name], 0.0)
+            return Rejection(404, "NotFound", f'"{name}" not found', 0.0)
+        return Success(self.documents[name], 0.0)
 
-    async def list(self, _where: Where, _namespace: str = "", _selector: str = "") -> Reply[tuple[Document, ...]]:
-        return Answer(tuple(self.events), 0.0)
+    async def list(self, _where: ApiResource, _namespace: str = "", _selector: str = "") -> Reply[tuple[Document, ...]]:
+        return Success(tuple(self.events), 0.0)
 
 
 def uid_of(world: World, name: str) -> str:
-    view = world.store.view()
+    view = world.store.get_view()
     return next(each.uid for each in (*view.pods, *view.nodes) if each.name == name)
 
 
@@ -149,7 +149,7 @@ async def test_a_node_and_who_cordoned_it(world: World, session: Session) -> Non
 
 
 async def test_a_cordon_is_taken_off_after_a_question_that_names_whose_it_is(world: World, session: Session) -> None:
-    world.upsert(Kind.NODES, node("node-1", unschedulable=True))
+    world.upsert(SourceKind.NODES, node("node-1", unschedulable=True))
     api = Api(node_1=node_document(uid_of(world, "node-1")))
     async with ZktuiApp(over(session, api)).run_test(size=WIDE) as pilot:
         await opened(pilot, "n")
@@ -163,7 +163,7 @@ async def test_a_cordon_is_taken_off_after_a_question_that_names_whose_it_is(wor
 
 
 def closed(world: World) -> bool:
-    return next(each.unschedulable for each in world.store.view().nodes if each.name == "node-1")
+    return next(each.unschedulable for each in world.store.get_view().nodes if each.name == "node-1")
 
 
 async def test_what_is_gone_or_another_by_now_is_not_shown_as_this_one(world: World, session: Session) -> None:

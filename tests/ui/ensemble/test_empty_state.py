@@ -4,17 +4,17 @@ import pytest
 
 from tests.ui.fakes import World
 from zktui.config.settings import Settings
-from zktui.core.deltas import Kind, Reset
-from zktui.core.interfaces import Place
+from zktui.core.deltas import Reset, SourceKind
+from zktui.core.interfaces import ClusterContext
 from zktui.tui.ensemble.alerts import SERVER
 from zktui.tui.ensemble.empty_state import Situation, situation
 from zktui.tui.support.theme import Tone
 
-PLACE = Place("prod", "prod", "https://10.0.0.1:6443", "ann", "data")
+PLACE = ClusterContext("prod", "prod", "https://10.0.0.1:6443", "ann", "data")
 
 
 def said(world: World, settings: Settings | None = None) -> Situation:
-    found = situation(world.store.view(), PLACE, settings or Settings())
+    found = situation(world.store.get_view(), PLACE, settings or Settings())
     assert found is not None
     return found
 
@@ -27,7 +27,7 @@ def empty() -> World:
 def test_an_ensemble_needs_no_words() -> None:
     world = World()
     world.ensemble()
-    assert situation(world.store.view(), PLACE, Settings()) is None
+    assert situation(world.store.get_view(), PLACE, Settings()) is None
 
 
 def test_before_anything_is_known_it_says_what_it_waits_for(empty: World) -> None:
@@ -38,7 +38,7 @@ def test_before_anything_is_known_it_says_what_it_waits_for(empty: World) -> Non
 
 
 def test_a_server_out_of_reach_is_named_with_the_reason(empty: World) -> None:
-    empty.lost(Kind.STATEFULSETS, "connection refused")
+    empty.lost(SourceKind.STATEFULSETS, "connection refused")
     now = said(empty)
     assert now.headline == "The API server https://10.0.0.1:6443 can't be reached."
     assert now.lines[0] == "connection refused"
@@ -46,7 +46,7 @@ def test_a_server_out_of_reach_is_named_with_the_reason(empty: World) -> None:
 
 
 def test_a_missing_permission_names_the_user_and_the_resource(empty: World) -> None:
-    empty.lost(Kind.STATEFULSETS, 'statefulsets.apps is forbidden: User "ann"', permanent=True)
+    empty.lost(SourceKind.STATEFULSETS, 'statefulsets.apps is forbidden: User "ann"', permanent=True)
     now = said(empty)
     assert now.headline == "ann is not permitted to list statefulsets in namespace data."
     assert "forbidden" in now.lines[0]
@@ -54,8 +54,8 @@ def test_a_missing_permission_names_the_user_and_the_resource(empty: World) -> N
 
 
 def test_nodes_that_may_not_be_listed_do_not_hide_that_there_is_no_ensemble(empty: World) -> None:
-    empty.lost(Kind.NODES, "forbidden", permanent=True)
-    empty.store.apply(tuple(Reset(kind, (), 1.0) for kind in SERVER if kind is not Kind.NODES))
+    empty.lost(SourceKind.NODES, "forbidden", permanent=True)
+    empty.store.apply(tuple(Reset(kind, (), 1.0) for kind in SERVER if kind is not SourceKind.NODES))
     assert said(empty).headline == "There is no ZooKeeper ensemble in namespace data."
 
 
@@ -70,9 +70,9 @@ def test_nodes_that_may_not_be_listed_do_not_hide_that_there_is_no_ensemble(empt
 def test_no_ensemble_says_where_it_looked_and_what_to_try(
     empty: World, settings: Settings, headline: str, advice: str
 ) -> None:
-    empty.store.apply((Reset(Kind.STATEFULSETS, (), 1.0),))
+    empty.store.apply((Reset(SourceKind.STATEFULSETS, (), 1.0),))
     assert said(empty, settings).lines == ("Waiting for pods, nodes, poddisruptionbudgets from https://10.0.0.1:6443.",)
-    empty.store.apply((Reset(Kind.SERVERS, (), 1.0),))
+    empty.store.apply((Reset(SourceKind.OTHER_PODS, (), 1.0),))
     now = said(empty, settings)
     assert now.headline == headline
     assert advice in " ".join(now.lines)

@@ -8,7 +8,7 @@ from tests.ui.maintenance.test_wizard import opened
 from tests.ui.pane_app import PaneApp, line, seen
 from tests.ui.pilots import painted, screen_text, until
 from zktui.config.settings import ScreenSettings, UserConfig
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.history import Sample, peaks, sparkline
 from zktui.tui.support import timezone
@@ -22,10 +22,10 @@ async def test_history_has_elections_from_before_the_start_and_a_gap_where_a_mem
     elected = "2026-09-21 14:00:07,000 [myid:2] - INFO  [main:Leader@1] - LEADING - LEADER ELECTION TOOK - 9 MS"
     world.logs.past["uid-zk-1"] = [line(7, "zk-1", elected)]
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        for last in (Mode.SILENT, Mode.FOLLOWER):
+        for last in (ServerMode.UNREACHABLE, ServerMode.FOLLOWER):
             await painted(pilot)
             world.clock.advance(5)
-            world.poll(Mode.FOLLOWER, Mode.LEADER, last)
+            world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, last)
         await painted(pilot)
         await pilot.press("H")
         await until(pilot, lambda: "14:00:07  zk-1 was elected leader" in screen_text(pilot))
@@ -42,7 +42,7 @@ async def test_one_key_turns_the_clock(world, session):
     east = replace(session, config=UserConfig(screen=ScreenSettings(time_zone="JST-9")))
     try:
         async with ZktuiApp(east).run_test(size=WIDE) as pilot:
-            world.logs.write(world.store.view().pods[0].key, "hello")
+            world.logs.write(world.store.get_view().pods[0].key, "hello")
             await until(pilot, lambda: "23:13:20.000" in screen_text(pilot))
             assert "JST" in screen_text(pilot).splitlines()[0]
             await pilot.press("Z")

@@ -16,9 +16,9 @@ from tests.ui.fakes import WALL, World
 from tests.ui.logs.test_pane import Desk, desk
 from tests.ui.pane_app import PaneApp, line, seen, type_in, until
 from tests.ui.pilots import painted
-from zktui.core.deltas import Kind
+from zktui.core.deltas import SourceKind
 from zktui.core.log_buffer import LogLine
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.pattern import Needle
 from zktui.logs.timestamps import stamp
 from zktui.session import Session
@@ -207,7 +207,7 @@ async def test_the_previous_containers_log(world: World, session: Session) -> No
         await pilot.press("P")
         assert not world.logs.read_as, "nobody was restarted"
         pod = at.view.members[1].pod
-        world.upsert(Kind.PODS, replace(pod, restarts=1))
+        world.upsert(SourceKind.PODS, replace(pod, restarts=1))
         at.show()
         world.logs.past[pod.uid] = [LogLine("zk-1", pod.uid, "2026-09-21T13:00:00Z", "last words")]
         await pilot.press("P")
@@ -255,7 +255,7 @@ async def test_shown_or_all_lines_are_saved_and_no_file_is_overwritten(
 
 async def test_elections_and_a_lost_quorum_are_marked_with_their_time(world: World, session: Session) -> None:
     async with desk(world, session) as (at, pilot):
-        world.poll(Mode.LEADER, Mode.FOLLOWER, Mode.FOLLOWER, zxid=0xD_0000_0001)
+        world.poll(ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.FOLLOWER, zxid=0xD_0000_0001)
         at.show()
         await until(lambda: len(at.texts) == 7)
         await pilot.pause()

@@ -12,7 +12,7 @@ from textual.widget import Widget
 from tests.ui.fakes import World
 from tests.ui.pane_app import PaneApp, seen, title, type_in, until
 from zktui.core.cache.view import EnsembleView
-from zktui.core.deltas import Kind
+from zktui.core.deltas import SourceKind
 from zktui.logs.stream import SETTLE
 from zktui.session import Session
 from zktui.tui.logs.pane import LogPane
@@ -29,7 +29,7 @@ class Desk:
 
     @property
     def view(self) -> EnsembleView:
-        return self.world.store.view().ensembles[0]
+        return self.world.store.get_view().ensembles[0]
 
     def keys(self) -> list[str]:
         """What the footer offers, in lower case."""
@@ -185,9 +185,9 @@ async def test_a_reborn_member_is_followed_by_itself(world: World, session: Sess
     async with desk(world, session) as (at, pilot):
         old = at.view.members[1].pod
         world.logs.end(old.key, "the pod is gone")
-        world.remove(Kind.PODS, old.uid)
+        world.remove(SourceKind.PODS, old.uid)
         at.show()
-        world.upsert(Kind.PODS, replace(old, uid="uid-second", node="node-4"))
+        world.upsert(SourceKind.PODS, replace(old, uid="uid-second", node="node-4"))
         at.show()
         world.logs.write(at.view.members[1].pod.key, "hello again", stamp="2026-09-21T14:00:30Z")
         await until(lambda: "hello again" in at.texts)
@@ -226,7 +226,7 @@ async def test_an_empty_page_says_what_it_waits_for(world: World, session: Sessi
     pane = LogPane(session)
     app = PaneApp(pane)
     async with app.run_test(size=(80, 12)) as pilot:
-        pane.show(world.store.view().ensembles[0])
+        pane.show(world.store.get_view().ensembles[0])
         await pilot.pause()
         assert "Waiting for the first line of zk-0, zk-1, zk-2." in seen(pane.lines)[0]
 
@@ -234,7 +234,7 @@ async def test_an_empty_page_says_what_it_waits_for(world: World, session: Sessi
 async def test_names_from_outside_are_not_markup_in_the_title(world: World, session: Session) -> None:
     async with desk(world, session) as (at, pilot):
         pod = replace(at.view.members[0].pod, name="zk-[bold]\x1b", uid="odd")
-        world.upsert(Kind.PODS, pod)
+        world.upsert(SourceKind.PODS, pod)
         at.show()
         await pilot.pause()
         assert "zk-[bold]␛" in at.title

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from tests.ui.fakes import NOW, WALL
 from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.types import EnsembleKey, Member, Mode
+from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.maintenance.model.run import (
     POWERED_OFF,
     Action,
@@ -80,7 +80,7 @@ class StillEngine:
             self._readers.discard(event)
 
 
-def member(number: int, mode: Mode = Mode.FOLLOWER, lands: tuple[str, ...] = ("node-4",)) -> PlannedMember:
+def member(number: int, mode: ServerMode = ServerMode.FOLLOWER, lands: tuple[str, ...] = ("node-4",)) -> PlannedMember:
     known = (9 + 11 * number, 3 * number or None, number or None)
     return PlannedMember(KEY, ZK[number], mode, True, Landing(lands), 1, (), *known)
 
@@ -98,7 +98,7 @@ def plan(options: Options | None = None, findings: tuple[Finding, ...] = ()) -> 
             NodePlan("node-4", "uid-node-4", False, (), ()),
             NodePlan("node-3", "uid-node-3", False, (member(2),), others, ahead=("node-1",)),
             NodePlan("node-1", "uid-node-1", False, (member(0, lands=("node-3",)),), ()),
-            NodePlan("node-2", "uid-node-2", False, (member(1, Mode.LEADER, ("node-1",)),), ()),
+            NodePlan("node-2", "uid-node-2", False, (member(1, ServerMode.LEADER, ("node-1",)),), ()),
         ),
         options or Options(ignore_daemonsets=True),
         findings,
@@ -168,7 +168,7 @@ def review(level: Level | None = None) -> Plan:
     nodes = list(base.nodes)
     refused = PodVerdict(APP[0], Verdict.REFUSE, (stop,))
     nodes[1] = replace(nodes[1], others=(refused, *nodes[1].others[1:]))
-    nodes[3] = replace(nodes[3], members=(member(1, Mode.LEADER, ()),))
+    nodes[3] = replace(nodes[3], members=(member(1, ServerMode.LEADER, ()),))
     waits = Landing((), (("node-1", "anti-affinity: zk-0 is there"), ("node-4", "cordoned by this plan")))
     nodes[3] = replace(nodes[3], members=(replace(nodes[3].members[0], landing=waits),))
     return replace(base, nodes=tuple(nodes))

@@ -15,7 +15,7 @@ from tests.ui.maintenance.driver import WIDE, Wizard
 from tests.unit.maintenance.sim.cluster import SimPod
 from tests.unit.maintenance.sim.fakes import Bench, bench
 from zktui.core.cache.store import Store
-from zktui.core.deltas import Configured, Kind, Polled, Reset
+from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
 from zktui.tui.app import ZktuiApp
@@ -50,12 +50,12 @@ class Rehearsal(Wizard):
         reports = tuple(replace(world.report(pod), at=now) for pod in pods)
         self.app.session.store.apply(
             (
-                Reset(Kind.NODES, tuple(world.node(node) for node in world.nodes.values()), now),
-                Reset(Kind.PODS, tuple(world.pod(pod) for pod in pods), now),
-                Reset(Kind.STATEFULSETS, (world.statefulset(),), now),
-                Reset(Kind.BUDGETS, (world.budget(),), now),
-                Configured(key, world.config(), "", now),
-                Polled(key, reports, now),
+                Reset(SourceKind.NODES, tuple(world.node(node) for node in world.nodes.values()), now),
+                Reset(SourceKind.PODS, tuple(world.pod(pod) for pod in pods), now),
+                Reset(SourceKind.STATEFULSETS, (world.statefulset(),), now),
+                Reset(SourceKind.BUDGETS, (world.budget(),), now),
+                ConfigUpdate(key, world.config(), "", now),
+                PollResult(key, reports, now),
             )
         )
 

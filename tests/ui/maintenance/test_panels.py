@@ -12,8 +12,8 @@ from msgspec.structs import fields, replace
 from tests.ui.fakes import NOW, WALL, World
 from tests.ui.maintenance import run_states as states
 from zktui.core.interfaces import ProbeSession, ProbeSummary
-from zktui.core.zookeeper.quorum import Health, Quorum, Weighed
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, WeightedQuorum
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import (
     POWERED_OFF,
     BudgetSample,
@@ -40,7 +40,7 @@ from zktui.tui.support.format import bar, format_duration, table
 from zktui.tui.support.text import Piece, plain
 from zktui.tui.widgets.page import Row
 
-HEALTHY = Quorum(Health.QUORUM, 3, 3, "zk-1", 12)
+HEALTHY = QuorumStatus(QuorumHealth.QUORUM, 3, 3, "zk-1", 12)
 
 
 def said(rows: Sequence[Row]) -> str:
@@ -93,14 +93,14 @@ def test_one_word_for_every_state(state: str, light: Light, word: str) -> None:
 
 @pytest.mark.parametrize("state", ["gates", "waiting", "paused", "hold", "blocked-budget"])
 def test_a_lost_quorum_is_said_before_all_else(state: str) -> None:
-    lost = Quorum(Health.NO_QUORUM, 3, 1, why="no member leads")
+    lost = QuorumStatus(QuorumHealth.NO_QUORUM, 3, 1, reason="no member leads")
     told = safety.answer(states.STATES[state](), lost, NOW)
     assert (told.light, told.word) == (Light.BLOCKED, "NO QUORUM")
     assert "no member leads" in told.sentence
 
 
-def of(serving: int, voters: int = 3, health: Health = Health.QUORUM) -> Quorum:
-    return Quorum(health, voters, serving, "zk-1", 12)
+def of(serving: int, voters: int = 3, health: QuorumHealth = QuorumHealth.QUORUM) -> QuorumStatus:
+    return QuorumStatus(health, voters, serving, "zk-1", 12)
 
 
 @pytest.mark.parametrize(
@@ -114,12 +114,12 @@ def of(serving: int, voters: int = 3, health: Health = Health.QUORUM) -> Quorum:
         ("gates", of(2, 2), Light.WAITING, "EXPOSED", "0"),
         ("gates", of(2), Light.BLOCKED, "DANGER", "0"),
         ("placed", of(3, 5), Light.BLOCKED, "DANGER", "0"),
-        ("placed", of(1, 3, Health.NO_QUORUM), Light.BLOCKED, "NO QUORUM", "x"),
-        ("gates", of(0, 3, Health.UNKNOWN), Light.WAITING, "UNKNOWN", "?"),
+        ("placed", of(1, 3, QuorumHealth.NO_QUORUM), Light.BLOCKED, "NO QUORUM", "x"),
+        ("gates", of(0, 3, QuorumHealth.UNKNOWN), Light.WAITING, "UNKNOWN", "?"),
     ],
 )
 def test_how_many_may_be_lost_and_whether_that_is_as_it_should_be(
-    state: str, quorum: Quorum, light: Light, word: str, figure: str
+    state: str, quorum: QuorumStatus, light: Light, word: str, figure: str
 ) -> None:
     told = safety.safety(states.STATES[state](), states.KEY, quorum)
     assert (told.light, told.word, told.figure) == (light, word, figure)
@@ -135,7 +135,7 @@ def test_how_many_may_be_lost_and_whether_that_is_as_it_should_be(
     ],
 )
 def test_beside_none_stands_who_may_go_by_weight(servers: tuple[int, ...], lines: tuple[str, str]) -> None:
-    quorum = replace(of(3), least=0, weighed=Weighed(1, 0, servers))
+    quorum = replace(of(3), min_margin=0, weighted=WeightedQuorum(1, 0, servers))
     told = safety.safety(states.STATES["gates"](), states.KEY, quorum)
     assert (told.figure, told.lines) == ("0", lines)
 
@@ -207,9 +207,9 @@ def test_a_pause_is_said_once() -> None:
 def test_a_quorum_that_is_not_known_is_no_figure() -> None:
     """Of voters that were not heard nobody knows whether they serve: 0/3 would be an outage."""
     run = states.STATES["gates"]()
-    unknown = Quorum(Health.UNKNOWN, 3, 0, why="nothing new from zk-0, zk-2")
+    unknown = QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="nothing new from zk-0, zk-2")
     assert spoken(figures.figures(run, unknown, sample(0, 1), None, NOW))[0] == "quorum ?/3 · budget allows 1"
-    unread = Quorum(Health.UNKNOWN, 0, 0, why="the running configuration has not been read")
+    unread = QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason="the running configuration has not been read")
     assert spoken(figures.figures(run, unread, sample(0, 1), None, NOW))[0] == "quorum ?/? · budget allows 1"
 
 
@@ -228,7 +228,7 @@ def test_a_probe_that_only_reads_claims_nothing_about_writes() -> None:
 
 @pytest.mark.parametrize("state", ["claim", "gates", "drained", "hold", "uncordon"])
 def test_unknown_is_not_safe(state: str) -> None:
-    unknown = Quorum(Health.UNKNOWN, 3, 0, why="the running configuration has not been read")
+    unknown = QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="the running configuration has not been read")
     told = safety.answer(states.STATES[state](), unknown, NOW)
     assert told.light is Light.WAITING
     assert "configuration" in told.sentence
@@ -406,8 +406,8 @@ def test_levels_of_a_large_budget_fit_into_few_lines_and_only_none_is_at_the_bot
 async def test_the_watched_budget_wins_over_the_last_reading() -> None:
     world = World()
     world.ensemble()
-    world.budget(allowed=0, current=2)
-    view = world.store.view().ensembles[0]
+    world.budget(disruptions_allowed=0, current_healthy=2)
+    view = world.store.get_view().ensembles[0]
     known = pdb.figures((sample(0, 1),), view.budgets)
     assert known is not None
     assert (known.allowed, known.current) == (0, 2)
@@ -422,8 +422,8 @@ def test_no_budget_is_said() -> None:
 async def test_the_ensemble_shows_who_goes_who_is_silent_and_who_is_not_known() -> None:
     world = World()
     world.ensemble()
-    world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER, errors={0: "timed out"})
-    members = world.store.view().ensembles[0].members
+    world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER, errors={0: "timed out"})
+    members = world.store.get_view().ensembles[0].members
     text = said(pdb.ensemble(members, states.STATES["gates"](), NOW, 40))
     silent, leader, going = text.splitlines()
     assert "not serving" in silent
@@ -438,7 +438,7 @@ async def test_long_node_names_leave_room_for_the_state() -> None:
     world.ensemble()
     world.nodes("ip-10-20-30-40.eu-central-1.compute.internal")
     pod = world.pod(0, "ip-10-20-30-40.eu-central-1.compute.internal")
-    members = [replace(member, pod=pod) for member in world.store.view().ensembles[0].members[:1]]
+    members = [replace(member, pod=pod) for member in world.store.get_view().ensembles[0].members[:1]]
     line = said(pdb.ensemble(members, None, NOW, 36))
     assert len(line) <= 36
     assert line.endswith("in sync")
@@ -447,22 +447,22 @@ async def test_long_node_names_leave_room_for_the_state() -> None:
 async def test_the_younger_of_two_answers_is_shown() -> None:
     world = World()
     world.ensemble()
-    view = world.store.view().ensembles[0]
-    newer = replace(view.members[0], report=replace(view.members[0].report, at=NOW + 1, mode=Mode.LOOKING))
-    older = replace(view.members[1], report=replace(view.members[1].report, at=NOW - 1, mode=Mode.LOOKING))
+    view = world.store.get_view().ensembles[0]
+    newer = replace(view.members[0], report=replace(view.members[0].report, at=NOW + 1, mode=ServerMode.LOOKING))
+    older = replace(view.members[1], report=replace(view.members[1].report, at=NOW - 1, mode=ServerMode.LOOKING))
     shown = pdb.newest(view, (newer, older))
-    assert [member.role for member in shown] == [Mode.LOOKING, Mode.LEADER, Mode.FOLLOWER]
+    assert [member.role for member in shown] == [ServerMode.LOOKING, ServerMode.LEADER, ServerMode.FOLLOWER]
 
 
 async def test_answers_without_a_configuration_still_count_as_voters() -> None:
     """The engine's own readings do not always hold the configuration; quorum must not flicker with them."""
     world = World()
     world.ensemble()
-    view = world.store.view().ensembles[0]
+    view = world.store.get_view().ensembles[0]
     read = [replace(m, server=None, report=replace(m.report, at=NOW + 0.5)) for m in view.members]
     judged = pdb.quorum(view, pdb.newest(view, read), NOW + 1)
     assert judged is not None
-    assert (judged.health, judged.serving, judged.voters) == (Health.QUORUM, 3, 3)
+    assert (judged.health, judged.serving, judged.voters) == (QuorumHealth.QUORUM, 3, 3)
 
 
 def test_the_summary_tells_times_and_how_to_finish_by_hand() -> None:

@@ -21,7 +21,7 @@ from tests.ui.fakes import World, node
 from tests.ui.maintenance import run_states as states
 from tests.ui.maintenance.driver import SMALL, WIDE, Wizard
 from tests.ui.pilots import screen_text
-from zktui.core.deltas import Kind
+from zktui.core.deltas import SourceKind
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.errors import CannotBegin, NoNodes, RunUnderWay
 from zktui.maintenance.model.read_errors import Unread
@@ -334,7 +334,7 @@ async def test_e_without_a_member_anywhere_says_so(tmp_path: Path) -> None:
 async def test_nodes_by_label_are_marked_as_the_selector_is_typed(tmp_path: Path) -> None:
     async with opened(tmp_path) as wizard:
         for name, pool in (("node-1", "a"), ("node-2", "b"), ("node-3", "zk"), ("node-4", "zk")):
-            wizard.world.upsert(Kind.NODES, node(name, labels={"pool": pool}))
+            wizard.world.upsert(SourceKind.NODES, node(name, labels={"pool": pool}))
         grid = wizard.app.screen.query_one(Grid)
         await wizard.until(lambda: len(grid.rows) == 4)
         await wizard.press("space", "l", *"pool")

@@ -13,9 +13,9 @@ from tests.ui.fakes import World
 from tests.ui.pilots import main_screen, painted, screen_text, until
 from tests.unit.core.builders import statefulset
 from tests.unit.operations.rollout import simulator as workload
-from zktui.core.interfaces import Answer, Cause, Refused, Reply, Where
+from zktui.core.interfaces import ApiResource, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.objects import Container, PodSpec, StatefulSet
-from zktui.core.kube.unstructured import Document, text
+from zktui.core.kube.unstructured import Document, get_text
 from zktui.operations.rollout.manifest import Wanted
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
@@ -29,21 +29,21 @@ WANTED = Wanted("default", "zk", 3)
 class Api:
     """Nothing is there; what is applied is kept, but for what is refused."""
 
-    def __init__(self, refused: Refused | None = None) -> None:
+    def __init__(self, refused: Rejection | None = None) -> None:
         self.refused = refused
         self.applied: list[str] = []
 
-    async def read(self, where: Where, namespace: str, name: str) -> Reply[Document]:
-        return Refused(404, "NotFound", "not found", 0.0)
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+        return Rejection(404, "NotFound", "not found", 0.0)
 
     async def apply(
-        self, where: Where, document: Document, *, force: bool = False, dry: bool = False
+        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
     ) -> Reply[Document]:
-        if self.refused is not None and where.plural == "poddisruptionbudgets":
+        if self.refused is not None and resource.plural == "poddisruptionbudgets":
             return self.refused
-        if not dry:
-            self.applied.append(text(document, "metadata", "name"))
-        return Answer(document, 0.0, 201)
+        if not dry_run:
+            self.applied.append(get_text(document, "metadata", "name"))
+        return Success(document, 0.0, 201)
 
 
 @pytest.fixture
@@ -78,8 +78,8 @@ async def test_what_would_be_made_and_then_made(session: Session) -> None:
 
 
 async def test_another_s_field_stands_in_the_way(session: Session) -> None:
-    causes = (Cause("FieldManagerConflict", 'conflict with "somebody"', ".spec.maxUnavailable"),)
-    api = Api(Refused(409, "Conflict", "Apply failed", 0.0, causes))
+    causes = (StatusCause("FieldManagerConflict", 'conflict with "somebody"', ".spec.maxUnavailable"),)
+    api = Api(Rejection(409, "Conflict", "Apply failed", 0.0, causes))
     prepared = await work(over(session, api)).prepare()
     assert not prepared.may_begin
     assert prepared.obstacles == (
@@ -116,9 +116,11 @@ def test_what_can_t_be_deployed(field: str, value: str, words: str) -> None:
 
 async def test_a_statefulset_of_something_else_is_left_alone(session: Session) -> None:
     class Databases:
-        async def statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
+        async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
             template = PodSpec(containers=(Container("db", "postgres:17"),))
-            return Answer(statefulset(name, namespace=namespace, labels={}, template_labels={}, template=template), 0.0)
+            return Success(
+                statefulset(name, namespace=namespace, labels={}, template_labels={}, template=template), 0.0
+            )
 
     other = dataclasses.replace(over(session, Api()), cluster=cast(Any, Databases()))
     prepared = await work(other).prepare()

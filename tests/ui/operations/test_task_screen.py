@@ -14,7 +14,7 @@ from textual.pilot import Pilot
 from tests.ui.fakes import WALL, World
 from tests.ui.pilots import app_of, main_screen, painted, screen_text, until
 from tests.unit.operations.rollout import simulator as workload
-from zktui.core.interfaces import Refused
+from zktui.core.interfaces import Rejection
 from zktui.operations.rollout.resources import Wish
 from zktui.operations.rollout.service import Workloads
 from zktui.operations.rollout.template_change import Verb
@@ -266,7 +266,7 @@ async def test_a_hold_that_is_refused(session: Session) -> None:
     world = workload.World()
     hold = rollout(session, world, Verb.PAUSE)
     await hold.prepare()
-    world.on_patch.append(Refused(403, "Forbidden", "statefulsets is forbidden", 0.0))
+    world.on_patch.append(Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0))
     ending, _ = await carried_out(hold)
     assert not ending.done
     assert "statefulsets is forbidden" in ending.text

@@ -11,7 +11,7 @@ from textual.pilot import Pilot
 from tests.ui.fakes import World
 from tests.ui.maintenance import run_states as states
 from tests.ui.pilots import app_of, painted, screen_text, until
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import CommandKind, GateName, RunStatus
 from zktui.session import Session
@@ -101,15 +101,15 @@ async def test_the_bell_rings_on_whatever_screen_is_open(
     monkeypatch.setattr(ZktuiApp, "bell", ring)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await painted(pilot)
-        world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER, errors={0: "timed out"})
+        world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER, errors={0: "timed out"})
         await painted(pilot)
         assert rung == []
         world.clock.advance(1.9)
-        world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER, errors={0: "timed out"})
+        world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER, errors={0: "timed out"})
         await painted(pilot)
         assert rung == []
         world.clock.advance(0.2)
-        world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER, errors={0: "timed out"})
+        world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER, errors={0: "timed out"})
         await painted(pilot)
         assert rung == [True]
 
@@ -139,7 +139,7 @@ async def test_a_run_that_ended_is_not_in_the_banner_and_does_not_hold_one_back(
 ) -> None:
     engine.become(states.ended(RunStatus.DONE))
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        app_of(pilot).painter.paint(session.store.view())
+        app_of(pilot).painter.paint(session.store.get_view())
         await pilot.pause()
         assert "maintenance" not in screen_text(pilot).splitlines()[0]
         left = leaves(pilot, monkeypatch)

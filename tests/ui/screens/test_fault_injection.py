@@ -4,26 +4,26 @@ from __future__ import annotations
 
 from tests.ui.maintenance.driver import WIDE
 from tests.ui.pilots import painted, screen_text, until
-from zktui.core.interfaces import Breakage
+from zktui.core.interfaces import FaultChoice
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.screens.fault_injection import BreakScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.util.errors import ZktuiError
 
-KILL = Breakage("kill-member", "leader", "Kill a member's process [/red]")
-WHOLE = Breakage("nothing", "", "Make everything whole again")
+KILL = FaultChoice("kill-member", "leader", "Kill a member's process [/red]")
+WHOLE = FaultChoice("nothing", "", "Make everything whole again")
 
 
 class FakeBreaker:
     def __init__(self) -> None:
-        self.done: list[Breakage] = []
+        self.done: list[FaultChoice] = []
         self.refuses = ""
 
-    async def choices(self) -> tuple[tuple[Breakage, ...], str]:
+    async def list_choices(self) -> tuple[tuple[FaultChoice, ...], str]:
         return (WHOLE, KILL), "frozen zk-1" if self.done else ""
 
-    async def carry_out(self, choice: Breakage) -> str:
+    async def apply(self, choice: FaultChoice) -> str:
         if self.refuses:
             raise ZktuiError(self.refuses)
         self.done.append(choice)

@@ -12,9 +12,9 @@ from textual.pilot import Pilot
 from tests.ui.fakes import WALL, World, node
 from tests.ui.pilots import app_of, main_screen, painted, screen_text, until
 from zktui.config.settings import UserConfig
-from zktui.core.deltas import Kind, Reset
+from zktui.core.deltas import Reset, SourceKind
 from zktui.core.kube.objects import StatefulSet
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.members import detail_line
@@ -84,10 +84,10 @@ async def test_members_nodes_quorum_and_budget_are_on_the_first_screen(world: Wo
 async def test_a_change_reaches_the_screen(world: World, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await painted(pilot)
-        world.upsert(Kind.NODES, node("node-3", unschedulable=True, pressures=("DiskPressure",)))
-        world.upsert(Kind.PODS, world.pod(2, "node-3", ready=False, containers_ready=0, deleting_since=WALL - 5))
-        world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.SILENT, errors={2: "connection refused"})
-        world.budget(allowed=0, current=2)
+        world.upsert(SourceKind.NODES, node("node-3", unschedulable=True, pressures=("DiskPressure",)))
+        world.upsert(SourceKind.PODS, world.pod(2, "node-3", ready=False, containers_ready=0, deleting_since=WALL - 5))
+        world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE, errors={2: "connection refused"})
+        world.budget(disruptions_allowed=0, current_healthy=2)
         await painted(pilot)
         text = screen_text(pilot)
     assert "▲ quorum 2/3" in text
@@ -101,7 +101,9 @@ async def test_a_change_reaches_the_screen(world: World, session: Session) -> No
 
 async def test_the_member_at_the_cursor_says_why_it_is_silent(world: World, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.SILENT, errors={2: "dial \x1b[31m[/red] refused"})
+        world.poll(
+            ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE, errors={2: "dial \x1b[31m[/red] refused"}
+        )
         await painted(pilot)
         await pilot.press("down", "down")
         await pilot.pause()
@@ -113,8 +115,8 @@ async def test_a_reborn_pod_is_another_row_and_the_cursor_keeps_its_line(world: 
         await painted(pilot)
         await pilot.press("down", "down")
         assert grid(pilot, "ensemble").cursor_uid == "uid-zk-2"
-        world.remove(Kind.PODS, "uid-zk-2")
-        world.upsert(Kind.PODS, world.pod(2, "node-4", uid="uid-new"))
+        world.remove(SourceKind.PODS, "uid-zk-2")
+        world.upsert(SourceKind.PODS, world.pod(2, "node-4", uid="uid-new"))
         await painted(pilot)
         assert grid(pilot, "ensemble").cursor_uid == "uid-new"
         assert "? unknown" in screen_text(pilot)
@@ -124,7 +126,7 @@ async def test_evidence_that_grew_old_is_said_to_be_unknown(world: World, sessio
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await painted(pilot)
         world.clock.advance(9)
-        app_of(pilot).painter.paint(world.store.refreshed())
+        app_of(pilot).painter.paint(world.store.rebuild_view())
         await pilot.pause()
         text = screen_text(pilot)
     assert "? leader" in text
@@ -134,9 +136,9 @@ async def test_evidence_that_grew_old_is_said_to_be_unknown(world: World, sessio
 
 async def test_a_source_that_was_cut_is_named_and_keeps_its_rows(world: World, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        world.lost(Kind.PODS, "connection reset")
+        world.lost(SourceKind.PODS, "connection reset")
         world.clock.advance(42)
-        app_of(pilot).painter.paint(world.store.refreshed())
+        app_of(pilot).painter.paint(world.store.rebuild_view())
         await pilot.pause()
         text = screen_text(pilot)
     assert "▲ The list of pods can't be renewed: connection reset" in text
@@ -145,12 +147,12 @@ async def test_a_source_that_was_cut_is_named_and_keeps_its_rows(world: World, s
 
 async def test_a_silent_member_keeps_one_look_while_it_is_asked_again(world: World, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.SILENT, errors={2: "no answer in 1.5 s"})
+        world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE, errors={2: "no answer in 1.5 s"})
         await painted(pilot)
         before = grid(pilot, "ensemble").rows[2]
         assert before.cells[1].text == "✗ silent"
         world.clock.advance(2.9)  # asked again at once, and that takes as long as the question before
-        app_of(pilot).painter.paint(world.store.refreshed())
+        app_of(pilot).painter.paint(world.store.rebuild_view())
         assert grid(pilot, "ensemble").rows[2] == before
 
 
@@ -159,14 +161,14 @@ async def test_rows_that_say_the_same_are_not_painted_again(world: World, sessio
         await painted(pilot)
         before = tuple(grid(pilot, "ensemble").rows)
         world.clock.advance(1)
-        world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
+        world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
         await painted(pilot)
         assert tuple(grid(pilot, "ensemble").rows) == before
 
 
 @pytest.mark.parametrize("configured", [True, False])
 def test_a_member_is_left_out_of_the_membership_only_where_that_is_known(world: World, configured: bool) -> None:
-    view = world.store.view()
+    view = world.store.get_view()
     member = replace(view.ensembles[0].members[0], server=None)
     words = detail_line(member, view, configured=configured).within(120).plain
     assert ("not in the running configuration" in words) == configured
@@ -177,18 +179,18 @@ def test_a_member_is_left_out_of_the_membership_only_where_that_is_known(world: 
     [(0.0, 0.0, "srvr, just now"), (10.0, 0.0, "srvr, at most 10s ago"), (0.0, 3.0, "3s ago"), (10.0, 3.0, "13s ago")],
 )
 def test_figures_are_called_as_old_as_they_can_be(world: World, figures_age: float, later: float, words: str) -> None:
-    view = world.store.view()
+    view = world.store.get_view()
     member = view.ensembles[0].members[0]
-    member = replace(member, report=replace(member.report, source="srvr", at=view.at - later, figures_age=figures_age))
+    member = replace(member, report=replace(member.report, source="srvr", at=view.at - later, metrics_age=figures_age))
     assert words in detail_line(member, view, configured=True).within(120).plain
 
 
 def without_budgets(world: World) -> None:
-    world.store.apply((Reset(Kind.BUDGETS, (), 1.0),))
+    world.store.apply((Reset(SourceKind.BUDGETS, (), 1.0),))
 
 
 def with_an_old_status(world: World) -> None:
-    world.budget(allowed=1, generation=2)
+    world.budget(disruptions_allowed=1, generation=2)
 
 
 @pytest.mark.parametrize(
@@ -207,7 +209,7 @@ async def test_what_is_wrong_with_budgets_is_said(
 async def test_budgets_that_may_not_be_read_are_not_called_absent(tmp_path: Path) -> None:
     world = World()
     world.ensemble(budgets=False)
-    world.lost(Kind.BUDGETS, "poddisruptionbudgets is forbidden", permanent=True)
+    world.lost(SourceKind.BUDGETS, "poddisruptionbudgets is forbidden", permanent=True)
     async with ZktuiApp(world.session(tmp_path)).run_test(size=WIDE) as pilot:
         await painted(pilot)
         text = screen_text(pilot)
@@ -393,10 +395,10 @@ def test_an_unknown_theme_is_a_usage_error_that_names_the_others(world: World, s
 
 
 async def test_one_ensemble_among_several_is_chosen_and_kept(world: World, session: Session) -> None:
-    first = world.store.view().statefulsets[0]
+    first = world.store.get_view().statefulsets[0]
     other = replace(first, name="zoo", uid="sts-zoo", selector=None)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        world.upsert(Kind.STATEFULSETS, other)
+        world.upsert(SourceKind.STATEFULSETS, other)
         await painted(pilot)
         await until(pilot, lambda: "e ensembles" in screen_text(pilot))
         await pilot.press("e")
@@ -406,7 +408,7 @@ async def test_one_ensemble_among_several_is_chosen_and_kept(world: World, sessi
         assert main_screen(pilot).ensemble is not None
         assert "default / zoo" in screen_text(pilot)
         reborn: StatefulSet = replace(other, uid="sts-zoo-2")
-        world.store.apply((Reset(Kind.STATEFULSETS, (first, reborn), 1.0),))
+        world.store.apply((Reset(SourceKind.STATEFULSETS, (first, reborn), 1.0),))
         await painted(pilot)
         assert "default / zoo" in screen_text(pilot)
 
@@ -415,7 +417,9 @@ async def test_without_an_ensemble_it_says_what_to_do_and_shows_one_that_appears
     world = World()
     async with ZktuiApp(world.session(tmp_path)).run_test(size=WIDE) as pilot:
         assert "Connecting to prod-eu1" in screen_text(pilot)
-        world.store.apply(tuple(Reset(k, (), 1.0) for k in (Kind.STATEFULSETS, Kind.PODS, Kind.SERVERS)))
+        world.store.apply(
+            tuple(Reset(k, (), 1.0) for k in (SourceKind.STATEFULSETS, SourceKind.PODS, SourceKind.OTHER_PODS))
+        )
         await painted(pilot)
         text = screen_text(pilot)
         assert "There is no ZooKeeper ensemble in namespace default." in text

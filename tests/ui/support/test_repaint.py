@@ -8,15 +8,15 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.ui.fakes import World, node
-from zktui.core.cache.view import View
-from zktui.core.deltas import Kind
+from zktui.core.cache.view import ClusterView
+from zktui.core.deltas import SourceKind
 from zktui.tui.support import repaint
 from zktui.tui.support.repaint import Painter
 
 
 @contextlib.asynccontextmanager
-async def running(painter: Painter) -> AsyncGenerator[list[View]]:
-    seen: list[View] = []
+async def running(painter: Painter) -> AsyncGenerator[list[ClusterView]]:
+    seen: list[ClusterView] = []
     painter.watch(seen.append)
     task = asyncio.create_task(painter.run())
     try:
@@ -30,7 +30,7 @@ async def running(painter: Painter) -> AsyncGenerator[list[View]]:
 
 
 async def test_a_watcher_is_shown_what_stands_now(world: World) -> None:
-    seen: list[View] = []
+    seen: list[ClusterView] = []
     leave = Painter(world.store).watch(seen.append)
     assert [view.revision for view in seen] == [world.store.revision]
     leave()
@@ -43,12 +43,12 @@ async def test_the_first_change_is_painted_at_once_and_a_burst_together(
     monkeypatch.setattr(repaint, "EVERY", 0.05)
     painter = Painter(world.store)
     async with running(painter) as seen, asyncio.timeout(DEADLINE):
-        world.upsert(Kind.NODES, node("node-1", unschedulable=True))
+        world.upsert(SourceKind.NODES, node("node-1", unschedulable=True))
         first = world.store.revision
         await painter.reached(first)
         assert [view.revision for view in seen] == [first]
         for n in range(500):
-            world.upsert(Kind.NODES, node("node-2", unschedulable=bool(n % 2)))
+            world.upsert(SourceKind.NODES, node("node-2", unschedulable=bool(n % 2)))
             if n % 100 == 0:
                 await asyncio.sleep(0)
         await painter.reached(world.store.revision)
@@ -71,16 +71,16 @@ async def test_old_evidence_is_judged_again_without_any_event(world: World, monk
 
 async def test_one_that_left_is_not_painted_any_more(world: World) -> None:
     painter = Painter(world.store)
-    seen: list[View] = []
+    seen: list[ClusterView] = []
     painter.watch(seen.append)()
-    painter.paint(world.store.view())
+    painter.paint(world.store.get_view())
     assert len(seen) == 1
 
 
 async def test_an_error_of_a_watcher_ends_the_painter_so_that_it_is_seen(world: World) -> None:
     painter = Painter(world.store)
 
-    def broken(view: View) -> None:
+    def broken(view: ClusterView) -> None:
         if view.revision > start:
             raise ZeroDivisionError
 
@@ -89,6 +89,6 @@ async def test_an_error_of_a_watcher_ends_the_painter_so_that_it_is_seen(world: 
     task = asyncio.create_task(painter.run())
     async with asyncio.timeout(DEADLINE):
         await painter.reached(start)
-        world.upsert(Kind.NODES, node("node-9"))
+        world.upsert(SourceKind.NODES, node("node-9"))
         with pytest.raises(ZeroDivisionError):
             await task

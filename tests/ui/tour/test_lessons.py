@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from tests.ui.pilots import painted, screen_text, until
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
 
 
@@ -13,7 +13,7 @@ class Breaker:
     def __init__(self):
         self.broken = []
 
-    async def carry_out(self, choice):
+    async def apply(self, choice):
         self.broken.append((choice.name, choice.target))
         return "done"
 
@@ -27,10 +27,10 @@ async def test_an_incident_from_where_the_learner_stopped(world, session):
         await pilot.press("!", "!")
         await until(pilot, lambda: breaker.broken)
         assert "▸ 1/2" in screen_text(pilot), "the key alone is not enough"
-        world.poll(Mode.LEADER, Mode.SILENT, Mode.FOLLOWER)
+        world.poll(ServerMode.LEADER, ServerMode.UNREACHABLE, ServerMode.FOLLOWER)
         await until(pilot, lambda: "▸ 2/2" in screen_text(pilot))
         await pilot.press("!")
-        world.poll(Mode.LEADER, Mode.FOLLOWER, Mode.FOLLOWER)
+        world.poll(ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.FOLLOWER)
         await until(pilot, lambda: "✓ Done" in screen_text(pilot))
         assert breaker.broken == [("freeze-member", "zk-1"), ("nothing", "")]
         await pilot.press("<")

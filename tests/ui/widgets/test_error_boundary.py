@@ -19,7 +19,7 @@ from tests.ui.maintenance import run_states as states
 from tests.ui.pilots import app_of, main_screen, painted, screen_text, until
 from zktui import tui
 from zktui.core.cache.store import Store
-from zktui.core.deltas import Kind
+from zktui.core.deltas import SourceKind
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.service import Desk
 from zktui.session import Session
@@ -110,7 +110,7 @@ def drawn_anew(pilot: Pilot[None]) -> bool:
 
 async def lives(world: World, pilot: Pilot[None], name: str) -> None:
     """What comes from now on is painted."""
-    world.upsert(Kind.NODES, node(name))
+    world.upsert(SourceKind.NODES, node(name))
     await until(pilot, lambda: name in screen_text(pilot))
 
 
@@ -137,7 +137,7 @@ async def test_what_fails_while_it_is_painted_is_told_in_its_pane_until_it_works
     async with ZktuiApp(session, faults.add).run_test(size=SIZE) as pilot:
         await painted(pilot)
         ill.on = True
-        world.upsert(Kind.NODES, node("node-1", unschedulable=True))
+        world.upsert(SourceKind.NODES, node("node-1", unschedulable=True))
         await until(pilot, lambda: drawn_anew(pilot) and bool(notes(pilot, pane)))
         (said,) = notes(pilot, pane)
         assert "may be old: zktui failed (LookupError)." in said
@@ -196,7 +196,7 @@ async def test_checks_that_fail_can_be_run_again(
 async def test_the_log_of_one_member_fails_and_the_others_are_followed(
     world: World, session: Session, faults: CrashReporter, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    zero, one, _ = (member.pod for member in world.store.view().ensembles[0].members)
+    zero, one, _ = (member.pod for member in world.store.get_view().ensembles[0].members)
     real = world.logs.follow
 
     def follow(pod: Any, *args: Any, **options: Any) -> Any:
@@ -219,7 +219,7 @@ async def test_log_lines_that_cannot_be_taken_in_are_told_in_the_log_pane(
 ) -> None:
     ill.make(monkeypatch, LogView, "extend")
     ill.on = True
-    pod = world.store.view().ensembles[0].members[0].pod
+    pod = world.store.get_view().ensembles[0].members[0].pod
     async with ZktuiApp(session, faults.add).run_test(size=SIZE) as pilot:
         await painted(pilot)
         world.logs.write(pod.key, "lost")
@@ -273,7 +273,7 @@ async def test_a_screen_whose_reader_fails_says_so_and_reads_on(
         await until(pilot, lambda: bool(notes(pilot, type(screen))))
         assert SECRET not in screen_text(pilot)
         ill.on = False
-        world.upsert(Kind.NODES, node("node-9"))
+        world.upsert(SourceKind.NODES, node("node-9"))
         engine.become(states.waiting())
         if what == "past runs":
             await pilot.press("r")

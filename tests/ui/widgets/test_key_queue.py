@@ -67,7 +67,7 @@ async def test_so_do_those_of_the_log(world: World, session: Session, key: str) 
     pane = LogPane(session)
     app = PaneApp(pane)
     async with app.run_test() as pilot:
-        pane.show(world.store.view().ensembles[0])
+        pane.show(world.store.get_view().ensembles[0])
         pane.focus()
         await pilot.press(key)
         pane.lines.focus()

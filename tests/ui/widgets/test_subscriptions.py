@@ -17,7 +17,7 @@ from tests.deadline import DEADLINE
 from tests.ui.fakes import World, node
 from tests.ui.maintenance import run_states as states
 from tests.ui.pilots import app_of, painted, until
-from zktui.core.deltas import Kind
+from zktui.core.deltas import SourceKind
 from zktui.logs import stream as logfeed
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import Options, Plan, RunStatus
@@ -87,7 +87,7 @@ async def closed(pilot: Pilot[None], screen: Screen[Any], key: str, act: Callabl
 def facts(world: World) -> Callable[[], None]:
     """Another fact each time."""
     number = count()
-    return lambda: world.upsert(Kind.NODES, node("node-1", unschedulable=bool(next(number) % 2)))
+    return lambda: world.upsert(SourceKind.NODES, node("node-1", unschedulable=bool(next(number) % 2)))
 
 
 @pytest.fixture
@@ -148,7 +148,7 @@ async def test_the_list_of_ensembles_is_closed_while_facts_come(world: World, se
 
 
 async def test_logs_are_closed_while_lines_come(world: World, session: Session) -> None:
-    pods = [member.pod.key for member in world.store.view().ensembles[0].members]
+    pods = [member.pod.key for member in world.store.get_view().ensembles[0].members]
     number = count()
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = LogsScreen(session, world.key)
@@ -168,7 +168,7 @@ async def test_the_program_is_left_while_everything_comes(world: World, tmp_path
     session = world.session(tmp_path)
     engine = states.engine(states.ended(RunStatus.DONE))
     session.maintenance.engine = cast(Engine, engine)
-    pods = [member.pod.key for member in world.store.view().ensembles[0].members]
+    pods = [member.pod.key for member in world.store.get_view().ensembles[0].members]
     for number in range(30):
         world.trees.put(f"/a{number}", b"data")
     another, number = facts(world), count()

@@ -36,7 +36,7 @@ class Desk:
         return self.pane.query_one(DataView)
 
     def show(self) -> None:
-        self.pane.show(self.world.store.view().ensembles[0])
+        self.pane.show(self.world.store.get_view().ensembles[0])
 
     def rows(self) -> list[str]:
         """The tree as painted, indents kept."""

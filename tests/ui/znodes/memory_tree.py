@@ -8,8 +8,8 @@ from pathlib import Path
 
 from tests.ui.fakes import FakeTrees, World
 from tests.unit.znodes.memory_client import Memory
-from zktui.core.interfaces import TreeError
-from zktui.core.interfaces.znodes import Access, Change, Happening, Link, Listener
+from zktui.core.interfaces import BrowserError
+from zktui.core.interfaces.znodes import ClientCredentials, WatchEventType, WatchListener, ZnodeClient, ZnodeOp
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, Stat
 from zktui.session import Session
@@ -21,21 +21,23 @@ class Shared(Memory):
 
     def __init__(self) -> None:
         super().__init__()
-        self.watches: dict[str, Listener] = {}
+        self.watches: dict[str, WatchListener] = {}
 
-    def open(self, ensemble: Ensemble, pods: Sequence[Pod], access: Access | None = None) -> Link:
-        self.alive = True
+    def open(
+        self, ensemble: Ensemble, pods: Sequence[Pod], credentials: ClientCredentials | None = None
+    ) -> ZnodeClient:
+        self.is_alive = True
         return self
 
-    def by_another(self, *changes: Change) -> None:
+    def by_another(self, *changes: ZnodeOp) -> None:
         """What another client does, over a session of its own."""
-        self.alive = True
+        self.is_alive = True
         self.commit(changes)
 
-    def watch(self, path: str, listener: Listener) -> None:
+    def watch(self, path: str, listener: WatchListener) -> None:
         self.watches[path] = listener
 
-    def tell(self, what: Happening, path: str) -> None:
+    def tell(self, what: WatchEventType, path: str) -> None:
         for top, listener in self.watches.items():
             if f"{path}/".startswith(f"{top}/"):
                 listener(what, path)
@@ -60,7 +62,7 @@ class MemoryTrees(FakeTrees):
 
     def stat_of(self, path: str) -> Stat:
         if path not in self._memory.nodes:
-            raise TreeError(f"{path} does not exist", gone=True)
+            raise BrowserError(f"{path} does not exist", not_found=True)
         return self._memory.nodes[path].stat
 
 

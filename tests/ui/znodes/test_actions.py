@@ -14,7 +14,7 @@ from tests.ui.znodes.memory_tree import Shared, session_over
 from tests.ui.znodes.test_search_and_edit import editing, shows
 from tests.unit.znodes.editing import apply
 from tests.unit.znodes.memory_client import Memory
-from zktui.core.interfaces.znodes import Acl, Create, Delete, LinkLost, Login, Mode, Write
+from zktui.core.interfaces.znodes import AclEntry, ConnectionLostError, CreateMode, CreateOp, DeleteOp, Login, SetDataOp
 from zktui.tui.znodes import pipe
 from zktui.znodes.acl import OPEN, parse_acl
 from zktui.znodes.edit.apply_diff import apply_diff, gather_differences, selection_problem
@@ -29,12 +29,12 @@ class Servers(Shared):
         self.make(app__one=b"red", app__two=b"blue", app__two__deep=b"\xff\x00")
         self.logins = []
         self.behind = Shared().make(app__one=b"old")
-        self.behind.through, self.behind.read_only = "zk-2", True
+        self.behind.member_name, self.behind.is_read_only = "zk-2", True
 
-    def open(self, ensemble, pods, access=None):
-        self.logins.append(access.login)
-        if access.login and access.login.password != "s3cret":
-            raise LinkLost("it refused the credentials")
+    def open(self, ensemble, pods, credentials=None):
+        self.logins.append(credentials.login)
+        if credentials.login and credentials.login.password != "s3cret":
+            raise ConnectionLostError("it refused the credentials")
         return self.behind.open(ensemble, pods) if [p.name for p in pods] == ["zk-2"] else super().open(ensemble, pods)
 
 
@@ -71,10 +71,10 @@ async def test_an_ephemeral_znode_keeps_its_session(browse, memory):
         await do("C", "Create a znode")
         await do("lock-\tme\tttl\n", "need a TTL in seconds")
         await do("^uephemeral sequential\n", "Created /app/lock-0000000002")
-        assert memory.commits[0][0].mode is Mode.EPHEMERAL_SEQUENTIAL
+        assert memory.commits[0][0].mode is CreateMode.EPHEMERAL_SEQUENTIAL
         assert memory.nodes["/app/lock-0000000002"].data == b"me"
-        assert memory.alive
-    assert not memory.alive
+        assert memory.is_alive
+    assert not memory.is_alive
 
 
 async def test_an_acl_for_a_subtree_and_its_undo(browse, memory):
@@ -83,7 +83,7 @@ async def test_an_acl_for_a_subtree_and_its_undo(browse, memory):
         await do("A", "ACL of /app/two", "world:anyone:cdrwa")
         await do("^uworld:anyone:ra\tyes\n", "Change the ACL of 2 znodes", "world:anyone:ra")
         await do("/app/two\n", "Changed the ACL of 2 znodes")
-        assert memory.nodes["/app/two/deep"].acl == (Acl(17, "world", "anyone"),)
+        assert memory.nodes["/app/two/deep"].acl == (AclEntry(17, "world", "anyone"),)
         await do("U", "Undo the last change?")
         await do("y", "Undone")
     assert memory.tree() == before
@@ -113,7 +113,7 @@ async def test_of_an_export_only_the_chosen_lines_come_back(browse, memory, tmp_
     async with browse("/app") as do:
         await do("X")
         await do(f"^u{file}\n", "Exported 4 znodes")
-        memory.by_another(Write("/app/one", b"green", 0), Write("/app/two", b"black", 0))
+        memory.by_another(SetDataOp("/app/one", b"green", 0), SetDataOp("/app/two", b"black", 0))
         await do(f"I{file}\n", "2 differ, 2 same", "conflict: data", "-green", "+red")
         await do(" \n", "Overwrite 1 znode")
         await do("/app\n", "Made 1 change")
@@ -125,7 +125,7 @@ async def test_of_an_export_only_the_chosen_lines_come_back(browse, memory, tmp_
 async def test_what_changed_since_the_comparison_is_not_overwritten(browse, memory):
     async with browse("/app") as do:
         await do("=zk-2:/app\n", "3 differ", "only here")
-        memory.by_another(Write("/app/one", b"newer", 0))
+        memory.by_another(SetDataOp("/app/one", b"newer", 0))
         assert "Delete 2" not in await do("a\n", "Overwrite 1 znode")
         await do("/app\n", "changed in the meantime")
     assert memory.nodes["/app/one"].data == b"newer"
@@ -188,7 +188,7 @@ def test_all_differences_applied_make_both_the_same(seed, tmp_path):
     here, there = Memory(), Memory()
     for tree in (here, there):
         for path in sorted({"/" + "/".join(dice.choices("abc", k=dice.randint(1, 3))) for _ in range(12)}):
-            tree.put(path, dice.choice([None, b"", b"\xff"]), acl=(Acl(dice.choice([1, 31]), "world", "anyone"),))
+            tree.put(path, dice.choice([None, b"", b"\xff"]), acl=(AclEntry(dice.choice([1, 31]), "world", "anyone"),))
     found = gather_differences("/", "", export(here), export(there))
     assert not selection_problem(found, {each.path for each in found.differences})
     assert apply(here, tmp_path, apply_diff("/", found.differences)).error is None
@@ -197,7 +197,7 @@ def test_all_differences_applied_make_both_the_same(seed, tmp_path):
 
 def test_lines_that_can_not_be_applied_alone():
     here, there = Memory().make(gone__child=b"", shut__child=b""), Memory().make(new__child=b"")
-    there.put("/shut", None, acl=(Acl(0, "world", "anyone"),))
+    there.put("/shut", None, acl=(AclEntry(0, "world", "anyone"),))
     found = gather_differences("/", "", export(here), export(there))
     assert "needs its parent" in selection_problem(found, {"/new/child"})
     assert "without /gone/child" in selection_problem(found, {"/gone"})
@@ -207,8 +207,8 @@ def test_lines_that_can_not_be_applied_alone():
 async def test_a_znode_that_was_recreated_during_the_question_is_not_deleted(browse, memory):
     async with browse("/app") as do:
         await do("D", "Delete /app?")
-        assert not memory.alive, "no session waits for the answer"
-        memory.by_another(Delete("/app/one", 0), Create("/app/one", b"theirs", OPEN))
+        assert not memory.is_alive, "no session waits for the answer"
+        memory.by_another(DeleteOp("/app/one", 0), CreateOp("/app/one", b"theirs", OPEN))
         await do("/app\n", "changed in the meantime")
     assert memory.nodes["/app/one"].data == b"theirs"
 

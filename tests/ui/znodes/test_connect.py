@@ -12,7 +12,7 @@ from tests.unit.clients.zookeeper.conftest import distribution  # noqa: F401 - a
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, ZooKeepers
 from tests.unit.clients.zookeeper.test_znode_client_tls import Front, authority, mine  # noqa: F401 - fixtures
 from zktui.clients.zookeeper.znode_connect import PodLinks, connect
-from zktui.core.interfaces.znodes import Access, Acl, Create, LinkLost
+from zktui.core.interfaces.znodes import AclEntry, ClientCredentials, ConnectionLostError, CreateOp
 from zktui.znodes.acl import OPEN
 
 JAAS = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="s3cret"; };'
@@ -29,8 +29,13 @@ def server(distribution, tmp_path_factory):  # noqa: F811
     address = servers.addresses["zk-0"]
 
     def filled():
-        with suppress(LinkLost), closing(connect("{}:{}".format(*address), Access(writable=True))) as link:
-            return link.commit([Create("/app", None, OPEN), Create("/app/hers", b"plum", (Acl(31, "sasl", "ann"),))])
+        with (
+            suppress(ConnectionLostError),
+            closing(connect("{}:{}".format(*address), ClientCredentials(writable=True))) as link,
+        ):
+            return link.commit(
+                [CreateOp("/app", None, OPEN), CreateOp("/app/hers", b"plum", (AclEntry(31, "sasl", "ann"),))]
+            )
 
     try:
         eventually("the server to serve", filled, every=0.2)

@@ -12,8 +12,8 @@ import pytest
 from tests.ui.fakes import World
 from tests.ui.pane_app import seen, type_in, until
 from tests.ui.znodes.driver import desk, told
-from zktui.core.interfaces import TreeError
-from zktui.core.zookeeper.types import Mode
+from zktui.core.interfaces import BrowserError
+from zktui.core.zookeeper.types import ServerMode
 from zktui.session import Session
 from zktui.tui.widgets.prompt import Field
 from zktui.tui.znodes import controller as browsing
@@ -110,7 +110,7 @@ async def test_while_nobody_answers_the_value_of_another_znode_does_not_stand_be
         await pilot.press("down")
         await until(lambda: at.data_view.notice == "Reading…", "the word that it is being read")
         assert at.title("data") == "/b"
-        world.poll(Mode.SILENT, Mode.SILENT, Mode.SILENT)
+        world.poll(ServerMode.UNREACHABLE, ServerMode.UNREACHABLE, ServerMode.UNREACHABLE)
         at.show()
         assert at.data_view.notice.startswith("⚠ No member serves.")
         world.trees.gate.set()
@@ -146,7 +146,7 @@ async def test_a_long_name_keeps_the_number_at_its_end(world: World, session: Se
 
 async def test_children_of_an_unreadable_parent_can_be_gone_to(world: World, session: Session) -> None:
     async with desk(world, session, "/secret/open=yes", "/x", size=(140, 20)) as (at, pilot):
-        world.trees.unlisted["/secret"] = TreeError("/secret: not permitted by its ACL")
+        world.trees.unlisted["/secret"] = BrowserError("/secret: not permitted by its ACL")
         await pilot.press("g")
         await type_in(pilot, "secret/open")
         await at.press(pilot, "enter")
@@ -232,7 +232,7 @@ async def test_a_value_is_saved_to_a_new_file_alone(world: World, session: Sessi
 
 async def test_go_to_passes_a_parent_whose_stat_is_denied(world: World, session: Session) -> None:
     async with desk(world, session, "/secret/a/secret=yes", size=(200, 20)) as (at, pilot):
-        world.trees.errors["/secret"] = TreeError("/secret: not permitted by its ACL", denied=True)
+        world.trees.errors["/secret"] = BrowserError("/secret: not permitted by its ACL", denied=True)
         await pilot.press("g")
         await type_in(pilot, "secret/a/secret")
         await at.press(pilot, "enter")

@@ -10,10 +10,10 @@ from textual.widgets import Input
 from tests.ui.fakes import FakeTree, World
 from tests.ui.pane_app import seen, type_in, until
 from tests.ui.znodes.driver import desk, told
-from zktui.core.deltas import Kind
-from zktui.core.interfaces import TreeError
+from zktui.core.deltas import SourceKind
+from zktui.core.interfaces import BrowserError
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import Ensemble, Mode, Stat
+from zktui.core.zookeeper.types import Ensemble, ServerMode, Stat
 from zktui.session import Session
 from zktui.tui.znodes import controller as znodebrowser
 from zktui.znodes.tree_model import State
@@ -138,7 +138,7 @@ async def test_siblings_are_filtered_while_typing(world: World, session: Session
 
 async def test_an_error_stands_in_the_tree_and_r_reads_again(world: World, session: Session) -> None:
     async with desk(world, session, *KAFKA) as (at, pilot):
-        world.trees.errors["/brokers"] = TreeError("not permitted: /brokers")
+        world.trees.errors["/brokers"] = BrowserError("not permitted: /brokers")
         await at.press(pilot, "down", "right")
         assert at.rows()[2] == "    ⚠ not permitted: /brokers (r reads again)"
         assert at.data_view.notice == "⚠ not permitted: /brokers"
@@ -208,24 +208,24 @@ async def test_a_session_is_opened_anew_when_its_pods_are_others(
     monkeypatch.setattr(world.trees, "open", recorded)
     async with desk(world, session, "/a=1") as (at, pilot):
         assert opened == [{"uid-zk-0", "uid-zk-1", "uid-zk-2"}]
-        old = world.store.view().ensembles[0].members[0].pod
-        world.remove(Kind.PODS, old.uid)
-        world.upsert(Kind.PODS, replace(old, uid="uid-second"))
+        old = world.store.get_view().ensembles[0].members[0].pod
+        world.remove(SourceKind.PODS, old.uid)
+        world.upsert(SourceKind.PODS, replace(old, uid="uid-second"))
         at.show()
         await at.press(pilot, "down")
         assert len(opened) == 1, "a session that works is kept"
-        world.trees.errors["/a"] = TreeError("no member serves")
+        world.trees.errors["/a"] = BrowserError("no member serves")
         await at.press(pilot, "r")
         assert opened[1:] == [{"uid-second", "uid-zk-1", "uid-zk-2"}]
         assert at.data_view.notice == "⚠ no member serves"
 
 
 async def test_nothing_is_read_until_a_member_serves(world: World, session: Session) -> None:
-    world.poll(Mode.LOOKING, Mode.LOOKING, Mode.SILENT)
+    world.poll(ServerMode.LOOKING, ServerMode.LOOKING, ServerMode.UNREACHABLE)
     async with desk(world, session, "/a") as (at, pilot):
         assert world.trees.listed == []
         assert at.data_view.notice == "Waiting for a member that serves."
-        world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
+        world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
         at.show()
         await at.settle(pilot)
         assert world.trees.listed == ["/"]

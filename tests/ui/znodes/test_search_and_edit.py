@@ -12,7 +12,7 @@ from tests.ui.fakes import World
 from tests.ui.pane_app import seen, type_in, until
 from tests.ui.znodes.driver import Desk, desk
 from tests.ui.znodes.memory_tree import Shared, session_over
-from zktui.core.interfaces.znodes import Happening, Mode, Write
+from zktui.core.interfaces.znodes import CreateMode, SetDataOp, WatchEventType
 from zktui.tui.znodes import edit as changing
 from zktui.tui.znodes.progress import DifferenceScreen, merged, unresolved
 
@@ -85,7 +85,7 @@ async def test_a_value_that_another_changed_meanwhile_is_merged_and_never_overwr
         await at.press(pilot, "down", "right", "right")
         await pilot.press("E")
         await shows(at, "+mine")
-        memory.by_another(Write("/app/one", b"theirs", 0))
+        memory.by_another(SetDataOp("/app/one", b"theirs", 0))
         await pilot.press("y")
         await until(lambda: len(given) == 2, "the editor again")
         assert given[1] == merged("mine", "theirs")
@@ -110,7 +110,7 @@ async def test_leaving_the_difference_writes_nothing(
 
 
 async def test_delete_counts_first_and_wants_the_path_in_full(world: World, memory: Shared, tmp_path: Path) -> None:
-    memory.put("/app/live", b"", Mode.EPHEMERAL)
+    memory.put("/app/live", b"", CreateMode.EPHEMERAL)
     async with desk(world, session_over(world, memory, tmp_path)) as (at, pilot):
         await at.press(pilot, "down")
         await pilot.press("D")
@@ -177,9 +177,9 @@ async def test_what_the_server_tells_is_shown_without_asking_again_and_again(
         at.pane.recheck()
         await at.settle(pilot)
         assert not [path for path in asked if path.startswith("/app")]
-        memory.by_another(Write("/app/one", b"green", 0))
-        memory.tell(Happening.CHANGED, "/app/one")
+        memory.by_another(SetDataOp("/app/one", b"green", 0))
+        memory.tell(WatchEventType.CHANGED, "/app/one")
         await until(lambda: seen(at.data_view)[0][1:] == "green", "the new value")
         memory.put("/app/three", b"")
-        memory.tell(Happening.CREATED, "/app/three")
+        memory.tell(WatchEventType.CREATED, "/app/three")
         await until(lambda: "      three" in at.rows(), "the new child")

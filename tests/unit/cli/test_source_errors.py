@@ -11,14 +11,14 @@ from tests.ui.fakes import FakeClock, node
 from zktui.cli import bootstrap
 from zktui.core.cache.store import Store
 from zktui.core.cache.view import SourceState
-from zktui.core.deltas import Batch, Kind, Reset
+from zktui.core.deltas import Batch, Reset, SourceKind
 from zktui.util.concurrency import HANDLED_KEY
 
 
 class Nodes:
     """Fails after its first batch, and once it was opened again speaks on."""
 
-    kinds = (Kind.NODES,)
+    kinds = (SourceKind.NODES,)
 
     def __init__(self, clock: FakeClock) -> None:
         self.opened = 0
@@ -26,7 +26,7 @@ class Nodes:
 
     async def open(self) -> AsyncGenerator[Batch]:
         self.opened += 1
-        yield (Reset(Kind.NODES, (node(f"node-{self.opened}"),), self._clock.now()),)
+        yield (Reset(SourceKind.NODES, (node(f"node-{self.opened}"),), self._clock.now()),)
         if self.opened == 1:
             raise LookupError("an object like no other")
         await asyncio.Event().wait()
@@ -40,12 +40,12 @@ async def test_it_is_stale_until_it_was_opened_again() -> None:
     feeds = bootstrap._Feeds(store, clock, [source])  # pyright: ignore[reportPrivateUsage]  # the composition's own part
     feeds.start()
     try:
-        view = await store.until(lambda view: bool(view.stale()), DEADLINE)
-        fresh = view.sources[Kind.NODES]
-        assert (fresh.state, fresh.why) == (SourceState.STALE, "zktui failed to read it (LookupError)")
+        view = await store.wait_for(lambda view: bool(view.list_stale_sources()), DEADLINE)
+        fresh = view.sources[SourceKind.NODES]
+        assert (fresh.state, fresh.error) == (SourceState.STALE, "zktui failed to read it (LookupError)")
         assert [each.name for each in view.nodes] == ["node-1"], "what it said is kept"
         clock.advance(bootstrap.REOPEN)
-        view = await store.until(lambda view: not view.stale(), DEADLINE)
+        view = await store.wait_for(lambda view: not view.list_stale_sources(), DEADLINE)
         assert [each.name for each in view.nodes] == ["node-2"]
     finally:
         await feeds.stop()

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from zktui.core.kube.labels import Selector
-from zktui.core.kube.objects import Budget, Container, Owner, Pod, PodKey, PodSpec, StatefulSet
-from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Mode, Server, ServerRole, Zxid
+from zktui.core.kube.objects import Container, DisruptionBudget, OwnerReference, Pod, PodKey, PodSpec, StatefulSet
+from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Server, ServerMode, ServerRole, Zxid
 
 LABELS = {"app": "zk"}
 
@@ -18,7 +18,7 @@ class FakeClock:
     def now(self) -> float:
         return self.time
 
-    def wall(self) -> float:
+    def timestamp(self) -> float:
         return 1_700_000_000.0 + self.time
 
     async def sleep(self, seconds: float) -> None:
@@ -31,7 +31,7 @@ def statefulset(name: str = "zk", image: str = "zookeeper:3.9", **changes: objec
         "name": name,
         "uid": f"sts-{name}",
         "replicas": 3,
-        "selector": Selector.of_labels(LABELS),
+        "selector": Selector.from_labels(LABELS),
         "template_labels": LABELS,
         "template": PodSpec(containers=(Container("zookeeper", image),)),
     }
@@ -47,26 +47,26 @@ def pod(name: str = "zk-0", uid: str = "", owner: str = "sts-zk", **changes: obj
         "phase": "Running",
         "ready": True,
         "labels": LABELS,
-        "owner": Owner("StatefulSet", "zk", owner),
+        "owner": OwnerReference("StatefulSet", "zk", owner),
     }
     return Pod(**(fields | changes))  # pyright: ignore[reportArgumentType]  # fields by name
 
 
-def budget(**changes: object) -> Budget:
+def budget(**changes: object) -> DisruptionBudget:
     fields: dict[str, object] = {
         "namespace": "default",
         "name": "zk-pdb",
         "uid": "pdb",
-        "selector": Selector.of_labels(LABELS),
+        "selector": Selector.from_labels(LABELS),
         "max_unavailable": "1",
         "generation": 1,
         "observed_generation": 1,
-        "allowed": 1,
-        "current": 3,
-        "desired": 2,
-        "expected": 3,
+        "disruptions_allowed": 1,
+        "current_healthy": 3,
+        "desired_healthy": 2,
+        "expected_pods": 3,
     }
-    return Budget(**(fields | changes))  # pyright: ignore[reportArgumentType]  # fields by name
+    return DisruptionBudget(**(fields | changes))  # pyright: ignore[reportArgumentType]  # fields by name
 
 
 def config(voters: int = 3, observers: int = 0) -> EnsembleConfig:
@@ -78,16 +78,16 @@ def config(voters: int = 3, observers: int = 0) -> EnsembleConfig:
     return EnsembleConfig(tuple(servers), source="test")
 
 
-def report(key: PodKey, mode: Mode, zxid: int | None = 0x100000005, at: float = 1000.0) -> MemberReport:
+def report(key: PodKey, mode: ServerMode, zxid: int | None = 0x100000005, at: float = 1000.0) -> MemberReport:
     return MemberReport(key, at, mode, None if zxid is None else Zxid(zxid))
 
 
-def members(*modes: Mode, at: float = 1000.0, zxids: tuple[int | None, ...] = ()) -> tuple[Member, ...]:
+def members(*modes: ServerMode, at: float = 1000.0, zxids: tuple[int | None, ...] = ()) -> tuple[Member, ...]:
     """zk-0, zk-1, … with these modes, joined with a configuration in which all of them vote."""
     running = config(len(modes))
     found: list[Member] = []
     for number, mode in enumerate(modes):
         one = pod(f"zk-{number}")
         zxid = zxids[number] if zxids else 0x100000005
-        found.append(Member(one, report(one.key, mode, zxid, at), running.server_of(one)))
+        found.append(Member(one, report(one.key, mode, zxid, at), running.find_server(one)))
     return tuple(found)

@@ -14,7 +14,7 @@ def test_keeps_the_newest_and_counts_what_it_dropped() -> None:
     assert ring.extend(lines("a", "b")) == 0
     assert ring.extend(lines("c", "d", "e")) == 2
     assert (ring.total, ring.dropped, ring.first, len(ring)) == (5, 2, 2, 3)
-    assert [line.text for _, line in ring.since(0)] == ["c", "d", "e"]
+    assert [line.text for _, line in ring.iter_from(0)] == ["c", "d", "e"]
 
 
 def test_numbers_count_for_ever() -> None:
@@ -26,7 +26,7 @@ def test_numbers_count_for_ever() -> None:
         ring[0]
     with pytest.raises(IndexError):
         ring[3]
-    assert [number for number, _ in ring.since(2)] == [2]
+    assert [number for number, _ in ring.iter_from(2)] == [2]
 
 
 def test_lines_are_given_back_as_they_were() -> None:
@@ -38,9 +38,9 @@ def test_lines_are_given_back_as_they_were() -> None:
         LogLine("zk-0", "v", "", "終わり"),
     ]
     ring.extend(odd)
-    assert [line for _, line in ring.since(0)] == odd == [ring[n] for n in range(4)]
-    assert [number for number, _ in ring.since(1, 3)] == [1, 2]
-    ring.forget(3)
+    assert [line for _, line in ring.iter_from(0)] == odd == [ring[n] for n in range(4)]
+    assert [number for number, _ in ring.iter_from(1, 3)] == [1, 2]
+    ring.drop_before(3)
     assert (ring.first, len(ring), ring[3]) == (3, 1, odd[3])
 
 
@@ -59,7 +59,7 @@ def test_cleared_it_starts_anew() -> None:
 def test_lines_being_saved_outlast_a_switch_of_ensemble() -> None:
     ring = LogRing(2)
     ring.extend(lines("a", "b"))
-    saving = ring.since(0)
+    saving = ring.iter_from(0)
     ring.clear()
     ring.extend([LogLine("other-0", "v", "", "c")])
     assert [line for _, line in saving] == lines("a", "b")

@@ -267,17 +267,17 @@ async def test_asked_by_its_kubeconfig(
 
 async def test_as_the_program_s_menu_has_it(faults: Faults, kubeconfig: Path) -> None:
     demo = Demo(kubeconfig)
-    found, broken = await demo.choices()
+    found, broken = await demo.list_choices()
     assert broken == ""
     assert {one.name for one in found} >= {"nothing", "stop-node", "kill-member", "restart-api"}
     assert "start-node" not in {one.name for one in found}, "none is stopped"
     stop = next(one for one in found if (one.name, one.target) == ("stop-node", "node-1"))
-    assert (await demo.carry_out(stop)).startswith("node-1 is stopped")
-    found, broken = await demo.choices()
+    assert (await demo.apply(stop)).startswith("node-1 is stopped")
+    found, broken = await demo.list_choices()
     assert broken == "stopped node-1"
     assert [one.target for one in found if one.name == "start-node"] == ["node-1"]
     with pytest.raises(ZktuiError, match="node-1 is stopped already"):
-        await demo.carry_out(stop)
+        await demo.apply(stop)
     whole = next(one for one in found if one.name == "nothing")
-    assert await demo.carry_out(whole) == "all is whole again"
+    assert await demo.apply(whole) == "all is whole again"
     assert faults.present()["broken"]["stopped"] == []

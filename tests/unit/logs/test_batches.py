@@ -49,6 +49,6 @@ def test_first_lines_and_markers(seed):
     ring = LogRing(50)
     for batch in batches(seed):
         ring.extend(batch)
-        lines = [line for _, line in ring.since(0)]
-        assert sorted(ring.markers()) == sorted(line for line in lines if line.marker)
-        assert set(ring.firsts()) == set({line.uid: line for line in lines[::-1] if not line.marker}.values())
+        lines = [line for _, line in ring.iter_from(0)]
+        assert sorted(ring.list_markers()) == sorted(line for line in lines if line.marker)
+        assert set(ring.list_first_lines()) == set({line.uid: line for line in lines[::-1] if not line.marker}.values())

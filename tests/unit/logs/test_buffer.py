@@ -109,7 +109,7 @@ def test_however_lines_come_the_same_events_are_shown(seed: int) -> None:
         assert len(live.ring) <= capacity
     choose(later, choice, step=chance.randrange(1, 20))
     whole = Shown(capacity)
-    whole.extend([each for _, each in later.ring.since(0)])
+    whole.extend([each for _, each in later.ring.iter_from(0)])
     choose(whole, choice)
     if not later.ring.dropped:  # else an event may have lost the line that it was chosen by
         assert texts(live) == texts(later) == texts(whole)

@@ -6,7 +6,7 @@ from itertools import pairwise
 import pytest
 
 from tests.ui.fakes import World
-from zktui.core.interfaces import Past
+from zktui.core.interfaces import LogRange
 from zktui.core.log_buffer import LogLine
 from zktui.logs.history import History
 
@@ -21,7 +21,7 @@ def at(second: int, text: str, pod: str = "zk-0") -> LogLine:
 @pytest.mark.parametrize("seed", range(20))
 async def test_every_line_is_there_once_and_in_order_however_the_members_logs_are_cut(world: World, seed: int) -> None:
     chance = random.Random(seed)
-    pods = [member.pod for member in world.store.view().ensembles[0].members]
+    pods = [member.pod for member in world.store.get_view().ensembles[0].members]
     for pod in pods:
         seconds = sorted(chance.choices(range(300), k=chance.choice((0, 1, 40))))
         world.logs.past[pod.uid] = [
@@ -29,7 +29,9 @@ async def test_every_line_is_there_once_and_in_order_however_the_members_logs_ar
         ]
     marker = LogLine("", "", "2026-09-21T14:02:00.5Z", "evicted", marker=True)
     history = History(world.logs)
-    found = [line async for lines in history.read([(pod, "zk") for pod in pods], Past(), [marker]) for line in lines]
+    found = [
+        line async for lines in history.read([(pod, "zk") for pod in pods], LogRange(), [marker]) for line in lines
+    ]
     written = [line for lines in world.logs.past.values() for line in lines]
     assert len(found) == len(written) + 1
     for pod in pods:
@@ -47,10 +49,10 @@ async def test_every_line_is_there_once_and_in_order_however_the_members_logs_ar
 
 
 async def test_a_log_that_can_not_be_read_is_told_of(world: World) -> None:
-    zero, one, _ = (member.pod for member in world.store.view().ensembles[0].members)
+    zero, one, _ = (member.pod for member in world.store.get_view().ensembles[0].members)
     world.logs.past[zero.uid] = [at(1, "a")]
     world.logs.refused[one.uid] = "not permitted: no"
     history = History(world.logs)
-    found = [line async for lines in history.read([(zero, "zk"), (one, "zk")], Past()) for line in lines]
+    found = [line async for lines in history.read([(zero, "zk"), (one, "zk")], LogRange()) for line in lines]
     assert [line.text[-1] for line in found] == ["a"]
     assert history.failed == {"zk-1": "not permitted: no"}

@@ -119,7 +119,7 @@ OURS, THEIRS = 0x20000A1B2C0001, 0x300000000010002
     ],
 )
 def test_what_questions_and_our_own_sessions_leave_in_a_log(message: str, poll: bool) -> None:
-    own_sessions.opened(OURS)
+    own_sessions.register_session(OURS)
     line = f"2026-09-21 14:13:20,123 [myid:1] - INFO  [NIOWorkerThread-1:o.a.z.s.NIOServerCnxn@532] - {message}"
     assert is_poll(line) is poll
 

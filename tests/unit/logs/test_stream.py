@@ -40,11 +40,11 @@ class Followed:
 
     @property
     def ensemble(self) -> Ensemble:
-        return self.world.store.view().ensembles[0].ensemble
+        return self.world.store.get_view().ensembles[0].ensemble
 
     @property
     def pods(self) -> list[Pod]:
-        return [member.pod for member in self.world.store.view().ensembles[0].members]
+        return [member.pod for member in self.world.store.get_view().ensembles[0].members]
 
     def watch(self, *pods: Pod) -> None:
         self.feed.watch(self.ensemble, pods or self.pods)
@@ -137,7 +137,7 @@ async def test_a_cut_stream_is_resumed_from_its_cursor_and_the_cut_is_told(follo
     (_, first), (_, second) = followed.world.logs.followed
     assert first is None
     assert second is not None
-    assert (second.stamp, second.seen) == ("2026-09-21T14:00:01Z", 1)
+    assert (second.stamp, second.skip) == ("2026-09-21T14:00:01Z", 1)
 
 
 async def test_a_stream_that_keeps_failing_is_asked_ever_less_often_and_told_once(followed: Followed) -> None:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules.runner import read
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, World
-from zktui.core.kube.objects import Budget
+from zktui.core.kube.objects import DisruptionBudget
 from zktui.maintenance.model.run import Level, Options, Plan
 from zktui.maintenance.planner.build_plan import plan
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
@@ -59,7 +59,7 @@ def codes(found: Plan, level: Level) -> set[str]:
     return {f.code for f in found.every_finding() if f.level is level}
 
 
-def budgets(*changes: Callable[[Budget], Budget]) -> Callable[[World], Edit]:
+def budgets(*changes: Callable[[DisruptionBudget], DisruptionBudget]) -> Callable[[World], Edit]:
     def build(table: World) -> Edit:
         listed = tuple(change(table.budget()) for change in changes)
         return lambda facts: replace(facts, budgets={NAMESPACE: Reading(0, listed, "")})

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from zktui.cli.handlers.output import TextColumn, say_json, table
-from zktui.core.kube.unstructured import as_json
+from zktui.core.kube.unstructured import dump_json
 from zktui.util.terminal import SCREEN_FALLBACK, TEXT_FALLBACK
 
 
@@ -57,7 +57,7 @@ def test_json_is_valid_in_every_locale(encoding: str, monkeypatch: pytest.Monkey
 
 
 def test_json_says_text_as_it_is_where_that_can_be_written() -> None:
-    assert as_json({"a": "ü"}) == '{"a": "ü"}'
+    assert dump_json({"a": "ü"}) == '{"a": "ü"}'
 
 
 PROGRAM = """

@@ -48,6 +48,6 @@ def apply(memory: Memory, state: Path, edit: Edit, user: AgreeingUser | None = N
 def undo_last(memory: Memory, state: Path) -> dict[str, str]:
     """Undo the last change, and return what was not restored."""
     user = AgreeingUser()
-    outcome = apply(memory, state, undo(find_last_change(state, memory.place)), user)
+    outcome = apply(memory, state, undo(find_last_change(state, memory.ensemble_id)), user)
     assert outcome.error is None
     return user.plan.skipped.listed | outcome.skipped.listed

@@ -21,7 +21,7 @@ from zktui.cli.handlers.znode.common import Request, attend
 from zktui.cli.parser import parser
 from zktui.clients.zookeeper.znode_connect import connect
 from zktui.config.settings import Settings
-from zktui.core.interfaces.znodes import Access, Login
+from zktui.core.interfaces.znodes import ClientCredentials, Login
 from zktui.util.errors import ZktuiError
 
 PASSWORD = "secret"
@@ -85,13 +85,13 @@ class Terminal:
         self._address = server.address + chroot
         self._state = state
         self._capture = capture
-        self._access = Access(Login("digest", user, PASSWORD) if user else None)
+        self._access = ClientCredentials(Login("digest", user, PASSWORD) if user else None)
 
     def __call__(self, *argv: str, read_only: bool = False) -> Result:
         args, settings = _PARSER.parse_args(["znode", *argv]), Settings(state_dir=self._state, read_only=read_only)
         request = Request(self._state, "", args.output == "json", None, settings.read_only_reason, (), self._access)
 
-        def open_link(member: str, access: Access):
+        def open_link(member: str, access: ClientCredentials):
             assert not (access.writable and (read_only or "--plan" in argv)), "it asked for a session that can write"
             return connect(self._address, access, member)
 

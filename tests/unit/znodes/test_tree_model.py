@@ -10,7 +10,7 @@ from zktui.znodes.tree_model import Branch, Shape, Spot, State, join, name_of, p
 
 
 def listed(branch: Branch, *names: str) -> Branch:
-    branch.settle(State.LISTED, names=tuple(sorted(names)), stat=Stat(children=len(names)))
+    branch.settle(State.LISTED, names=tuple(sorted(names)), stat=Stat(num_children=len(names)))
     return branch
 
 
@@ -115,7 +115,7 @@ def test_any_history_of_opening_closing_listing_and_filtering_keeps_rows_and_pat
 def test_a_million_children_cost_nothing_but_their_names() -> None:
     shape = Shape()
     names = tuple(f"{n:07d}" for n in range(1_000_000))
-    shape.root.settle(State.LISTED, names=names, stat=Stat(children=len(names)))
+    shape.root.settle(State.LISTED, names=names, stat=Stat(num_children=len(names)))
     assert shape.root.names is names
     listed(shape.root.unfold("0500000"), "x")
     assert shape.spot(500_002).path == "/0500000/x"

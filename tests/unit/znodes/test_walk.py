@@ -9,7 +9,7 @@ import time
 import pytest
 
 from tests.unit.znodes.memory_client import Memory
-from zktui.core.interfaces.znodes import Acl, Mode, ZnodeError
+from zktui.core.interfaces.znodes import AclEntry, CreateMode, ZnodeError
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.errors import UsageError
 from zktui.znodes.paths import inside, moved, problem, steps, under
@@ -19,7 +19,7 @@ from zktui.znodes.stat import Kind
 from zktui.znodes.walk import walk
 
 MAX_REPLY = 8_000_000
-SHUT = (Acl(2, "world", "anyone"),)
+SHUT = (AclEntry(2, "world", "anyone"),)
 
 
 def grown(seed: int, count: int) -> Memory:
@@ -56,7 +56,7 @@ def test_what_can_not_be_read_is_told_with_its_stat() -> None:
     memory = Memory().make(a=b"secret", a__b=b"")
     memory.nodes["/a"].acl = SHUT
     _, found = walk(memory)
-    assert (found.path, found.data, found.stat.children) == ("/a", None, 1)
+    assert (found.path, found.data, found.stat.num_children) == ("/a", None, 1)
     assert found.problem == "not permitted by its ACL"
 
 
@@ -130,7 +130,7 @@ async def test_a_loop_that_is_left_ends_the_work() -> None:
 
 def test_znodes_are_found_by_name_value_and_kind() -> None:
     memory = Memory().make(brokers__ids__1=b'{"host":"a"}', brokers__topics__Orders=b"", config=b"host")
-    memory.put("/brokers/ids/2", b"", Mode.EPHEMERAL)
+    memory.put("/brokers/ids/2", b"", CreateMode.EPHEMERAL)
 
     def paths(**wanted: object) -> list[str]:
         return [each.path for each in find(walk(memory, values=True), Wanted(**wanted))]

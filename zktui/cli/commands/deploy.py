@@ -49,15 +49,15 @@ def run(given: argparse.Namespace, settings: Settings) -> int:
 def request_of(given: argparse.Namespace) -> Request:
     """Raises UsageError for what can't be deployed."""
     from zktui.cli.handlers.deploy import Request
-    from zktui.core.kube.quantity import amount
-    from zktui.core.zookeeper.jvm_heap import heap_bytes
+    from zktui.core.kube.quantity import parse_quantity
+    from zktui.core.zookeeper.jvm_heap import parse_heap_size
     from zktui.operations.rollout.manifest import Wanted, objection_to
 
     for flag in ("size", "cpu", "memory"):
         value = getattr(given, flag)
-        if value and ((found := amount(value)) is None or found <= 0):
+        if value and ((found := parse_quantity(value)) is None or found <= 0):
             raise UsageError(f"--{flag} {value!r} is not an amount such as 500m or 10Gi.")
-    if given.heap and not heap_bytes(given.heap):
+    if given.heap and not parse_heap_size(given.heap):
         raise UsageError(f"--heap {given.heap!r} is not a size such as 512M or 2G.")
     wanted = Wanted(
         namespace="",

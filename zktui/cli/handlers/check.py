@@ -31,7 +31,7 @@ async def check(session: Session, chapters: Sequence[str], output: str = "text",
     if writes:
         wanted = (*wanted, Chapter.SANITY) if wanted else tuple(Chapter)
     await settle(session, "what is missing is shown as unknown")
-    view = session.store.refreshed()
+    view = session.store.rebuild_view()
     if not view.ensembles:
         raise nothing_found(session)
     reports = [await session.inspector.inspect(e.ensemble, wanted) for e in view.ensembles]

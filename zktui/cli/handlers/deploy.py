@@ -143,7 +143,7 @@ def _ended(planned: Deployment, done: Deployed, request: Request) -> int:
     if done.refused is not None or len(done.outcomes) < len(planned.outcomes):
         return _cut_short(planned, done, request)
     if done.unread_by_members:
-        again = command_hints.zktui("rollout", "restart", wanted.name, namespace=wanted.namespace)
+        again = command_hints.format_zktui("rollout", "restart", wanted.name, namespace=wanted.namespace)
         warn(sanitize(f"The members read the ConfigMap when they start: {again}"))
     if done.end is not None:
         if request.json:
@@ -163,10 +163,10 @@ def _cut_short(planned: Deployment, done: Deployed, request: Request) -> int:
         say_json(_document(planned.wanted, done.outcomes, result), indent=2)
     warn(
         "Stopped. Objects that were already applied are kept. "
-        f"Try again to apply the rest: {command_hints.zktui('deploy')}"
+        f"Try again to apply the rest: {command_hints.format_zktui('deploy')}"
     )
     if planned.rolls:
-        go = command_hints.zktui("rollout", "resume", planned.wanted.name, namespace=planned.wanted.namespace)
+        go = command_hints.format_zktui("rollout", "resume", planned.wanted.name, namespace=planned.wanted.namespace)
         warn(sanitize(f"No member is replaced meanwhile. To continue the update: {go}"))
     if done.refused is None:
         return EXIT_INTERRUPTED
@@ -191,7 +191,7 @@ def _watched(wanted: Wanted, done: Deployed, reading: Snapshot, request: Request
     if done.stopped:
         warn("Left before everything was in quorum. What was applied stays.")
         return EXIT_INTERRUPTED
-    look = command_hints.zktui("status")
+    look = command_hints.format_zktui("status")
     warn(f"Not in quorum after {request.changing.timeout:.0f} s. What was applied stays: look with {look}")
     return EXIT_BLOCKED
 

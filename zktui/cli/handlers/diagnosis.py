@@ -6,20 +6,20 @@ import asyncio
 
 from msgspec.structs import replace
 
-from zktui.core.cache.view import EnsembleView, View
-from zktui.core.deltas import Kind
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.deltas import SourceKind
 from zktui.maintenance.model.read_errors import never_listed
 from zktui.session import Session
 
 
 def _is_healthy(view: EnsembleView) -> bool:
     expected = max(view.ensemble.statefulset.replicas, view.quorum.voters)
-    return sum(member.role.serving for member in view.members) == len(view.members) == expected
+    return sum(member.role.is_serving for member in view.members) == len(view.members) == expected
 
 
-async def add_causes(session: Session, view: View) -> View:
+async def add_causes(session: Session, view: ClusterView) -> ClusterView:
     """Return the view with the causes in members' notes and in `creation_failures`. Healthy members cost no request."""
-    if never_listed(view, Kind.PODS) is not None or all(map(_is_healthy, view.ensembles)):
+    if never_listed(view, SourceKind.PODS) is not None or all(map(_is_healthy, view.ensembles)):
         return view
     from zktui.core.diagnosis.absences import CauseFinder, add_notes, find_absences  # noqa: PLC0415 - keeps `status` fast
 

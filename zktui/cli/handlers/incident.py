@@ -36,7 +36,7 @@ class IncidentRequest(Struct, frozen=True):
 
 async def incident(session: Session, request: IncidentRequest) -> int:
     """Print the timeline. 0 when all could be read, 1 when not, 4 where a right is missing. Raises ZktuiError."""
-    until = session.clock.wall()
+    until = session.clock.timestamp()
     try:
         since = moment(request.since, until)
     except ValueError as error:

@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 
-from zktui.core.kube.unstructured import as_json
+from zktui.core.kube.unstructured import dump_json
 from zktui.core.log_buffer import LogLine
 from zktui.logs.parser import Level, read
 from zktui.logs.pattern import Needle
@@ -83,9 +83,9 @@ def as_documents(namespace: str) -> Printer:
             return ""
         fields = {"time": line.stamp or None, "namespace": namespace, "pod": line.pod or None, "uid": line.uid or None}
         if line.marker:
-            return as_json({"kind": "Marker", **fields, "message": line.text}, ascii_only=ascii_only)
+            return dump_json({"kind": "Marker", **fields, "message": line.text}, ascii_only=ascii_only)
         event = read(line.text)
         told = {"level": event.level or None, "message": event.message, "source": event.source or None}
-        return as_json({"kind": "Line", **fields, **told, "text": line.text}, ascii_only=ascii_only)
+        return dump_json({"kind": "Line", **fields, **told, "text": line.text}, ascii_only=ascii_only)
 
     return put

@@ -14,7 +14,7 @@ from zktui.cli.handlers.log_format import Printer, as_documents, as_text, colour
 from zktui.cli.handlers.output import say, warn
 from zktui.cli.handlers.select_ensemble import chosen
 from zktui.core.cache.view import EnsembleView
-from zktui.core.interfaces import Past
+from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.logs.filter import Choice, Sifter, is_poll
@@ -91,9 +91,9 @@ async def logs(session: Session, request: LogsRequest) -> int:
     history = History(session.logs)
     tail = request.tail
     counted = tail is not None and not request.polls and tail <= COUNTED
-    past = Past(max(tail * POLLS, COUNTED) if counted and tail is not None else tail, span.since, request.previous)
-    containers = [(pod, view.ensemble.crew_of(pod).container) for pod in pods]
-    begins = LogCursor(stamp(session.clock.wall()), 0)
+    past = LogRange(max(tail * POLLS, COUNTED) if counted and tail is not None else tail, span.since, request.previous)
+    containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods]
+    begins = LogCursor(stamp(session.clock.timestamp()), 0)
     async with aclosing(history.read(containers, past, span.markers)) as batches:
         async for lines in _last_of(batches, tail) if counted and tail is not None else batches:
             if not out.put(lines):
@@ -168,7 +168,7 @@ async def _follow(session: Session, view: EnsembleView, out: _Out, cursors: Mapp
     with interrupts(lambda _: ended.set()):
         try:
             while not ended.is_set():
-                now = session.store.view().ensemble(view.key)
+                now = session.store.get_view().get_ensemble(view.key)
                 if now is not None:
                     feed.watch(now.ensemble, [member.pod for member in now.members])
                 with suppress(TimeoutError):
@@ -207,7 +207,7 @@ def _tell_missing(members: Sequence[Pod], pods: Sequence[Pod], span: _Span, requ
 def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> None:
     """Name the members whose log begins with a restart after the requested time."""
     for pod in pods:
-        started = pod.started(view.ensemble.crew_of(pod).container)
+        started = pod.get_start_time(view.ensemble.get_owner_group(pod).container)
         if pod.restarts and started is not None and sort_key(stamp(started)) > sort_key(since):
             warn(f"{sanitize(pod.name)} was restarted at {stamp(started)[:19]}Z. Add --previous for the lines before.")
 
@@ -217,7 +217,7 @@ async def _span(session: Session, request: LogsRequest) -> _Span:
         if not request.since:
             return _Span()
         try:
-            return _Span(stamp(moment(request.since, session.clock.wall())))
+            return _Span(stamp(moment(request.since, session.clock.timestamp())))
         except ValueError as error:
             raise UsageError(f"--since: {error}.") from None
     if request.since or request.tail is not None:

@@ -69,7 +69,7 @@ class Request(Struct, frozen=True):
 async def maintain(session: Session, request: Request) -> int:
     """Review, ask, run. Returns the exit code; raises ZktuiError for what can't even be reviewed."""
     await settle(session, "the review says what is not known")
-    if not session.store.view().ensembles:
+    if not session.store.get_view().ensembles:
         raise nothing_found(session)
     nodes = await _nodes(session, request)
     plan = await session.maintenance.review(nodes, options_of(request, len(nodes)))
@@ -104,7 +104,7 @@ async def leave(desk: Desk, run: Run) -> int:
     """Leave a run that somebody else began as it stands: nobody drives it from now on."""
     warn("Waiting for the request already sent.")
     await desk.leave()
-    look, onward = command_hints.zktui("where"), command_hints.zktui("resume")
+    look, onward = command_hints.format_zktui("where"), command_hints.format_zktui("resume")
     warn(f"The run is unattended. {_leftovers(run)}\nTo see its progress: {look}. To continue: {onward}")
     return EXIT_INTERRUPTED
 
@@ -255,7 +255,7 @@ def exit_code(run: Run, *, interrupted: bool = False) -> int:
 def _leftovers(run: Run) -> str:
     if not run.cordoned:
         return "Nothing stays cordoned by this run."
-    undo = sanitize(command_hints.kubectl("uncordon", *run.cordoned))
+    undo = sanitize(command_hints.format_kubectl("uncordon", *run.cordoned))
     return f"Still cordoned by this run: {sanitize(' '.join(run.cordoned))}. When you are done: {undo}"
 
 

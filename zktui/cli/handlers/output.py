@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 from msgspec import Struct
 
-from zktui.core.kube.unstructured import as_json
+from zktui.core.kube.unstructured import dump_json
 from zktui.util import terminal
 from zktui.util.text import sanitize
 
@@ -48,7 +48,7 @@ def say(text: str = "") -> None:
 
 def say_json(document: JsonValue, *, indent: int | None = None) -> None:
     """In UTF-8, and in ASCII where the locale has another encoding."""
-    say(as_json(document, ascii_only=not terminal.supports_unicode(), indent=indent))
+    say(dump_json(document, ascii_only=not terminal.supports_unicode(), indent=indent))
 
 
 def warn(text: str) -> None:

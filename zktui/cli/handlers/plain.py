@@ -14,9 +14,9 @@ from zktui.cli.handlers.console import interrupts, read_line
 from zktui.cli.handlers.output import say
 from zktui.cli.handlers.status import current, settle
 from zktui.config.settings import READ_ONLY_REASON_VARIABLE
-from zktui.core.cache.view import View
-from zktui.core.zookeeper.quorum import Health
-from zktui.core.zookeeper.types import Mode
+from zktui.core.cache.view import ClusterView
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import ServerMode
 from zktui.session import Session
 from zktui.util.errors import EXIT_INTERRUPTED, EXIT_OK
 from zktui.util.text import format_count, format_time, sanitize
@@ -26,26 +26,28 @@ EVERY = 1.0
 HINT = "Type a command, such as: maintain NODE, logs, znode ls /, help, quit. Enter alone repeats the state."
 
 
-def sentences(view: View) -> Iterator[str]:
+def sentences(view: ClusterView) -> Iterator[str]:
     """The state, in words that stay the same until something happens."""
-    for kind in view.stale():
-        yield f"What is known of {kind.value} is old or missing: {view.sources[kind].why.rstrip('.')}."
+    for kind in view.list_stale_sources():
+        yield f"What is known of {kind.value} is old or missing: {view.sources[kind].error.rstrip('.')}."
     if not view.ensembles:
         yield "No ZooKeeper ensemble is in view."
     for each in view.ensembles:
         quorum, name = each.quorum, f"{each.ensemble.namespace}/{each.ensemble.name}"
-        counted = quorum.voters and quorum.health is not Health.UNKNOWN
+        counted = quorum.voters and quorum.health is not QuorumHealth.UNKNOWN
         serving = f" {quorum.serving} of {quorum.voters} voters serve." if counted else ""
-        yield f"Ensemble {name}: {quorum.phrase()}.{serving}"
+        yield f"Ensemble {name}: {quorum.describe()}.{serving}"
         for member in each.members:
             pod, report = member.pod, member.report
-            role = member.role if report.fresh(view.at) or member.role is Mode.SILENT else Mode.UNKNOWN
-            state = "ready" if pod.ready and not pod.terminating else f"{pod.status}, not ready"
+            role = (
+                member.role if report.is_fresh(view.at) or member.role is ServerMode.UNREACHABLE else ServerMode.UNKNOWN
+            )
+            state = "ready" if pod.ready and not pod.is_terminating else f"{pod.status}, not ready"
             yield f"Member {pod.namespace}/{pod.name}: {role}, {state}, on {pod.node or 'no node'}."
         for budget in each.budgets:
-            yield f"Budget {budget.namespace}/{budget.name} allows {format_count(budget.allowed, 'disruption')}."
+            yield f"Budget {budget.namespace}/{budget.name} allows {format_count(budget.disruptions_allowed, 'disruption')}."
     yield f"Cordoned nodes: {', '.join(node.name for node in view.nodes if node.unschedulable) or 'none'}."
-    if not view.stale():
+    if not view.list_stale_sources():
         yield "All of this is current."
 
 
@@ -82,12 +84,12 @@ class Dialogue:
             await asyncio.wait({typed}, timeout=EVERY)
             if typed.done():
                 return typed.result()
-            self._report(f"{format_time(self._session.clock.wall())} ")
+            self._report(f"{format_time(self._session.clock.timestamp())} ")
         typed.cancel()
         return None
 
     def _report(self, when: str) -> None:
-        now = list(sentences(self._session.store.refreshed()))
+        now = list(sentences(self._session.store.rebuild_view()))
         for sentence in now:
             if sentence not in self._said:
                 say(sanitize(when + sentence))

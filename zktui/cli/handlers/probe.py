@@ -10,7 +10,7 @@ from msgspec import Struct
 from zktui.cli.handlers.console import interrupts
 from zktui.cli.handlers.output import TextColumn, say, say_json, table
 from zktui.cli.handlers.status import nothing_found, settle
-from zktui.core.interfaces import Probe, ProbeGap, ProbeSession, ProbeSummary
+from zktui.core.interfaces import ClientProbe, ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.probe_gaps import list_open_gaps
 from zktui.session import Session
@@ -41,8 +41,8 @@ async def probe(session: Session, request: ProbeRequest) -> int:
         raise UsageError(session.settings.read_only_reason, "Nothing was changed. Omit --writes to only read.")
     if session.make_probe is None:
         raise ZktuiError("There is no way to probe here.")
-    await settle(session, "what is there is probed", lambda view: view.loaded)
-    if not session.store.view().ensembles:
+    await settle(session, "what is there is probed", lambda view: view.is_loaded)
+    if not session.store.get_view().ensembles:
         raise nothing_found(session)
     felt = await _Watch(session, session.make_probe(request.writes), request).watch()
     _conclude(felt, request)
@@ -52,7 +52,7 @@ async def probe(session: Session, request: ProbeRequest) -> int:
 class _Watch:
     """One probe, and what of it has been printed."""
 
-    def __init__(self, session: Session, probe: Probe, request: ProbeRequest) -> None:
+    def __init__(self, session: Session, probe: ClientProbe, request: ProbeRequest) -> None:
         self._session = session
         self._probe = probe
         self._request = request
@@ -67,7 +67,7 @@ class _Watch:
             try:
                 while not (self._over.is_set() or terminal.is_stdout_lost()):
                     self._tell_pods()
-                    if (summary := self._probe.summary()).off and not summary.sessions:
+                    if (summary := self._probe.summarize()).off and not summary.sessions:
                         raise BlockedError(sanitize(summary.off), "Raise maxClientCnxns to 4 or more to use the probe.")
                     if self._print():
                         told = clock.now()
@@ -90,12 +90,12 @@ class _Watch:
             pass
 
     def _tell_pods(self) -> None:
-        for shown in self._session.store.view().ensembles:
+        for shown in self._session.store.get_view().ensembles:
             self._probe.start(shown.ensemble, tuple(member.pod for member in shown.members))
 
     def _print(self) -> bool:
         """Sessions that began, and gaps that are over since the last look; whether there was anything."""
-        felt = self._probe.summary()
+        felt = self._probe.summarize()
         known = tuple(sanitize(session.home) for session in felt.sessions)
         new = [gap for gap in felt.gaps if gap.found and (gap.session, gap.wall) not in self._printed]
         self._printed.update((gap.session, gap.wall) for gap in new)
@@ -106,14 +106,16 @@ class _Watch:
                 say_json(gap_document(gap))
             return bool(new)
         if began:
-            say(f"{format_time(self._session.clock.wall())}  {format_count(len(known), 'session')}: {', '.join(known)}")
+            say(
+                f"{format_time(self._session.clock.timestamp())}  {format_count(len(known), 'session')}: {', '.join(known)}"
+            )
         for gap in new:
             say(gap_line(gap))
         return bool(new) or began
 
     def _say_quiet(self, seconds: float) -> None:
-        felt = self._probe.summary()
-        now = self._session.clock.wall()
+        felt = self._probe.summarize()
+        now = self._session.clock.timestamp()
         if self._request.output == "jsonl":
             say_json({"kind": "felt", "time": now, **_figures(felt)})
             return

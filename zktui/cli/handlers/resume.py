@@ -47,7 +47,7 @@ async def take_up(session: Session, taking: Taking) -> int:
         return EXIT_OK
     _refuse(which, taking)
     if taking.output == "text":
-        say(describe(which, session.clock.wall()))
+        say(describe(which, session.clock.timestamp()))
     typed = taking.typed or await _typed(which)
     if not taking.yes and not typed and not await _confirmed(which, taking):
         warn("Nothing was changed.")
@@ -74,7 +74,7 @@ def _not_here(found: Overview, taking: Taking) -> None:
     if away is not None:
         where = f"context {away.place.context}" if away.place is not None else "another cluster"
         verb = "abort" if taking.ending else "resume"
-        line = away.reach.zktui(verb, away.run_id, namespace=away.namespace)
+        line = away.reach.format_zktui(verb, away.run_id, namespace=away.namespace)
         raise BlockedError(
             f"No such run is unfinished in context {context}; {away.run_id} is of {where}.", f"There: {line}"
         )
@@ -90,7 +90,7 @@ def chosen(found: tuple[Unfinished, ...], taking: Taking) -> Unfinished | None:
     if taking.run:
         named = next((each for each in found if each.run_id == taking.run), None)
         if named is None:
-            raise UsageError(f"There is no unfinished run {taking.run}.", f"See {command_hints.zktui('where')}")
+            raise UsageError(f"There is no unfinished run {taking.run}.", f"See {command_hints.format_zktui('where')}")
         return named
     if len(found) > 1:
         names = ", ".join(each.run_id for each in found)
@@ -101,11 +101,11 @@ def chosen(found: tuple[Unfinished, ...], taking: Taking) -> Unfinished | None:
 def _refuse(which: Unfinished, taking: Taking) -> None:
     verb = "abort" if taking.ending else "resume"
     if which.refused and not taking.ending:
-        raise BlockedError(which.refused, f"How to finish it by hand: {command_hints.zktui('where')}")
+        raise BlockedError(which.refused, f"How to finish it by hand: {command_hints.format_zktui('where')}")
     if which.wait is None:
         raise BlockedError(f"Run {which.run_id} is under way: {which.holder} is alive on this machine.", "Go there.")
     if which.word and not taking.typed and not interactive():
-        line = command_hints.zktui(verb, "--take-over", which.word, namespace=which.namespace)
+        line = command_hints.format_zktui(verb, "--take-over", which.word, namespace=which.namespace)
         hint = f"If it is no longer active: {line}"
         raise BlockedError(f"Run {which.run_id} is {which.holder}'s: {headline(which)}.", hint)
     if not taking.yes and not taking.typed and not interactive():

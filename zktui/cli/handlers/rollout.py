@@ -25,7 +25,7 @@ from zktui.cli.handlers.rollout_common import (
     workloads_of,
 )
 from zktui.core import command_hints
-from zktui.core.interfaces import Answer, Refused
+from zktui.core.interfaces import Rejection, Success
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.manifest import as_yaml
@@ -156,7 +156,7 @@ async def _history(session: Session, ensemble: Ensemble, request: Request) -> in
     reading = await read(ensemble, workloads_of(session).ports)
     if request.revision is not None:
         one = chosen(found, request.revision)
-        if isinstance(one, Refused):
+        if isinstance(one, Rejection):
             raise BlockedError(f"{one.message}.", f"See {_line(ensemble, 'history')}")
         found = (one,)
     if request.json:
@@ -210,13 +210,13 @@ def _revision_json(one: Revision, reading: Snapshot) -> dict[str, JsonValue]:
 
 async def _revisions(session: Session, ensemble: Ensemble) -> tuple[Revision, ...]:
     found = await history(workloads_of(session).ports.objects, ensemble.statefulset)
-    if not isinstance(found, Answer):
+    if not isinstance(found, Success):
         raise unread(found, "the revisions")
     return found.value
 
 
 def _line(ensemble: Ensemble, verb: str) -> str:
-    return command_hints.zktui("rollout", verb, ensemble.name, namespace=ensemble.namespace)
+    return command_hints.format_zktui("rollout", verb, ensemble.name, namespace=ensemble.namespace)
 
 
 # -- changing ------------------------------------------------------------------------------------------

@@ -13,9 +13,9 @@ from zktui.cli.handlers.console import interactive, interrupts, read_line
 from zktui.cli.handlers.output import say, warn
 from zktui.cli.handlers.status import nothing_found, settle
 from zktui.core import command_hints
-from zktui.core.deltas import Kind
-from zktui.core.discovery.workloads import recognise
-from zktui.core.interfaces import Answer, Refused, Unanswered
+from zktui.core.deltas import SourceKind
+from zktui.core.discovery.workloads import detect_ensemble
+from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.blockers import require_acknowledged
 from zktui.maintenance.model.errors import CannotBegin, LeaseDenied, Unacknowledged
@@ -74,8 +74,8 @@ async def the_ensemble(session: Session, name: str) -> Ensemble:
     if name:
         wanted = name.removeprefix("statefulset/").removeprefix("statefulset.apps/").removeprefix("sts/")
         return await named(session, wanted)
-    await settle(session, ready=lambda view: view.loaded and Kind.SERVERS in view.sources)
-    found = [e.ensemble for e in session.store.view().ensembles]
+    await settle(session, ready=lambda view: view.is_loaded and SourceKind.OTHER_PODS in view.sources)
+    found = [e.ensemble for e in session.store.get_view().ensembles]
     if not found:
         raise nothing_found(session)
     others, found = found, [ensemble for ensemble in found if ensemble.is_statefulset]
@@ -89,9 +89,11 @@ async def the_ensemble(session: Session, name: str) -> Ensemble:
 
 def not_rolled(ensemble: Ensemble) -> tuple[str, str]:
     """Why zktui does not change the workload of this ensemble, and what does."""
-    text = f"{sanitize(ensemble.name)} is made by {sanitize(join_names(ensemble.owners))}"
-    deployed = [owner for owner in ensemble.owners if owner.startswith(("deployment/", "statefulset/"))]
-    by_hand = [command_hints.kubectl("rollout", "restart", owner, namespace=ensemble.namespace) for owner in deployed]
+    text = f"{sanitize(ensemble.name)} is made by {sanitize(join_names(ensemble.owner_names))}"
+    deployed = [owner for owner in ensemble.owner_names if owner.startswith(("deployment/", "statefulset/"))]
+    by_hand = [
+        command_hints.format_kubectl("rollout", "restart", owner, namespace=ensemble.namespace) for owner in deployed
+    ]
     other = by_hand[0] if by_hand else "the way of the operator that makes its pods"
     return f"{text}: zktui updates single StatefulSets alone.", f"Nothing was changed. Use {other}"
 
@@ -99,16 +101,16 @@ def not_rolled(ensemble: Ensemble) -> tuple[str, str]:
 async def named(session: Session, name: str) -> Ensemble:
     """The ensemble of this StatefulSet in the namespace that is looked at. Raises ZktuiError."""
     namespace = session.context.namespace
-    found = await session.cluster.statefulset(namespace, name)
-    if not isinstance(found, Answer):
+    found = await session.cluster.get_statefulset(namespace, name)
+    if not isinstance(found, Success):
         raise unread(found, f"StatefulSet {name} in namespace {namespace}")
-    ensemble = recognise(found.value)
+    ensemble = detect_ensemble(found.value)
     if ensemble is None:
         raise NoEnsembleError(f"StatefulSet {sanitize(name)} does not run ZooKeeper.", "Name another.")
     return ensemble
 
 
-def unread(reply: Refused | Unanswered, what: str) -> ZktuiError:
+def unread(reply: Rejection | NoResponse, what: str) -> ZktuiError:
     """Why something could not be read, as the error it is for anyone who asked."""
     return refusal(unread_obstacle(reply, what))
 
@@ -205,7 +207,9 @@ def ended(end: End, name: str, namespace: str = "") -> str:
         words.append(
             f"On the old template still: {', '.join(end.left)}. The update is held: no other member is touched."
         )
-        onward, back = (command_hints.zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo"))
+        onward, back = (
+            command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo")
+        )
         words.append(f"To continue: {onward}" + ("" if end.rollback else f". To undo: {back}"))
     return sanitize(" ".join(words))
 

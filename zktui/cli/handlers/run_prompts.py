@@ -58,7 +58,7 @@ async def prompt_operator(engine: Engine) -> None:
 async def _ask(engine: Engine, prompt: Prompt) -> None:
     if not interactive():
         if engine.run.status is RunStatus.PAUSED:
-            again = command_hints.zktui("resume") if engine.run.cordoned else "the same command again"
+            again = command_hints.format_zktui("resume") if engine.run.cordoned else "the same command again"
             warn(f"The run is paused, and there is no terminal to resume it. Stop it (SIGTERM), then run {again}.")
         return
     while find_prompt(engine.run) == prompt:

@@ -9,7 +9,7 @@ from typing import Literal
 from msgspec import Struct
 
 from zktui.cli.handlers.output import TextColumn, say, say_json, table, warn
-from zktui.core.kube.unstructured import texts
+from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.archive import PastRun, find_runs, list_runs
 from zktui.maintenance.report.as_json import to_document, to_jsonl
@@ -69,7 +69,7 @@ def _format_runs(past_runs: Sequence[PastRun]) -> str:
         TextColumn("MOVED", _require_report(lambda report: str(len(report.evicted))), align_right=True),
         TextColumn("ELECTIONS", _require_report(lambda report: str(len(report.elections))), align_right=True),
         TextColumn("CORDONED", _require_report(lambda report: ",".join(report.cordoned) or "none")),
-        TextColumn("NODES", _require_report(lambda report: ",".join(texts(report.plan, "nodes")))),
+        TextColumn("NODES", _require_report(lambda report: ",".join(get_strings(report.plan, "nodes")))),
         TextColumn("CONTEXT", _require_report(_format_context)),
     )
 
@@ -95,7 +95,7 @@ def _row(run: PastRun) -> dict[str, JsonValue]:
         "who": told.who if told else None,
         "began": told.began if told else None,
         "ended": told.ended if told else None,
-        "nodes": [*texts(told.plan, "nodes")] if told else [],
+        "nodes": [*get_strings(told.plan, "nodes")] if told else [],
         "membersMoved": len(told.evicted) if told else None,
         "electionsSeen": len(told.elections) if told else None,
         "cordoned": [*told.cordoned] if told else [],

@@ -12,8 +12,8 @@ from zktui.util.text import sanitize
 
 async def chosen(session: Session, *, member: str = "", name: str = "") -> EnsembleView:
     """The ensemble of this member, or of this name; the only one there is where neither is given. Raises ZktuiError."""
-    await settle(session, ready=lambda view: view.loaded)
-    view = session.store.refreshed()
+    await settle(session, ready=lambda view: view.is_loaded)
+    view = session.store.rebuild_view()
     if not view.ensembles:
         raise nothing_found(session)
     found = [e for e in view.ensembles if _is_meant(e, member, name)]
@@ -22,7 +22,8 @@ async def chosen(session: Session, *, member: str = "", name: str = "") -> Ensem
     shown = ", ".join(f"{e.ensemble.namespace}/{e.ensemble.name}" for e in found or view.ensembles)
     if not found:
         raise UsageError(
-            f"There is no {sanitize(member or name)} in {sanitize(shown)}.", f"See {command_hints.zktui('status')}"
+            f"There is no {sanitize(member or name)} in {sanitize(shown)}.",
+            f"See {command_hints.format_zktui('status')}",
         )
     raise UsageError(f"Several are meant: {sanitize(shown)}.", "Choose one with --ensemble NAMESPACE/NAME.")
 

@@ -11,12 +11,12 @@ import textwrap
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
-from zktui.core.cache.view import EnsembleView, View
-from zktui.core.discovery.detect import Found, server_of, why_none
-from zktui.core.interfaces import Answer, Refused
-from zktui.core.kube.objects import Owner, Pod, StatefulSet
-from zktui.core.zookeeper.quorum import count_of
-from zktui.core.zookeeper.types import Count, Member, Mode
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.discovery.detect import Detection, detect_server, non_detection_reason
+from zktui.core.interfaces import Rejection, Success
+from zktui.core.kube.objects import OwnerReference, Pod, StatefulSet
+from zktui.core.zookeeper.quorum import resolve_voter_view
+from zktui.core.zookeeper.types import Member, ServerMode, VoterView
 from zktui.session import Session
 from zktui.util.text import format_path, join_names, sanitize
 
@@ -35,7 +35,7 @@ class Workload(NamedTuple):
     sample: Pod
     """What is judged: a StatefulSet's template, else the newest pod."""
     pods: tuple[Pod, ...]
-    found: Found | None
+    found: Detection | None
 
     @property
     def title(self) -> str:
@@ -50,7 +50,7 @@ class Workload(NamedTuple):
         said = [self.title, *pod.labels.values()]
         for each in pod.spec.containers:
             said += [each.image, *each.command, *(str(port) for _, port in each.ports), *(v for _, v in each.env)]
-        return bool(pod.override.sources or pod.override.wrong) or any(map(_NEAR.search, said))
+        return bool(pod.override.sources or pod.override.errors) or any(map(_NEAR.search, said))
 
 
 class Evidence(NamedTuple):
@@ -62,11 +62,11 @@ class Evidence(NamedTuple):
     unread: str = ""
     """Why the pods could not be read."""
 
-    def text(self, view: View) -> str:
+    def text(self, view: ClusterView) -> str:
         """Within 80 columns, as far as names allow."""
         return "\n".join(_lines(self, _seats(view)))
 
-    def documents(self, view: View) -> list[JsonValue] | None:
+    def documents(self, view: ClusterView) -> list[JsonValue] | None:
         """Of each workload, whatever it was taken for. None: they could not be read."""
         seats = _seats(view)
         return None if self.unread else [_document(each, seats) for each in self.workloads]
@@ -75,25 +75,27 @@ class Evidence(NamedTuple):
 async def gather(session: Session) -> Evidence:
     """Read everything where zktui looks."""
     namespace = "" if session.settings.all_namespaces else session.context.namespace
-    there, sets = await asyncio.gather(session.cluster.pods(namespace), session.cluster.statefulsets(namespace))
+    there, sets = await asyncio.gather(
+        session.cluster.list_pods(namespace), session.cluster.list_statefulsets(namespace)
+    )
     file = (
         format_path(session.settings.config_path) if session.settings.config_path is not None else "zktui/config.toml"
     )
-    if not isinstance(there, Answer):
-        why = there.message if isinstance(there, Refused) else there.why
+    if not isinstance(there, Success):
+        why = there.message if isinstance(there, Rejection) else there.error
         return Evidence(file, unread=f"pods can't be read: {why}")
     alike: dict[tuple[str, str, str], list[Pod]] = {}
     for pod in there.value:
-        if not pod.finished:
+        if not pod.is_finished:
             alike.setdefault((pod.namespace, *pod.workload), []).append(pod)
     samples = {key: max(pods, key=lambda pod: pod.created_at or 0.0) for key, pods in alike.items()}
-    for each in sets.value if isinstance(sets, Answer) else ():
+    for each in sets.value if isinstance(sets, Success) else ():
         samples[(each.namespace, *each.workload)] = _as_made(each)
-    found = (Workload(pod, tuple(alike.get(key, ())), server_of(pod)) for key, pod in sorted(samples.items()))
+    found = (Workload(pod, tuple(alike.get(key, ())), detect_server(pod)) for key, pod in sorted(samples.items()))
     idle = (
         rule.override.sources[0]
         for rule in session.config.rules
-        if rule.holds_in(session.context.context) and not any(rule.covers(*key) for key in samples)
+        if rule.matches_context(session.context.context) and not any(rule.covers(*key) for key in samples)
     )
     return Evidence(file, tuple(found), tuple(idle))
 
@@ -105,13 +107,13 @@ def _as_made(owner: StatefulSet) -> Pod:
         owner.name,
         owner.uid,
         labels={**owner.template_labels, **owner.labels},
-        owner=Owner("StatefulSet", owner.name, owner.uid),
+        owner=OwnerReference("StatefulSet", owner.name, owner.uid),
         spec=owner.template,
         override=owner.override,
     )
 
 
-def _seats(view: View) -> Mapping[str, tuple[EnsembleView, Member]]:
+def _seats(view: ClusterView) -> Mapping[str, tuple[EnsembleView, Member]]:
     return {member.pod.uid: (ensemble, member) for ensemble in view.ensembles for member in ensemble.members}
 
 
@@ -131,7 +133,9 @@ def _lines(evidence: Evidence, seats: Mapping[str, tuple[EnsembleView, Member]])
     if near:
         yield "\nLeft out, though something about them suggests ZooKeeper:"
         for each in near:
-            yield _wrapped(f"{_name(each)}: {'; '.join((why_none(each.sample), *each.sample.override.wrong))}", 1)
+            yield _wrapped(
+                f"{_name(each)}: {'; '.join((non_detection_reason(each.sample), *each.sample.override.errors))}", 1
+            )
     if others:
         yield "\nLeft out, with no sign of ZooKeeper:"
         yield _wrapped(", ".join(map(_name, others)), 1)
@@ -146,10 +150,10 @@ def _lines(evidence: Evidence, seats: Mapping[str, tuple[EnsembleView, Member]])
 
 def _server(workload: Workload, seats: Mapping[str, tuple[EnsembleView, Member]]) -> Iterator[str]:
     assert workload.found is not None
-    shown = next((seats[pod.uid][0].ensemble.crew_of(pod) for pod in workload.pods if pod.uid in seats), None)
+    shown = next((seats[pod.uid][0].ensemble.get_owner_group(pod) for pod in workload.pods if pod.uid in seats), None)
     port = f", client port {shown.client_port}" if shown is not None else ""
     yield _wrapped(f"{_name(workload)}, container {workload.found.container.name}{port}", 1)
-    for words in (*workload.found.evidence, *workload.sample.override.wrong):
+    for words in (*workload.found.evidence, *workload.sample.override.errors):
         yield _wrapped(words, 2)
     for pod in workload.pods:
         yield _wrapped(f"{pod.name}: {_told(pod, seats)}", 2)
@@ -164,24 +168,28 @@ def _told(pod: Pod, seats: Mapping[str, tuple[EnsembleView, Member]]) -> str:
     ensemble, member = seats[pod.uid]
     report, count = member.report, _count(ensemble, member)
     answer = f"{report.source or 'srvr'} says {report.mode}"
-    if report.mode in (Mode.SILENT, Mode.UNKNOWN):
+    if report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN):
         answer = f"{report.mode}: {report.error or 'it was not asked'}"
     by = {None: "which server it is is not known", "server": "by its own word", "line": "by the line that names it"}
     identity = f"server {member.myid} " if member.myid is not None else ""
     voters = f"counts voters {join_names(map(str, sorted(count.voters)))} by {count.source}"
     if not count.voters:
-        voters = f"which voters it counts is not known{f': {count.why}' if count.why else ''}"
+        voters = f"which voters it counts is not known{f': {count.error}' if count.error else ''}"
     return f"{answer}; {identity}{by[_known_by(ensemble, member)]}; {voters}"
 
 
 def _known_by(ensemble: EnsembleView, member: Member) -> str | None:
     if member.myid is None:
         return None
-    return "server" if ensemble.config is not None and member.pod.uid in ensemble.config.ids else "line"
+    return "server" if ensemble.config is not None and member.pod.uid in ensemble.config.server_ids else "line"
 
 
-def _count(ensemble: EnsembleView, member: Member) -> Count:
-    return count_of(member, ensemble.config) if ensemble.config is not None else Count(why=ensemble.config_why)
+def _count(ensemble: EnsembleView, member: Member) -> VoterView:
+    return (
+        resolve_voter_view(member, ensemble.config)
+        if ensemble.config is not None
+        else VoterView(error=ensemble.config_error)
+    )
 
 
 def _name(workload: Workload) -> str:
@@ -214,8 +222,8 @@ def _document(workload: Workload, seats: Mapping[str, tuple[EnsembleView, Member
         "name": name,
         "zookeeper": found is not None,
         "container": found.container.name if found is not None else None,
-        "why": [*(found.evidence if found is not None else (why_none(workload.sample),))],
-        "notFollowed": [*workload.sample.override.wrong],
+        "why": [*(found.evidence if found is not None else (non_detection_reason(workload.sample),))],
+        "notFollowed": [*workload.sample.override.errors],
         "pods": [_pod(pod, seats) for pod in workload.pods],
     }
 
@@ -230,8 +238,8 @@ def _pod(pod: Pod, seats: Mapping[str, tuple[EnsembleView, Member]]) -> Document
         "pod": pod.name,
         "uid": pod.uid,
         "ensemble": ensemble.ensemble.name,
-        "clientPort": ensemble.ensemble.crew_of(pod).client_port,
+        "clientPort": ensemble.ensemble.get_owner_group(pod).client_port,
         "myidKnownBy": _known_by(ensemble, member),
         "votersKnownBy": count.source or None,
-        "votersUnknown": count.why or None,
+        "votersUnknown": count.error or None,
     }

@@ -5,8 +5,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from zktui.cli.handlers.status import settle
-from zktui.core.deltas import Kind
-from zktui.core.interfaces import Place
+from zktui.core.deltas import SourceKind
+from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.read_errors import Unread, never_listed
 from zktui.maintenance.model.run import Unfinished
@@ -19,7 +19,7 @@ from zktui.util.errors import EXIT_BLOCKED, EXIT_FORBIDDEN, EXIT_OK
 
 
 class Overview(Struct, frozen=True):
-    place: Place
+    place: ClusterContext
     runs: tuple[Unfinished, ...] = ()
     """By their leases in this cluster."""
     remembered: tuple[Remembered, ...] = ()
@@ -52,8 +52,8 @@ class Overview(Struct, frozen=True):
 async def overview(session: Session) -> Overview:
     """Look at everything once. Changes nothing in the cluster, and raises nothing."""
     await ready(session)
-    view = session.store.view()
-    ensembles = never_listed(view, Kind.STATEFULSETS)
+    view = session.store.get_view()
+    ensembles = never_listed(view, SourceKind.STATEFULSETS)
     state = session.settings.state_dir
     lookout = Lookout(session.cluster, session.clock, state, "", session.context)
     # A run may be left where no ensemble is, or none can be seen.

@@ -25,7 +25,7 @@ async def where(session: Session, output: str = "text") -> int:
     if output == "json":
         say_json(document(found), indent=2)
     else:
-        say(text(found, session.clock.wall()))
+        say(text(found, session.clock.timestamp()))
     return found.exit_code
 
 
@@ -92,7 +92,7 @@ def told_by_journal(run: Remembered, wall: float) -> str:
         lines.append("  it is not of this cluster, and its journal does not say of which")
     else:
         lines.append(f"  it is of context {run.place.context} ({run.place.server})")
-    lines.append(f"  To see it:     {run.reach.zktui('where', namespace=run.namespace)}")
+    lines.append(f"  To see it:     {run.reach.format_zktui('where', namespace=run.namespace)}")
     lines.append(f"  To forget it:  {shlex.join(['touch', str(run.over)])}")
     return "\n".join(sanitize(line) for line in lines)
 
@@ -100,7 +100,9 @@ def told_by_journal(run: Remembered, wall: float) -> str:
 def _drill_elsewhere(which: Undo) -> str:
     who = f"{which.namespace}/{which.name}"
     lines = [f"A storage drill of {who} was interrupted, in another cluster: {which.server}"]
-    lines.append(f"  To finish it: {which.reach.zktui('drill', 'storage', '--finish', namespace=which.namespace)}")
+    lines.append(
+        f"  To finish it: {which.reach.format_zktui('drill', 'storage', '--finish', namespace=which.namespace)}"
+    )
     return "\n".join(sanitize(line) for line in lines)
 
 
@@ -204,7 +206,7 @@ def what_to_do(run: Unfinished) -> list[str]:
 
 
 def _typed(verb: str, take: tuple[str, ...], run: Unfinished) -> str:
-    return sanitize(command_hints.zktui(verb, *take, namespace=run.namespace))
+    return sanitize(command_hints.format_zktui(verb, *take, namespace=run.namespace))
 
 
 def _moment(at: float, wall: float) -> str:
@@ -245,7 +247,7 @@ def _remembered(run: Remembered) -> Document:
         "cordoned": list(run.cordoned),
         "underWay": run.under_way,
         "written": run.told,
-        "command": run.reach.zktui("where", namespace=run.namespace),
+        "command": run.reach.format_zktui("where", namespace=run.namespace),
     }
 
 

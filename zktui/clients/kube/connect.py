@@ -27,11 +27,11 @@ from zktui.clients.kube.rest.endpoint import Access
 from zktui.clients.kube.rest.transport import Patience, Timeouts, Transport
 from zktui.clients.kube.streaming.pod_exec import PodExec
 from zktui.clients.kube.streaming.portforward import PortForward
-from zktui.core.command_hints import Reach
-from zktui.core.deltas import Kind
-from zktui.core.interfaces import Answer, Clock, Place, Refused, Source
+from zktui.core.command_hints import ConnectionFlags
+from zktui.core.deltas import SourceKind
+from zktui.core.interfaces import Clock, ClusterContext, DeltaSource, Rejection, Success
 from zktui.core.interfaces.clock import SystemClock
-from zktui.core.kube.overrides import Rule
+from zktui.core.kube.overrides import OverrideRule
 from zktui.util.errors import ConnectionFailedError, CredentialsRejectedError, NotPermittedError
 
 
@@ -39,16 +39,16 @@ class Connection:
     """Ports to one cluster. Made by `connect`; `close` it on the way out."""
 
     def __init__(
-        self, access: Access, clock: Clock, timeouts: Timeouts, rhythm: Rhythm, rules: Sequence[Rule] = ()
+        self, access: Access, clock: Clock, timeouts: Timeouts, rhythm: Rhythm, rules: Sequence[OverrideRule] = ()
     ) -> None:
         self._transport = Transport(access, clock, timeouts)
         self._access = access
         self._rhythm = rhythm
         self._heartbeat = Heartbeat(self._transport, rhythm.beat)
-        self.place: Place = access.place
-        self.reach: Reach = access.reach
+        self.place: ClusterContext = access.place
+        self.reach: ConnectionFlags = access.reach
         """What a command line needs to lead to this cluster."""
-        self._rules = tuple(rule for rule in rules if rule.holds_in(self.place.context))
+        self._rules = tuple(rule for rule in rules if rule.matches_context(self.place.context))
         self.cluster = KubeCluster(self._transport, self._rules, self._watch)
         self.announcer = EventWriter(self._transport)
         self.logs = PodLogs(self._transport)
@@ -67,11 +67,11 @@ class Connection:
         self._access.prepare()
         patience = Patience(self._transport.clock)
         reply = self._transport.get("/version", structs.decoder(structs.Version).decode, patience=patience)
-        if isinstance(reply, Answer):
+        if isinstance(reply, Success):
             self.version = reply.value.git_version
             return
-        if not isinstance(reply, Refused):
-            raise ConnectionFailedError(f"{_capital(reply.why)}.", self._what_to_check())
+        if not isinstance(reply, Rejection):
+            raise ConnectionFailedError(f"{_capital(reply.error)}.", self._what_to_check())
         if reply.code == 401:
             raise CredentialsRejectedError(
                 f"{self.place.server} does not accept the credentials of {self.place.user or 'nobody'} (401).",
@@ -97,24 +97,24 @@ class Connection:
         what = f"the proxy ({proxy.source}), the network" if proxy else "the network"
         return f"Nothing was changed. Check {what} and context {self.place.context}, or choose another with --context."
 
-    def sources(self, namespace: str | None) -> tuple[Source, ...]:
+    def sources(self, namespace: str | None) -> tuple[DeltaSource, ...]:
         """One source for each kind; None watches all namespaces. Nodes and volumes belong to no namespace.
 
         Pods have two: those of StatefulSets come at once, however many others there are to look through.
         """
         watched = {
-            Kind.NODES: NODES,
-            Kind.PODS: obeying(self._rules, MEMBERS),
-            Kind.STATEFULSETS: obeying(self._rules, STATEFULSETS),
-            Kind.BUDGETS: BUDGETS,
-            Kind.CLAIMS: CLAIMS,
-            Kind.VOLUMES: VOLUMES,
-            Kind.SERVERS: servers(self._rules),
+            SourceKind.NODES: NODES,
+            SourceKind.PODS: obeying(self._rules, MEMBERS),
+            SourceKind.STATEFULSETS: obeying(self._rules, STATEFULSETS),
+            SourceKind.BUDGETS: BUDGETS,
+            SourceKind.CLAIMS: CLAIMS,
+            SourceKind.VOLUMES: VOLUMES,
+            SourceKind.OTHER_PODS: servers(self._rules),
         }
         where = namespace or ""
         return tuple(self.cluster.share(each, where, self._watch(kind, each, where)) for kind, each in watched.items())
 
-    def _watch(self, kind: Kind, resource: Resource[Any, Any], namespace: str, version: str = "") -> Source:
+    def _watch(self, kind: SourceKind, resource: Resource[Any, Any], namespace: str, version: str = "") -> DeltaSource:
         return WatchSource(self._transport, self._heartbeat, kind, resource, namespace or None, self._rhythm, version)
 
     def close(self) -> None:
@@ -136,7 +136,7 @@ def connect(
     clock: Clock | None = None,
     timeouts: Timeouts | None = None,
     rhythm: Rhythm | None = None,
-    rules: Sequence[Rule] = (),
+    rules: Sequence[OverrideRule] = (),
 ) -> Connection:
     """Reads the kubeconfig and sends nothing yet. `rules` are what the user says of workloads. Raises UsageError."""
     access = Access.of(kubeconfig, context, namespace)

@@ -90,9 +90,12 @@ class SessionProbe:
         if self.over.is_set():
             return
         group = self._groups.setdefault(ensemble.key, _Group(ensemble.client_port))
-        running = [pod for pod in pods if pod.phase == "Running" and not pod.terminating]
+        running = [pod for pod in pods if pod.phase == "Running" and not pod.is_terminating]
         for pod in running:
-            if self._limits is not None and (lookup := self._limits.start(ensemble.crew_of(pod), pod)) is not None:
+            if (
+                self._limits is not None
+                and (lookup := self._limits.start(ensemble.get_owner_group(pod), pod)) is not None
+            ):
                 lookup.add_done_callback(lambda _: self._start_readers(ensemble, group))
         group.pods = {pod.name: pod.key for pod in running}
         self._start_readers(ensemble, group)
@@ -114,7 +117,7 @@ class SessionProbe:
                     reader.thread.start()
                     group.readers[name] = reader
 
-    def summary(self) -> ProbeSummary:
+    def summarize(self) -> ProbeSummary:
         """Up to now; after `stop` as it was then: nobody reads any more, and that is no gap."""
         if self._told is not None:
             return self._told
@@ -147,7 +150,7 @@ class SessionProbe:
 
     async def stop(self) -> ProbeSummary:
         """End all sessions, in at most a second, and say what was felt up to now."""
-        told = self._told = self.summary()
+        told = self._told = self.summarize()
         self.over.set()
         readers = [reader for group in self._groups.values() for reader in group.readers.values()]
 
@@ -291,7 +294,7 @@ class _Tally:
         """Seconds for the fastest answer up to now: what the way takes, and no client beside the servers feels."""
         self._since = clock.now()
         """The last success, or the start."""
-        self._wall = clock.wall()
+        self._wall = clock.timestamp()
         self._last = ""
         """The member that answered last; empty before the first answer."""
         self._why = ""
@@ -320,7 +323,7 @@ class _Tally:
             if seconds > NOTED:
                 self._gaps.append(self._gap(seconds, through))
         self._last, self._why = through, ""
-        self._since, self._wall = now, self._clock.wall()
+        self._since, self._wall = now, self._clock.timestamp()
 
     def pause(self, now: float) -> float:
         """Before the next try: a quarter of the outage up to now, so that a long one is not made worse."""

@@ -14,10 +14,10 @@ from typing import Any, TypeVar
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.protocol.session import SESSION_TIMEOUT, Session
 from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
-from zktui.core.interfaces import Answer, Clock, Dialer, Refused, Reply, Unanswered
+from zktui.core.interfaces import Clock, Dialer, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, Zxid
-from zktui.core.zookeeper.write_check import Found, Read, Round, Trouble, Write
+from zktui.core.zookeeper.write_check import ReadResult, StepFailure, SyncedZnode, WriteCheckResult, WriteResult
 from zktui.util.concurrency import DaemonThreadPool, await_despite_cancellation
 
 PREFIX = "/zktui-sanity-"
@@ -40,9 +40,9 @@ class MemberRounds:
         self._dialer = dialer
         self._clock = clock
 
-    async def play(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float = 10.0) -> Round:
+    async def run_check(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float = 10.0) -> WriteCheckResult:
         if not pods:
-            return Round()
+            return WriteCheckResult()
         if (limits := self._limits) is not None:
             await limits.look_up(ensemble, pods, LIMITED_TIMEOUT)
             if any(limits.track(ensemble, pod).limit.reason for pod in pods):
@@ -53,7 +53,7 @@ class MemberRounds:
         ended: dict[str, bool] = {}
         try:
             writes = await _all(threads, [partial(member.write, timeout) for member in members])
-            written = {w.member: w for w in writes if w.trouble is None}
+            written = {w.member: w for w in writes if w.failure is None}
             looks = await _all(threads, [partial(member.look, written, timeout) for member in members])
         finally:
             # Its own threads: those of the round may still wait for an answer when it is cancelled.
@@ -61,29 +61,31 @@ class MemberRounds:
             ended = await await_despite_cancellation(ending)
             threads.close()
         left = tuple(member.path for member in members if not ended[member.path])
-        return Round(tuple(writes), tuple(read for look in looks for read in look), left, SESSION_TIMEOUT)
+        return WriteCheckResult(tuple(writes), tuple(read for look in looks for read in look), left, SESSION_TIMEOUT)
 
-    async def create(self, ensemble: Ensemble, pod: Pod, path: str, data: bytes, timeout: float = 10.0) -> Reply[Found]:
-        def work(session: Session, left: Callable[[], float]) -> Found:
+    async def create(
+        self, ensemble: Ensemble, pod: Pod, path: str, data: bytes, timeout: float = 10.0
+    ) -> Reply[SyncedZnode]:
+        def work(session: Session, left: Callable[[], float]) -> SyncedZnode:
             made = session.send(lambda client: client.create_async(path, data, ephemeral=False))
             there = session.send(lambda client: client.get_async(path))
             session.answer(made, left())
             found, stat = session.answer(there, left())
-            return Found(found, Zxid(stat.czxid))
+            return SyncedZnode(found, Zxid(stat.czxid))
 
         return await self._through(ensemble, pod, timeout, work)
 
-    async def find(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[Found]:
-        def work(session: Session, left: Callable[[], float]) -> Found:
+    async def read(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[SyncedZnode]:
+        def work(session: Session, left: Callable[[], float]) -> SyncedZnode:
             synced = session.send(lambda client: client.sync_async(path))
             there = session.send(lambda client: client.get_async(path))
             session.answer(synced, left())
             found, stat = session.answer(there, left())
-            return Found(found, Zxid(stat.czxid))
+            return SyncedZnode(found, Zxid(stat.czxid))
 
         return await self._through(ensemble, pod, timeout, work)
 
-    async def remove(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[bool]:
+    async def delete(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[bool]:
         def work(session: Session, left: Callable[[], float]) -> bool:
             try:
                 session.answer(session.send(lambda client: client.delete_async(path)), left())
@@ -124,14 +126,14 @@ class MemberRounds:
             try:
                 session.open(timeout)
             except SessionLost as lost:
-                return Unanswered(str(lost), asked, sent=False)
+                return NoResponse(str(lost), asked, sent=False)
             try:
-                return Answer(work(session, left), asked)
+                return Success(work(session, left), asked)
             except SessionLost as lost:
-                return Unanswered(str(lost), asked)
+                return NoResponse(str(lost), asked)
             except Refusal as refusal:
                 code = 404 if refusal.gone else 403 if refusal.closed else 409
-                return Refused(code, "", str(refusal), asked)
+                return Rejection(code, "", str(refusal), asked)
         finally:
             session.close(GOODBYE)
 
@@ -161,16 +163,16 @@ class _Member:
         self._lock = threading.Lock()
         self._over = False
         self._made = False
-        self._lost: Trouble | None = None
+        self._lost: StepFailure | None = None
         self.path = path
 
-    def write(self, timeout: float) -> Write:
+    def write(self, timeout: float) -> WriteResult:
         """Open the session, and create the znode through it."""
         try:
             self._session.open(timeout)
         except SessionLost as lost:
-            self._lost = Trouble(f"no session: {lost}", self._dialer.reached)
-            return Write(self._name, self.path, trouble=self._lost)
+            self._lost = StepFailure(f"no session: {lost}", self._dialer.reached)
+            return WriteResult(self._name, self.path, failure=self._lost)
         began = time.monotonic()
         try:
             with self._lock:
@@ -187,33 +189,35 @@ class _Member:
             took = time.monotonic() - began
             stat = self._session.call(lambda client: client.exists_async(self.path), timeout)
         except SessionLost as lost:
-            self._lost = Trouble(str(lost))
-            return Write(self._name, self.path, trouble=self._lost)
+            self._lost = StepFailure(str(lost))
+            return WriteResult(self._name, self.path, failure=self._lost)
         except Refusal as refusal:
-            return Write(self._name, self.path, trouble=Trouble(str(refusal), told=not refusal.closed))
-        return Write(self._name, self.path, took, Zxid(stat.czxid) if stat is not None else None)
+            return WriteResult(
+                self._name, self.path, failure=StepFailure(str(refusal), member_at_fault=not refusal.closed)
+            )
+        return WriteResult(self._name, self.path, took, Zxid(stat.czxid) if stat is not None else None)
 
-    def look(self, written: Mapping[str, Write], timeout: float) -> list[Read]:
+    def look(self, written: Mapping[str, WriteResult], timeout: float) -> list[ReadResult]:
         """Read what was written through the others, one after another."""
         return [self._read(write, timeout) for write in written.values() if write.member != self._name]
 
-    def _read(self, write: Write, timeout: float) -> Read:
+    def _read(self, write: WriteResult, timeout: float) -> ReadResult:
         if self._lost is not None:
-            return Read(self._name, write.member, trouble=self._lost)
+            return ReadResult(self._name, write.member, failure=self._lost)
         began = time.monotonic()
         try:
             self._session.call(lambda client: client.sync_async(write.path), timeout)
             synced = time.monotonic()
             data, stat = self._session.call(lambda client: client.get_async(write.path), timeout)
         except SessionLost as lost:
-            self._lost = Trouble(str(lost))
-            return Read(self._name, write.member, trouble=self._lost)
+            self._lost = StepFailure(str(lost))
+            return ReadResult(self._name, write.member, failure=self._lost)
         except Refusal as refusal:
             why = "it is not there after a sync" if refusal.gone else str(refusal)
-            return Read(self._name, write.member, trouble=Trouble(why, told=not refusal.closed))
+            return ReadResult(self._name, write.member, failure=StepFailure(why, member_at_fault=not refusal.closed))
         same = data == DATA and stat.czxid == write.zxid
         took = (synced - began, time.monotonic() - synced)
-        return Read(self._name, write.member, *took, Zxid(stat.czxid), same)
+        return ReadResult(self._name, write.member, *took, Zxid(stat.czxid), same)
 
     def end(self, timeout: float) -> bool:
         """Delete what was made, and close the session. Whether it is known to be gone."""

@@ -15,19 +15,19 @@ from zktui.clients.zookeeper.protocol.session import Session
 from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
 from zktui.clients.zookeeper.user_session import PinRefused, UserDialer, UserSession
 from zktui.core.interfaces.znodes import (
-    Access,
-    Acl,
-    Acls,
-    Change,
-    Create,
-    Done,
-    Happening,
-    LinkLost,
-    Listener,
-    Value,
-    Why,
-    Write,
+    AclEntry,
+    ClientCredentials,
+    ConnectionLostError,
+    CreateOp,
+    OpResult,
+    SetDataOp,
+    WatchEventType,
+    WatchListener,
+    ZnodeAcl,
     ZnodeError,
+    ZnodeErrorReason,
+    ZnodeOp,
+    ZnodeValue,
 )
 from zktui.core.zookeeper.types import Stat
 
@@ -37,17 +37,17 @@ MAX_READ_REQUEST = 500_000
 """Bytes in one multiRead request. By default a server accepts 1,048,575."""
 _CLOSE_TIMEOUT = 0.8
 _REASONS = {
-    -6: Why.UNKNOWN,
-    -8: Why.ARGUMENTS,
-    -101: Why.GONE,
-    -102: Why.DENIED,
-    -103: Why.CHANGED,
-    -108: Why.EPHEMERAL,
-    -110: Why.EXISTS,
-    -111: Why.CHILDREN,
-    -114: Why.ACL,
-    -119: Why.READ_ONLY,
-    -125: Why.QUOTA,
+    -6: ZnodeErrorReason.UNIMPLEMENTED,
+    -8: ZnodeErrorReason.BAD_ARGUMENTS,
+    -101: ZnodeErrorReason.NO_NODE,
+    -102: ZnodeErrorReason.NO_AUTH,
+    -103: ZnodeErrorReason.BAD_VERSION,
+    -108: ZnodeErrorReason.EPHEMERAL_PARENT,
+    -110: ZnodeErrorReason.NODE_EXISTS,
+    -111: ZnodeErrorReason.NOT_EMPTY,
+    -114: ZnodeErrorReason.INVALID_ACL,
+    -119: ZnodeErrorReason.READ_ONLY,
+    -125: ZnodeErrorReason.QUOTA_EXCEEDED,
 }
 T = TypeVar("T")
 
@@ -56,7 +56,7 @@ class LinkSetup(NamedTuple):
     """What a link needs to reach one member."""
 
     open_session: Callable[[], Session]
-    access: Access
+    access: ClientCredentials
     place: str
     chroot: str
     list_clients: Callable[[], Mapping[str, str]]
@@ -73,11 +73,11 @@ class SessionLink:
         self._multi_read: bool | None = None
 
     @property
-    def through(self) -> str:
+    def member_name(self) -> str:
         return self._session.current.pod.name
 
     @property
-    def place(self) -> str:
+    def ensemble_id(self) -> str:
         return self._setup.place
 
     @property
@@ -85,22 +85,22 @@ class SessionLink:
         return self._setup.chroot
 
     @property
-    def read_only(self) -> bool:
+    def is_read_only(self) -> bool:
         return self._session.current.past
 
     @property
-    def session(self) -> int:
+    def session_id(self) -> int:
         session_id = self._session.current.id
         return session_id[0] if session_id is not None else 0
 
     @property
-    def alive(self) -> bool:
+    def is_alive(self) -> bool:
         return self._session.alive
 
-    def who(self) -> list[tuple[str, str]]:
+    def who_am_i(self) -> list[tuple[str, str]]:
         return self._request(requests.WhoAmI())
 
-    def acl_ids(self) -> list[tuple[str, str]]:
+    def get_acl_ids(self) -> list[tuple[str, str]]:
         login, tls = self._setup.access.login, self._setup.access.tls
         ids: list[tuple[str, str]] | None = self._try_request(requests.WhoAmI())
         if ids is None:
@@ -113,17 +113,17 @@ class SessionLink:
             ids.append((login.scheme, login.user))
         return ids
 
-    def clients(self) -> Mapping[str, str]:
+    def get_client_addresses(self) -> Mapping[str, str]:
         return self._setup.list_clients()
 
     def close(self) -> None:
         self._session.close(_CLOSE_TIMEOUT)
 
     def read(
-        self, values: Sequence[str], lists: Sequence[str] = (), *, timeout: float | None = None
-    ) -> tuple[list[Value | ZnodeError], list[list[str] | ZnodeError]]:
-        paths = (*values, *lists)
-        value_paths, list_paths = [*map(self._server_path, values)], [*map(self._server_path, lists)]
+        self, data_paths: Sequence[str], parent_paths: Sequence[str] = (), *, timeout: float | None = None
+    ) -> tuple[list[ZnodeValue | ZnodeError], list[list[str] | ZnodeError]]:
+        paths = (*data_paths, *parent_paths)
+        value_paths, list_paths = [*map(self._server_path, data_paths)], [*map(self._server_path, parent_paths)]
         if len(paths) > 1 and self._has_multi_read():
             replies: list[Any] = []
             for request in _split_reads(value_paths, list_paths):
@@ -131,20 +131,20 @@ class SessionLink:
             replies = _with_errors(replies, paths)
         else:
             replies = self._pipeline([*map(requests.Get, value_paths), *map(requests.List, list_paths)], paths, timeout)
-        return replies[: len(values)], replies[len(values) :]
+        return replies[: len(data_paths)], replies[len(data_paths) :]
 
-    def stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
+    def get_stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
         return self._pipeline([requests.Exists(self._server_path(path)) for path in paths], paths, timeout)
 
-    def acls(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Acls | ZnodeError]:
+    def get_acls(self, paths: Sequence[str], *, timeout: float | None = None) -> list[ZnodeAcl | ZnodeError]:
         return self._pipeline([requests.GetAcl(self._server_path(path)) for path in paths], paths, timeout)
 
     def sync(self, path: str = "/") -> None:
         with self._send(lambda client: client.sync_async(self._server_path(path))) as pending:
             self._wait(pending, path)
 
-    def watch(self, path: str, listener: Listener) -> None:
-        def forward(event: Happening, server_path: str) -> None:
+    def watch(self, path: str, listener: WatchListener) -> None:
+        def forward(event: WatchEventType, server_path: str) -> None:
             listener(event, self._client_path(server_path) if server_path else path)
 
         self._pin(path, "a watch")
@@ -158,8 +158,10 @@ class SessionLink:
             with self._reporting_loss():
                 self._session.pin()
         except PinRefused as refusal:
-            cause = f"{need} would take a connection that probes or safety reads need; on {self.through}, {refusal}"
-            raise ZnodeError(path, Why.LIMIT, f"{cause}; raise maxClientCnxns or use --connect") from None
+            cause = f"{need} would take a connection that probes or safety reads need; on {self.member_name}, {refusal}"
+            raise ZnodeError(
+                path, ZnodeErrorReason.CONNECTION_LIMIT, f"{cause}; raise maxClientCnxns or use --connect"
+            ) from None
 
     def _server_path(self, path: str) -> str:
         chroot = self._setup.chroot
@@ -179,7 +181,7 @@ class SessionLink:
 
         An older server closes the connection on an unknown request, so the session is replaced in that case.
         """
-        with self._send(lambda client: client.request(request)) as pending, suppress(LinkLost, ZnodeError):
+        with self._send(lambda client: client.request(request)) as pending, suppress(ConnectionLostError, ZnodeError):
             return self._wait(pending, "/")
         self._session.discard()
         with self._reporting_loss(), self._session.use():
@@ -207,7 +209,7 @@ class SessionLink:
         try:
             yield
         except (SessionLost, Refusal, Impostor) as error:
-            raise LinkLost(f"{self.through}: {error}") from None
+            raise ConnectionLostError(f"{self.member_name}: {error}") from None
 
     def _wait(self, pending: Any, path: str, timeout: float | None = None) -> Any:
         """Return the reply. Raises ZnodeError if the server refused the request, and LinkLost."""
@@ -216,63 +218,67 @@ class SessionLink:
         except Refusal as refusal:
             raise _error(path, refusal.code) from None
         except SessionLost as lost:
-            raise LinkLost(f"{self.through}: {lost}") from None
+            raise ConnectionLostError(f"{self.member_name}: {lost}") from None
 
 
 class WritableSessionLink(SessionLink):
     """A link that can also change data."""
 
-    def commit(self, changes: Sequence[Change]) -> list[Done]:
-        plain, first = not self._has_multi_read(), changes[0]
-        for change in changes:
-            if isinstance(change, Create) and change.mode.is_ephemeral:
+    def commit(self, ops: Sequence[ZnodeOp]) -> list[OpResult]:
+        plain, first = not self._has_multi_read(), ops[0]
+        for change in ops:
+            if isinstance(change, CreateOp) and change.mode.is_ephemeral:
                 self._pin(change.path, "an ephemeral znode")
-        if len(changes) == 1 and isinstance(first, Create | Write):
+        if len(ops) == 1 and isinstance(first, CreateOp | SetDataOp):
             request = Many([requests.SingleChange(first, self._change_path(first), plain=plain)])
         else:
-            request = requests.Changes(changes, self._change_path, plain=plain)
+            request = requests.Changes(ops, self._change_path, plain=plain)
         replies = self._request_change(request, first.path)
         if (refusal := requests.culprit(replies)) is not None:
             index, code = refusal
-            raise _change_error(changes[index], code)
-        pairs = zip(changes, cast("list[tuple[str, Stat | None]]", replies), strict=True)
-        results = [Done(self._client_path(path) if path else change.path, stat) for change, (path, stat) in pairs]
-        with suppress(LinkLost):  # the changes were made, with or without their stats
-            self._add_missing_stats(changes, results)
+            raise _change_error(ops[index], code)
+        pairs = zip(ops, cast("list[tuple[str, Stat | None]]", replies), strict=True)
+        results = [OpResult(self._client_path(path) if path else change.path, stat) for change, (path, stat) in pairs]
+        with suppress(ConnectionLostError):  # the changes were made, with or without their stats
+            self._add_missing_stats(ops, results)
         return results
 
-    def set_acl(self, path: str, acl: Sequence[Acl], version: int) -> Stat:
+    def set_acl(self, path: str, acl: Sequence[AclEntry], version: int) -> Stat:
         return self._request_change(requests.SetAcl(self._server_path(path), acl, version), path)
 
-    def _change_path(self, change: Change) -> str:
+    def _change_path(self, change: ZnodeOp) -> str:
         """Return the server path. A sequential `/` keeps its slash, or the znode would land outside the chroot."""
-        if isinstance(change, Create) and change.mode.is_sequential:
+        if isinstance(change, CreateOp) and change.mode.is_sequential:
             return self.chroot + change.path
         return self._server_path(change.path)
 
-    def _add_missing_stats(self, changes: Sequence[Change], results: list[Done]) -> None:
+    def _add_missing_stats(self, changes: Sequence[ZnodeOp], results: list[OpResult]) -> None:
         """Look up created znodes: before 3.7.2 and 3.8.2, a transaction returns no stat for them (ZOOKEEPER-4026)."""
-        missing = [i for i, change in enumerate(changes) if isinstance(change, Create) and results[i].stat is None]
-        for index, stat in zip(missing, self.stats([results[i].path for i in missing]), strict=True):
+        missing = [i for i, change in enumerate(changes) if isinstance(change, CreateOp) and results[i].stat is None]
+        for index, stat in zip(missing, self.get_stats([results[i].path for i in missing]), strict=True):
             if isinstance(stat, Stat):
-                results[index] = Done(results[index].path, stat)
+                results[index] = OpResult(results[index].path, stat)
 
     def _request_change(self, request: object, path: str) -> Any:
         with self._send(lambda client: client.request(request)) as pending:
             try:
                 return self._wait(pending, path)
-            except LinkLost as lost:
-                raise LinkLost(lost.reason, sent=True) from None
+            except ConnectionLostError as lost:
+                raise ConnectionLostError(lost.reason, sent=True) from None
 
 
 def _error(path: str, code: int) -> ZnodeError:
-    reason = _REASONS.get(code, Why.OTHER)
-    return ZnodeError(path, reason, f"code {code}" if reason is Why.OTHER else "")
+    reason = _REASONS.get(code, ZnodeErrorReason.OTHER)
+    return ZnodeError(path, reason, f"code {code}" if reason is ZnodeErrorReason.OTHER else "")
 
 
-def _change_error(change: Change, code: int) -> ZnodeError:
-    if isinstance(change, Create) and change.mode.has_ttl and _REASONS.get(code) is Why.UNKNOWN:
-        return ZnodeError(change.path, Why.UNKNOWN, "a TTL needs zookeeper.extendedTypesEnabled=true on the servers")
+def _change_error(change: ZnodeOp, code: int) -> ZnodeError:
+    if isinstance(change, CreateOp) and change.mode.has_ttl and _REASONS.get(code) is ZnodeErrorReason.UNIMPLEMENTED:
+        return ZnodeError(
+            change.path,
+            ZnodeErrorReason.UNIMPLEMENTED,
+            "a TTL needs zookeeper.extendedTypesEnabled=true on the servers",
+        )
     return _error(change.path, code)
 
 

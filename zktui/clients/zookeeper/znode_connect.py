@@ -21,7 +21,7 @@ from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
 from zktui.clients.zookeeper.user_session import UserDialer
 from zktui.clients.zookeeper.znode_client import LinkSetup, SessionLink, WritableSessionLink
 from zktui.core.interfaces import Dialer, DialError
-from zktui.core.interfaces.znodes import Access, Link, LinkLost, Tls
+from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, TlsFiles, ZnodeClient
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT, Ensemble
 
@@ -44,29 +44,33 @@ class PodLinks:
         self._plain = plain
         self._dialer = dialer
 
-    def open(self, ensemble: Ensemble, pods: Sequence[Pod], access: Access = Access()) -> Link:  # noqa: B008 - frozen
+    def open(
+        self, ensemble: Ensemble, pods: Sequence[Pod], credentials: ClientCredentials = ClientCredentials()
+    ) -> ZnodeClient:  # noqa: B008 - frozen
         """Through the first of the pods that serves; through one without a quorum if no other does."""
-        dialer = self._plain if access.tls is None else Secured(self._dialer, access.tls)
-        members = [(pod.key, access.port or ensemble.crew_of(pod).client_port) for pod in pods]
+        dialer = self._plain if credentials.tls is None else Secured(self._dialer, credentials.tls)
+        members = [(pod.key, credentials.port or ensemble.get_owner_group(pod).client_port) for pod in pods]
         place = f"{ensemble.namespace}/{ensemble.name} at {self._server}"
         if (limits := self._limits) is None:
-            return _first(dialer, members, access, place)
-        users = {pod.key: UserDialer(limits, ensemble.crew_of(pod), pod) for pod in pods}
+            return _first(dialer, members, credentials, place)
+        users = {pod.key: UserDialer(limits, ensemble.get_owner_group(pod), pod) for pod in pods}
 
         def get_session_dialer(pod: PodKey) -> tuple[Dialer, UserDialer]:
             user = users[pod]
-            return ForSessions(user, limits.approaches) if access.tls is None else Secured(user, access.tls), user
+            return ForSessions(user, limits.approaches) if credentials.tls is None else Secured(
+                user, credentials.tls
+            ), user
 
-        return _first(dialer, members, access, place, get_session_dialer=get_session_dialer)
+        return _first(dialer, members, credentials, place, get_session_dialer=get_session_dialer)
 
-    def connect(self, address: str, access: Access, member: str = "") -> Link:
+    def connect(self, address: str, credentials: ClientCredentials, member: str = "") -> ZnodeClient:
         try:
-            return connect(address, access, member)
+            return connect(address, credentials, member)
         except NotAnAddress as error:
-            raise LinkLost(str(error).rstrip(".")) from None
+            raise ConnectionLostError(str(error).rstrip(".")) from None
 
 
-def connect(text: str, access: Access, member: str = "") -> Link:
+def connect(text: str, access: ClientCredentials, member: str = "") -> ZnodeClient:
     """As `PodLinks.open`, to `HOST:PORT,…/chroot`. Raises NotAnAddress for other text, and for an unknown member."""
     hosts, chroot = addresses(text)
     members = [(PodKey("", f"{host}:{port}", ""), port) for host, port in hosts]
@@ -130,7 +134,7 @@ class Secured:
     Raises LinkLost for certificates of ours that can't be used.
     """
 
-    def __init__(self, dialer: Dialer, tls: Tls, named: Callable[[PodKey], str] | None = None) -> None:
+    def __init__(self, dialer: Dialer, tls: TlsFiles, named: Callable[[PodKey], str] | None = None) -> None:
         self._dialer = dialer
         self._named = named
         try:
@@ -138,7 +142,9 @@ class Secured:
             if tls.cert:
                 self._context.load_cert_chain(tls.cert, tls.key or None, lambda: tls.password)
         except (OSError, ValueError) as error:  # a file that is no PEM, or a wrong password
-            raise LinkLost(f"the certificates can't be used: {getattr(error, 'reason', None) or error}") from None
+            raise ConnectionLostError(
+                f"the certificates can't be used: {getattr(error, 'reason', None) or error}"
+            ) from None
         self._context.sslsocket_class = _TlsSocket
         if named is None:
             self._context.check_hostname = False
@@ -164,15 +170,15 @@ class Secured:
 def _first(
     dialer: Dialer,
     members: Sequence[tuple[PodKey, int]],
-    access: Access,
+    access: ClientCredentials,
     place: str,
     chroot: str = "",
     *,
     get_session_dialer: Callable[[PodKey], tuple[Dialer, UserDialer]] | None = None,
-) -> Link:
+) -> ZnodeClient:
     """Raises LinkLost when none of them serves."""
     told: list[str] = []
-    past: Link | None = None
+    past: ZnodeClient | None = None
     for pod, port in members:
         session_dialer, user = get_session_dialer(pod) if get_session_dialer is not None else (dialer, None)
         open_session = partial(_session, session_dialer, pod, port, access)
@@ -181,7 +187,7 @@ def _first(
         except (SessionLost, Refusal, Impostor) as error:
             told.append(f"{pod.name}: {error}")
             continue
-        if not link.read_only:
+        if not link.is_read_only:
             if past is not None:
                 past.close()
             return link
@@ -191,7 +197,7 @@ def _first(
             link.close()
     if past is not None:
         return past
-    raise LinkLost(f"no member serves ({'; '.join(told)})" if told else "there is no member to ask")
+    raise ConnectionLostError(f"no member serves ({'; '.join(told)})" if told else "there is no member to ask")
 
 
 def _clients(dialer: Dialer, members: Sequence[tuple[PodKey, int]]) -> dict[str, str]:
@@ -205,18 +211,18 @@ def _clients(dialer: Dialer, members: Sequence[tuple[PodKey, int]]) -> dict[str,
     return found
 
 
-def _open(setup: LinkSetup) -> Link:
+def _open(setup: LinkSetup) -> ZnodeClient:
     """Return a link that has answered one request: a server may accept a session and then refuse all of them."""
     link = WritableSessionLink(setup) if setup.access.writable else SessionLink(setup)
     try:
-        link.stats(("/",), timeout=CONNECT_TIMEOUT)
-    except LinkLost as lost:
+        link.get_stats(("/",), timeout=CONNECT_TIMEOUT)
+    except ConnectionLostError as lost:
         link.close()
-        raise SessionLost(lost.reason.removeprefix(f"{link.through}: ")) from None
+        raise SessionLost(lost.reason.removeprefix(f"{link.member_name}: ")) from None
     return link
 
 
-def _session(dialer: Dialer, pod: PodKey, port: int, access: Access) -> Session:
+def _session(dialer: Dialer, pod: PodKey, port: int, access: ClientCredentials) -> Session:
     session = Session(Framed(dialer), pod, port, without_quorum=True)
     session.open(CONNECT_TIMEOUT)
     if (login := access.login) is None:

@@ -1,7 +1,7 @@
-"""The one owner of facts about the cluster: applies batches, hands out immutable views.
+"""The store, which owns the cached cluster state, applies batches of deltas and returns immutable views.
 
-Synchronous and used from one event loop. Subscribers are woken by a flag and take the newest view when they like;
-nothing is queued for them, so a slow reader costs nothing.
+It is synchronous and must be used from one event loop. Subscribers are woken by an event and fetch the latest view when
+they are ready. Nothing is queued for them, so a slow subscriber costs nothing.
 """
 
 from __future__ import annotations
@@ -15,38 +15,50 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from zktui.core.cache.view import EnsembleView, Freshness, SourceState, View, covering
-from zktui.core.deltas import Alive, Batch, Configured, Delta, Fact, Kind, Lost, Polled, Remove, Reset, Upsert
-from zktui.core.discovery.membership import Crew, Joined
-from zktui.core.discovery.owner_groups import Roll
-from zktui.core.discovery.remote_voters import judge_afar
-from zktui.core.discovery.workloads import discover
+from zktui.core.cache.view import ClusterView, EnsembleView, SourceState, SourceStatus, find_covering_budgets
+from zktui.core.deltas import (
+    Batch,
+    ConfigUpdate,
+    Delta,
+    PollResult,
+    Remove,
+    Reset,
+    SourceFailure,
+    SourceHeartbeat,
+    SourceKind,
+    Upsert,
+    WatchedObject,
+)
+from zktui.core.discovery.membership import MergedEnsemble, OwnerGroup
+from zktui.core.discovery.owner_groups import OwnerGroupRegistry
+from zktui.core.discovery.remote_voters import evaluate_with_remote_voters
+from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock
-from zktui.core.kube.objects import Budget, Claim, Node, Pod, StatefulSet, Volume
+from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, Pod, StatefulSet, VolumeClaim
 from zktui.core.kube.owners import is_statefulset
-from zktui.core.zookeeper.quorum import judge, members_of
+from zktui.core.zookeeper.quorum import assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport
 
-Rows = dict[str, Fact]
+ObjectsByUid = dict[str, WatchedObject]
 
 
 class Store:
-    """Facts by kind and UID, the members' newest reports, and the views built from them."""
+    """Holds the watched objects by kind and UID and the latest member reports, and builds views from them."""
 
-    def __init__(self, clock: Clock, only: Callable[[Ensemble], bool] | None = None) -> None:
-        """`only` narrows which of the discovered ensembles are shown (--ensemble)."""
+    def __init__(self, clock: Clock, ensemble_filter: Callable[[Ensemble], bool] | None = None) -> None:
+        """Create an empty store. `ensemble_filter` selects which discovered ensembles are shown (--ensemble)."""
         self._clock = clock
-        self._only = only
-        self._rows: dict[Kind, Rows] = {kind: {} for kind in Kind}
-        self._sources: dict[Kind, Freshness] = {}
+        self._ensemble_filter = ensemble_filter
+        self._objects: dict[SourceKind, ObjectsByUid] = {kind: {} for kind in SourceKind}
+        self._sources: dict[SourceKind, SourceStatus] = {}
         self._reports: dict[str, MemberReport] = {}
-        self._configs: dict[str, Configured] = {}
-        """By the UID of the crew that has told it."""
-        self._roll = Roll()
+        self._configs: dict[str, ConfigUpdate] = {}
+        """The configurations, by the UID of the owner group that reported them."""
+        self._registry = OwnerGroupRegistry()
         self._revision = 0
-        self._view: View | None = None
+        self._view: ClusterView | None = None
         self._nodes: tuple[Node, ...] | None = None
-        """In order; None after one has changed."""
+        """The sorted nodes, or None after a node has changed."""
         self._waiters: set[asyncio.Event] = set()
 
     @property
@@ -54,34 +66,36 @@ class Store:
         return self._revision
 
     def apply(self, batch: Batch) -> None:
-        """Apply a batch whole. Readers see the state before or after it, never between.
+        """Apply a batch atomically, so that readers see the state either before it or after it.
 
-        Nobody is woken to hear that a source which lives still does, or that something is gone which nobody knew.
+        Subscribers are not woken by a heartbeat of a live source, or by the removal of an unknown object.
         """
-        beats = all(self._says_nothing(delta) for delta in batch)
+        unchanged = all(self._is_noop(delta) for delta in batch)
         for delta in batch:
-            self._apply(delta)
-        if beats:
+            self._apply_delta(delta)
+        if unchanged:
             return
         self._revision += 1
         self._view = None
         for waiter in self._waiters:
             waiter.set()
 
-    def view(self) -> View:
-        """The newest view; built once for each revision and each reading's age of evidence (see `refreshed`)."""
+    def get_view(self) -> ClusterView:
+        """Return the latest view. It is cached until the next revision or the next call of `rebuild_view`."""
         if self._view is None:
-            self._view = self._build()
+            self._view = self._build_view()
         return self._view
 
-    def refreshed(self) -> View:
-        """The newest facts judged at this very moment: evidence may have grown old since the last change."""
+    def rebuild_view(self) -> ClusterView:
+        """Return a view that is evaluated at the current time, because evidence may have expired since the last
+        change.
+        """
         self._view = None
-        return self.view()
+        return self.get_view()
 
     @asynccontextmanager
-    async def changes(self) -> AsyncGenerator[asyncio.Event]:
-        """An event that is set after each applied batch; the reader clears it."""
+    async def subscribe(self) -> AsyncGenerator[asyncio.Event]:
+        """Yield an event that is set after each batch that changes the store. The subscriber must clear it."""
         event = asyncio.Event()
         self._waiters.add(event)
         try:
@@ -89,152 +103,171 @@ class Store:
         finally:
             self._waiters.discard(event)
 
-    async def until(self, ready: Callable[[View], bool], timeout: float | None) -> View:
-        """The first view for which `ready` holds. Raises TimeoutError after `timeout` seconds of the loop's time."""
-        async with asyncio.timeout(timeout), self.changes() as changed:
-            while not ready(view := self.view()):
+    async def wait_for(self, predicate: Callable[[ClusterView], bool], timeout: float | None) -> ClusterView:
+        """Return the first view that satisfies `predicate`. Raises TimeoutError after `timeout` seconds of loop
+        time.
+        """
+        async with asyncio.timeout(timeout), self.subscribe() as changed:
+            while not predicate(view := self.get_view()):
                 await changed.wait()
                 changed.clear()
         return view
 
-    def _apply(self, delta: Delta) -> None:
+    def _apply_delta(self, delta: Delta) -> None:
         match delta:
             case Reset(kind, items, seen_at):
-                self._rows[kind] = {item.uid: item for item in items}
-                self._heard(kind, seen_at)
+                self._objects[kind] = {item.uid: item for item in items}
+                self._mark_live(kind, seen_at)
             case Upsert(kind, item, seen_at):
-                self._rows[kind][item.uid] = item
-                self._heard(kind, seen_at)
+                self._objects[kind][item.uid] = item
+                self._mark_live(kind, seen_at)
             case Remove(kind, uid, seen_at):
-                self._rows[kind].pop(uid, None)
-                self._heard(kind, seen_at)
-            case Alive(kind, seen_at):
-                self._heard(kind, seen_at)
-            case Lost():
-                self._lose(delta)
-            case Polled(_, reports, seen_at):
+                self._objects[kind].pop(uid, None)
+                self._mark_live(kind, seen_at)
+            case SourceHeartbeat(kind, seen_at):
+                self._mark_live(kind, seen_at)
+            case SourceFailure():
+                self._mark_failed(delta)
+            case PollResult(_, reports, seen_at):
                 self._reports.update((report.pod.uid, report) for report in reports)
-                self._heard(Kind.MEMBERS, seen_at)
-            case Configured(key, _, _, seen_at):
-                self._configs[key.uid] = self._kept_config(delta)
-                self._heard(Kind.CONFIG, seen_at)
-        if isinstance(delta, (Reset, Upsert, Remove)) and delta.kind is Kind.NODES:
+                self._mark_live(SourceKind.MEMBERS, seen_at)
+            case ConfigUpdate(key, _, _, seen_at):
+                self._configs[key.uid] = self._merge_config(delta)
+                self._mark_live(SourceKind.CONFIG, seen_at)
+        if isinstance(delta, (Reset, Upsert, Remove)) and delta.kind is SourceKind.NODES:
             self._nodes = None
-        if isinstance(delta, (Reset, Remove)) and delta.kind in (Kind.PODS, Kind.SERVERS):
-            self._forget_reports()
+        if isinstance(delta, (Reset, Remove)) and delta.kind in (SourceKind.PODS, SourceKind.OTHER_PODS):
+            self._prune_reports()
 
-    def _kept_config(self, new: Configured) -> Configured:
-        """A failed reading keeps the last configuration for the screen, with why it could not be read again."""
+    def _merge_config(self, new: ConfigUpdate) -> ConfigUpdate:
+        """Return the update. After a failed read, keep the last configuration for display and attach the error."""
         old = self._configs.get(new.ensemble.uid)
         if new.config is None and old is not None and old.config is not None:
-            return replace(old, why=new.why, pending=new.pending)
+            return replace(old, error=new.error, pending=new.pending)
         return new
 
-    def _forget_reports(self) -> None:
-        pods = self._rows[Kind.PODS].keys() | self._rows[Kind.SERVERS].keys()
-        self._reports = {uid: report for uid, report in self._reports.items() if uid in pods}
+    def _prune_reports(self) -> None:
+        pod_uids = self._objects[SourceKind.PODS].keys() | self._objects[SourceKind.OTHER_PODS].keys()
+        self._reports = {uid: report for uid, report in self._reports.items() if uid in pod_uids}
 
-    def _says_nothing(self, delta: Delta) -> bool:
+    def _is_noop(self, delta: Delta) -> bool:
         if isinstance(delta, Remove):
-            return self._lives(delta.kind) and delta.uid not in self._rows[delta.kind]
-        return isinstance(delta, Alive) and self._lives(delta.kind)
+            return self._is_live(delta.kind) and delta.uid not in self._objects[delta.kind]
+        return isinstance(delta, SourceHeartbeat) and self._is_live(delta.kind)
 
-    def _lives(self, kind: Kind) -> bool:
+    def _is_live(self, kind: SourceKind) -> bool:
         return kind in self._sources and self._sources[kind].state is SourceState.LIVE
 
-    def _heard(self, kind: Kind, at: float) -> None:
+    def _mark_live(self, kind: SourceKind, at: float) -> None:
         old = self._sources.get(kind)
         since = old.since if old is not None and old.state is SourceState.LIVE else at
-        self._sources[kind] = Freshness(SourceState.LIVE, since, at)
+        self._sources[kind] = SourceStatus(SourceState.LIVE, since, at)
 
-    def _lose(self, lost: Lost) -> None:
-        old = self._sources.get(lost.kind)
-        state = SourceState.DENIED if lost.permanent else SourceState.STALE
-        since = old.since if old is not None and old.state is state else lost.seen_at
-        heard = old.heard_at if old is not None else float("-inf")
-        self._sources[lost.kind] = Freshness(state, since, heard, lost.why, lost.patience)
+    def _mark_failed(self, failure: SourceFailure) -> None:
+        old = self._sources.get(failure.kind)
+        state = SourceState.DENIED if failure.permanent else SourceState.STALE
+        since = old.since if old is not None and old.state is state else failure.seen_at
+        last_seen_at = old.last_seen_at if old is not None else float("-inf")
+        self._sources[failure.kind] = SourceStatus(state, since, last_seen_at, failure.error, failure.grace_period)
 
-    def _values(self, kind: Kind) -> Iterable[Fact]:
-        return self._rows[kind].values()
+    def _get_objects(self, kind: SourceKind) -> Iterable[WatchedObject]:
+        return self._objects[kind].values()
 
-    def _build(self) -> View:
+    def _build_view(self) -> ClusterView:
         now = self._clock.now()
-        budgets = tuple(sorted(cast(Iterable[Budget], self._values(Kind.BUDGETS)), key=lambda b: (b.namespace, b.name)))
-        found = self._joined()
-        wanted = [self._only is None or self._only(joined.ensemble) for joined in found]
-        views = tuple(self._ensemble_view(joined, found, budgets, now) for joined in compress(found, wanted))
+        budgets = tuple(
+            sorted(
+                cast(Iterable[DisruptionBudget], self._get_objects(SourceKind.BUDGETS)),
+                key=lambda b: (b.namespace, b.name),
+            )
+        )
+        ensembles = self._merge_ensembles()
+        selected = [self._ensemble_filter is None or self._ensemble_filter(merged.ensemble) for merged in ensembles]
+        views = tuple(
+            self._build_ensemble_view(merged, ensembles, budgets, now) for merged in compress(ensembles, selected)
+        )
         if self._nodes is None:
-            nodes = cast(Iterable[Node], self._values(Kind.NODES))
-            self._nodes = tuple(sorted(nodes, key=lambda node: natural(node.name)))
-        claims = cast(Iterable[Claim], self._values(Kind.CLAIMS))
-        volumes = cast(Iterable[Volume], self._values(Kind.VOLUMES))
-        return View(
+            nodes = cast(Iterable[Node], self._get_objects(SourceKind.NODES))
+            self._nodes = tuple(sorted(nodes, key=lambda node: natural_sort_key(node.name)))
+        claims = cast(Iterable[VolumeClaim], self._get_objects(SourceKind.CLAIMS))
+        volumes = cast(Iterable[PersistentVolume], self._get_objects(SourceKind.VOLUMES))
+        return ClusterView(
             revision=self._revision,
             at=now,
-            wall=self._clock.wall(),
+            timestamp=self._clock.timestamp(),
             sources=dict(self._sources),
             ensembles=views,
             nodes=self._nodes,
             pods=tuple(m.pod for v in views for m in v.members),
-            statefulsets=tuple(c.statefulset for v in views for c in v.ensemble.parts if c.maker is None),
+            statefulsets=tuple(c.statefulset for v in views for c in v.ensemble.parts if c.controller is None),
             budgets=budgets,
             claims={(claim.namespace, claim.name): claim for claim in claims},
             volumes={volume.name: volume for volume in volumes},
-            unheard=tuple(
-                crew for j, shown in zip(found, wanted, strict=True) if not shown for crew in self._unheard(j)
+            unresolved_groups=tuple(
+                group
+                for merged, is_selected in zip(ensembles, selected, strict=True)
+                if not is_selected
+                for group in self._iter_unresolved_groups(merged)
             ),
         )
 
-    def _joined(self) -> tuple[Joined, ...]:
-        """All ensembles, each with its pods."""
-        ensembles = discover(cast(Iterable[StatefulSet], self._values(Kind.STATEFULSETS)))
+    def _merge_ensembles(self) -> tuple[MergedEnsemble, ...]:
+        """Return all ensembles, each with its pods."""
+        ensembles = detect_ensembles(cast(Iterable[StatefulSet], self._get_objects(SourceKind.STATEFULSETS)))
         by_owner: dict[str, list[Pod]] = {e.statefulset.uid: [] for e in ensembles}
-        others = list(cast(Iterable[Pod], self._values(Kind.SERVERS)))
-        for pod in cast(Iterable[Pod], self._values(Kind.PODS)):
+        others = list(cast(Iterable[Pod], self._get_objects(SourceKind.OTHER_PODS)))
+        for pod in cast(Iterable[Pod], self._get_objects(SourceKind.PODS)):
             if pod.owner is not None and pod.owner.uid in by_owner:
                 by_owner[pod.owner.uid].append(pod)
             elif not is_statefulset(pod.owner):
                 others.append(pod)
-        crews = (Crew(e, tuple(by_owner[e.statefulset.uid]), self._config_of(e)) for e in ensembles)
-        return self._roll.call(crews, others, self._config_of)
+        groups = (OwnerGroup(e, tuple(by_owner[e.statefulset.uid]), self._get_config(e)) for e in ensembles)
+        return self._registry.update(groups, others, self._get_config)
 
-    def _config_of(self, crew: Ensemble) -> EnsembleConfig | None:
-        configured = self._configs.get(crew.key.uid)
-        return configured.config if configured is not None else None
+    def _get_config(self, group: Ensemble) -> EnsembleConfig | None:
+        update = self._configs.get(group.key.uid)
+        return update.config if update is not None else None
 
-    def _unheard(self, joined: Joined) -> Iterable[tuple[Ensemble, tuple[Pod, ...]]]:
-        """Of those that are not wanted by name: any may belong to one that is, until it has told."""
-        return ((c.ensemble, c.pods) for c in joined.crews if c.pods and c.ensemble.key.uid not in self._configs)
+    def _iter_unresolved_groups(self, merged: MergedEnsemble) -> Iterable[tuple[Ensemble, tuple[Pod, ...]]]:
+        """Return the groups of a filtered-out ensemble that have not reported yet, and may belong to a selected one."""
+        return ((c.ensemble, c.pods) for c in merged.owner_groups if c.pods and c.ensemble.key.uid not in self._configs)
 
-    def _ensemble_view(
-        self, joined: Joined, everybody: Sequence[Joined], budgets: tuple[Budget, ...], now: float
+    def _build_ensemble_view(
+        self,
+        merged: MergedEnsemble,
+        all_ensembles: Sequence[MergedEnsemble],
+        budgets: tuple[DisruptionBudget, ...],
+        now: float,
     ) -> EnsembleView:
-        ensemble, config = joined.ensemble, joined.config
-        ordered = sorted(joined.pods, key=in_order)
-        told = (self._configs.get(crew.ensemble.key.uid) for crew in joined.crews)
-        untold = next((configured for configured in told if configured is not None and configured.why), None)
-        members = members_of(ordered, self._reports, config)
-        afar, quorum = judge_afar(joined, everybody, self._reports, now) or ((), judge(members, config, now))
+        ensemble, config = merged.ensemble, merged.config
+        ordered = sorted(merged.pods, key=member_sort_key)
+        updates = (self._configs.get(group.ensemble.key.uid) for group in merged.owner_groups)
+        failed_update = next((update for update in updates if update is not None and update.error), None)
+        members = assemble_members(ordered, self._reports, config)
+        remote_voters, quorum = evaluate_with_remote_voters(merged, all_ensembles, self._reports, now) or (
+            (),
+            evaluate_quorum(members, config, now),
+        )
         return EnsembleView(
-            ensemble.timed(config),
+            ensemble.with_timing(config),
             members,
             quorum,
-            covering(budgets, tuple(ordered)),
+            find_covering_budgets(budgets, tuple(ordered)),
             config,
-            untold.why if untold is not None else "",
-            afar,
-            untold is not None and untold.pending,
+            failed_update.error if failed_update is not None else "",
+            remote_voters,
+            failed_update is not None and failed_update.pending,
         )
 
 
-def in_order(pod: Pod) -> tuple[tuple[tuple[int, int | str], ...], float]:
-    """As people read members: by the names of their owners, then by ordinal; the older of one name first."""
-    return natural(pod.name), pod.created_at or 0
+def member_sort_key(pod: Pod) -> tuple[tuple[tuple[int, int | str], ...], float]:
+    """Return a key that sorts pods by owner name and then by ordinal. Of two with one name, the older comes first."""
+    return natural_sort_key(pod.name), pod.created_at or 0
 
 
-@lru_cache(maxsize=16384)  # a change of one node sorts them all
-def natural(name: str) -> tuple[tuple[int, int | str], ...]:
-    """A sort key in which node-2 comes before node-10."""
+@lru_cache(maxsize=16384)  # every change to a node sorts all nodes again
+def natural_sort_key(name: str) -> tuple[tuple[int, int | str], ...]:
+    """Return a key that sorts node-2 before node-10."""
     parts: list[tuple[int, int | str]] = []
     digits = ""
     text = ""

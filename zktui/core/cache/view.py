@@ -1,4 +1,4 @@
-"""The immutable picture that panes paint and commands print."""
+"""The immutable views of the cluster that panes display and commands print."""
 
 from __future__ import annotations
 
@@ -7,15 +7,15 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from zktui.core.deltas import Kind
-from zktui.core.discovery.remote_voters import Afar
-from zktui.core.kube.objects import Budget, Claim, Node, Pod, StatefulSet, Volume
-from zktui.core.kube.pdb import budgets_of
-from zktui.core.zookeeper.quorum import Quorum, differences
+from zktui.core.deltas import SourceKind
+from zktui.core.discovery.remote_voters import RemoteVoter
+from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, Pod, StatefulSet, VolumeClaim
+from zktui.core.kube.pdb import find_pod_budgets
+from zktui.core.zookeeper.quorum import QuorumStatus, describe_voter_conflicts
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey, Member
 
-Population = tuple[tuple[Ensemble, tuple[Pod, ...]], ...]
-"""Crews, each with its pods."""
+OwnerGroupPods = tuple[tuple[Ensemble, tuple[Pod, ...]], ...]
+"""Owner groups, each with its pods."""
 
 
 class SourceState(enum.StrEnum):
@@ -23,104 +23,104 @@ class SourceState(enum.StrEnum):
     LIVE = "live"
     STALE = "stale"
     DENIED = "denied"
-    """Lost for good: not permitted."""
+    """The source failed permanently, because a permission is missing."""
 
 
-class Freshness(Struct, frozen=True):
+class SourceStatus(Struct, frozen=True):
     state: SourceState
     since: float
-    """Monotonic seconds at which it entered this state."""
-    heard_at: float
-    """Monotonic seconds of the last word of any kind."""
-    why: str = ""
-    patience: float = 0.0
-    """Seconds since then for which its next word is worth waiting for."""
+    """The monotonic time at which the source entered this state."""
+    last_seen_at: float
+    """The monotonic time of the last message of any kind from the source."""
+    error: str = ""
+    grace_period: float = 0.0
+    """The seconds after `since` during which a failed source is still worth waiting for."""
 
 
 class EnsembleView(Struct, frozen=True):
     ensemble: Ensemble
     members: tuple[Member, ...]
-    """By ordinal; terminating pods included."""
-    quorum: Quorum
-    budgets: tuple[Budget, ...]
-    """Budgets that cover at least one member."""
+    """The members in ordinal order, including terminating pods."""
+    quorum: QuorumStatus
+    budgets: tuple[DisruptionBudget, ...]
+    """The PDBs that cover at least one member."""
     config: EnsembleConfig | None
-    config_why: str = ""
-    afar: tuple[Afar, ...] = ()
-    """Its voters in other namespaces: the quorum is judged with them."""
+    config_error: str = ""
+    remote_voters: tuple[RemoteVoter, ...] = ()
+    """The voters in other namespaces, which `quorum` takes into account."""
     config_pending: bool = False
-    """Servers were asked for the configuration for the first time, and may still answer."""
+    """Whether the first query for the configuration is still in progress."""
     creation_failures: tuple[tuple[str, str], ...] = ()
-    """These are the name and the FailedCreate event of each missing pod. Only `status` looks them up."""
+    """The name and the FailedCreate event of each missing pod. Only `status` looks them up."""
 
     @property
     def key(self) -> EnsembleKey:
         return self.ensemble.key
 
     @property
-    def differences(self) -> tuple[str, ...]:
-        """Who counts which voters, where its members differ in that."""
-        return differences(self.members, self.config)
+    def voter_conflicts(self) -> tuple[str, ...]:
+        """A phrase for each voter list in use, or () if the members agree."""
+        return describe_voter_conflicts(self.members, self.config)
 
     def member(self, pod_name: str) -> Member | None:
         return next((m for m in self.members if m.pod.name == pod_name), None)
 
-    def on_node(self, node: str) -> tuple[Member, ...]:
+    def list_members_on(self, node: str) -> tuple[Member, ...]:
         return tuple(m for m in self.members if m.pod.node == node)
 
 
-class View(Struct, frozen=True):
-    """All facts at one revision. `at` is monotonic, `wall` seconds since the epoch, both when it was built."""
+class ClusterView(Struct, frozen=True):
+    """The cluster state at one revision. `at` (monotonic) and `timestamp` (epoch seconds) are when it was built."""
 
     revision: int
     at: float
-    wall: float
-    sources: Mapping[Kind, Freshness]
+    timestamp: float
+    sources: Mapping[SourceKind, SourceStatus]
     ensembles: tuple[EnsembleView, ...]
     nodes: tuple[Node, ...]
-    """By name."""
+    """The nodes, sorted by name."""
     pods: tuple[Pod, ...]
-    """Of the ensembles only."""
+    """The pods of the ensembles only."""
     statefulsets: tuple[StatefulSet, ...]
-    budgets: tuple[Budget, ...]
-    claims: Mapping[tuple[str, str], Claim]
-    """By (namespace, name)."""
-    volumes: Mapping[str, Volume]
-    unheard: Population = ()
-    """Crews that are not shown, and that may still tell that they belong to what is asked for."""
+    budgets: tuple[DisruptionBudget, ...]
+    claims: Mapping[tuple[str, str], VolumeClaim]
+    """The PVCs, by (namespace, name)."""
+    volumes: Mapping[str, PersistentVolume]
+    unresolved_groups: OwnerGroupPods = ()
+    """Owner groups that are filtered out, but may still report that they belong to a selected ensemble."""
 
     @property
-    def crews(self) -> Population:
-        """Whom to ask."""
-        shown = (
-            (crew, tuple(m.pod for m in view.members if crew.owns(m.pod)))
+    def owner_groups(self) -> OwnerGroupPods:
+        """The owner groups whose servers should be polled."""
+        visible = (
+            (group, tuple(m.pod for m in view.members if group.owns(m.pod)))
             for view in self.ensembles
-            for crew in view.ensemble.parts
+            for group in view.ensemble.parts
         )
-        return (*shown, *self.unheard)
+        return (*visible, *self.unresolved_groups)
 
-    def ensemble(self, key: EnsembleKey | None) -> EnsembleView | None:
+    def get_ensemble(self, key: EnsembleKey | None) -> EnsembleView | None:
         return next((e for e in self.ensembles if e.key == key), None)
 
-    def node(self, name: str) -> Node | None:
+    def get_node(self, name: str) -> Node | None:
         return next((n for n in self.nodes if n.name == name), None)
 
-    def stale(self) -> tuple[Kind, ...]:
+    def list_stale_sources(self) -> tuple[SourceKind, ...]:
         return tuple(k for k, f in self.sources.items() if f.state in (SourceState.STALE, SourceState.DENIED))
 
     @property
-    def loaded(self) -> bool:
-        """Every source that decides what the first screen shows has spoken or has been refused."""
-        first = (Kind.NODES, Kind.PODS, Kind.STATEFULSETS, Kind.BUDGETS)
-        return all(k in self.sources and self.sources[k].state is not SourceState.STARTING for k in first)
+    def is_loaded(self) -> bool:
+        """Whether every source that the first screen needs has delivered data or failed."""
+        required = (SourceKind.NODES, SourceKind.PODS, SourceKind.STATEFULSETS, SourceKind.BUDGETS)
+        return all(k in self.sources and self.sources[k].state is not SourceState.STARTING for k in required)
 
-    def listed(self, now: float) -> bool:
-        """As `loaded`, and no source that has failed is about to answer after all."""
+    def is_settled(self, now: float) -> bool:
+        """Return whether the view is loaded, and the grace period of every failed source has passed."""
         failed = (f for f in self.sources.values() if f.state is SourceState.STALE)
-        return self.loaded and all(now - f.since >= f.patience for f in failed)
+        return self.is_loaded and all(now - f.since >= f.grace_period for f in failed)
 
 
-def covering(budgets: tuple[Budget, ...], pods: tuple[Pod, ...]) -> tuple[Budget, ...]:
-    """Budgets that cover any of the pods, each once, in the order given."""
-    names = {budget.uid for pod in pods for budget in budgets_of(pod, budgets)}
-    return tuple(budget for budget in budgets if budget.uid in names)
+def find_covering_budgets(budgets: tuple[DisruptionBudget, ...], pods: tuple[Pod, ...]) -> tuple[DisruptionBudget, ...]:
+    """Return the PDBs that cover any of the pods, without duplicates and in their original order."""
+    uids = {budget.uid for pod in pods for budget in find_pod_budgets(pod, budgets)}
+    return tuple(budget for budget in budgets if budget.uid in uids)

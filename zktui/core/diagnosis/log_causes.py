@@ -1,4 +1,4 @@
-"""Find in the end of a server's log why it does not start or does not join its ensemble."""
+"""Searches the end of a server's log for the reason why it does not start or does not join its ensemble."""
 
 from __future__ import annotations
 
@@ -8,17 +8,17 @@ from collections.abc import AsyncGenerator, Iterable
 from contextlib import aclosing, suppress
 from typing import TYPE_CHECKING, cast
 
-from zktui.core.diagnosis.log_tail import read_end
-from zktui.core.interfaces import LogBatch, LogSource, Past
+from zktui.core.diagnosis.log_tail import read_log_tail
+from zktui.core.interfaces import LogBatch, LogRange, LogSource
 
 if TYPE_CHECKING:
     from zktui.core.kube.objects import Pod
 
-PATIENCE = 1.5
-"""Seconds for a log's end."""
-_TAIL = 300
+LOG_READ_TIMEOUT = 1.5
+"""The time limit in seconds for reading the end of a log."""
+_TAIL_LINES = 300
 
-_MYID = "is the myid on its volume another member's, as after a restore?"
+_MYID_HINT = "is the myid on its volume another member's, as after a restore?"
 _CAUSES = {
     r"No snapshot found, but there are log entries\. Something is broken": (
         "its data has transactions and no snapshot. ZooKeeper 3.4 left it so: then start it once with "
@@ -30,10 +30,10 @@ _CAUSES = {
     r"The current epoch, \S+ is older than the last zxid": "its file currentEpoch is older than its data",
     r"The accepted epoch, \S+ is less than the current epoch": "its files acceptedEpoch and currentEpoch contradict",
     r"(?:My id|No QuorumServer correspoding to myid) (?P<id>\d+)": (
-        f"no server line names server {{id}}, as which it starts: {_MYID}"
+        f"no server line names server {{id}}, as which it starts: {_MYID_HINT}"
     ),
     r"BindException: (?:Cannot assign requested address|Address already in use)": (
-        f"the address in its own server line is not its pod's: {_MYID}"
+        f"the address in its own server line is not its pod's: {_MYID_HINT}"
     ),
     r"myid file is missing": "its data folder has no myid",
     r"No space left on device": "its disk is full",
@@ -41,30 +41,32 @@ _CAUSES = {
     r"(?P<error>Certificate(?:Expired|NotYetValid)Exception(?:: Not\w+: [\w :+-]{1,40})?)": "{error}",
     r"(?P<error>Received fatal alert: certificate_expired)": "{error}",
 }
-"""As ZooKeeper 3.4 to 3.9 log them, the misspelt one too."""
-_KNOWN = [(re.compile(pattern), words) for pattern, words in _CAUSES.items()]
-_BEGINS = re.compile(r"Starting quorum peer|Reading configuration from|binding to port|state changed: \w+ - broadcast")
-"""What is before that belongs to an earlier start, or to a failure that the server has recovered from."""
-_DATABASE = "Unable to load database on disk"
-_EXCEPTION = re.compile(r"(?:[a-z]\w*\.)+\w*(?:Exception|Error)\b.*")
-_STARTED = re.compile(r"\b(?:LOOKING|FOLLOWING|LEADING|OBSERVING)\b")
+"""The messages as ZooKeeper 3.4 to 3.9 log them, including the misspelled one."""
+_CAUSE_PATTERNS = [(re.compile(pattern), template) for pattern, template in _CAUSES.items()]
+_RESET_PATTERN = re.compile(
+    r"Starting quorum peer|Reading configuration from|binding to port|state changed: \w+ - broadcast"
+)
+"""Lines before a match belong to an earlier start, or to a failure that the server has recovered from."""
+_DATABASE_ERROR = "Unable to load database on disk"
+_EXCEPTION_PATTERN = re.compile(r"(?:[a-z]\w*\.)+\w*(?:Exception|Error)\b.*")
+_STARTED_PATTERN = re.compile(r"\b(?:LOOKING|FOLLOWING|LEADING|OBSERVING)\b")
 
 
-def cause_in(lines: Iterable[str]) -> str:
-    """The cause that was named first since the last start: what follows follows from it. Empty where none is known."""
+def find_log_cause(lines: Iterable[str]) -> str:
+    """Return the first known cause since the last start, or "" if there is none. Later errors follow from the first."""
     cause, is_damaged, exception = "", False, ""
     for line in lines:
-        if _BEGINS.search(line):
+        if _RESET_PATTERN.search(line):
             cause, is_damaged, exception = "", False, ""
         elif not cause:
-            matches = ((pattern.search(line), template) for pattern, template in _KNOWN)
+            matches = ((pattern.search(line), template) for pattern, template in _CAUSE_PATTERNS)
             cause = next((template.format(**match.groupdict()) for match, template in matches if match), "")
-            is_damaged = is_damaged or _DATABASE in line
-            if is_damaged and not exception and (match := _EXCEPTION.search(line)):
+            is_damaged = is_damaged or _DATABASE_ERROR in line
+            if is_damaged and not exception and (match := _EXCEPTION_PATTERN.search(line)):
                 exception = match[0]
     if not is_damaged:
         return cause
-    return f"{_DATABASE}: {cause or exception}" if cause or exception else _DATABASE
+    return f"{_DATABASE_ERROR}: {cause or exception}" if cause or exception else _DATABASE_ERROR
 
 
 async def read_logged_cause(logs: LogSource, pod: Pod, container: str) -> tuple[str, str]:
@@ -73,24 +75,24 @@ async def read_logged_cause(logs: LogSource, pod: Pod, container: str) -> tuple[
     A container that crashes repeatedly may not have reached its error yet, so the previous container's log is read too.
     That log is ignored once the current container has finished starting, because its failure is over.
     """
-    lines = await _last(logs, pod, container)
-    cause = cause_in(lines)
-    has_started = pod.started(container) is not None and (pod.ready or any(map(_STARTED.search, lines)))
+    lines = await _read_current(logs, pod, container)
+    cause = find_log_cause(lines)
+    has_started = pod.get_start_time(container) is not None and (pod.ready or any(map(_STARTED_PATTERN.search, lines)))
     if cause or has_started or not (pod.restarts or pod.reason == "CrashLoopBackOff"):
         return cause, "its log"
-    return cause_in(await _read_previous(logs, pod, container)), "its previous container's log"
+    return find_log_cause(await _read_previous(logs, pod, container)), "its previous container's log"
 
 
 async def _read_previous(logs: LogSource, pod: Pod, container: str) -> list[str]:
     lines: list[str] = []
-    stream = cast("AsyncGenerator[LogBatch]", logs.read(pod.key, container, Past(tail=_TAIL, previous=True)))
+    stream = cast("AsyncGenerator[LogBatch]", logs.read(pod.key, container, LogRange(tail=_TAIL_LINES, previous=True)))
     with suppress(TimeoutError):
-        async with asyncio.timeout(PATIENCE), aclosing(stream):
+        async with asyncio.timeout(LOG_READ_TIMEOUT), aclosing(stream):
             async for batch in stream:
                 lines += [line.text for line in batch.lines if not line.marker]
     return lines
 
 
-async def _last(logs: LogSource, pod: Pod, container: str) -> list[str]:
-    batches = await read_end(logs, pod.key, container, _TAIL, PATIENCE)
+async def _read_current(logs: LogSource, pod: Pod, container: str) -> list[str]:
+    batches = await read_log_tail(logs, pod.key, container, _TAIL_LINES, LOG_READ_TIMEOUT)
     return [line.text for batch in batches for line in batch.lines if not line.marker]

@@ -1,4 +1,4 @@
-"""A short look at the end of a container's log."""
+"""Reads the end of a container's log within a time limit."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from typing import cast
 from zktui.core.interfaces import LogBatch, LogSource
 from zktui.core.kube.objects import PodKey
 
-QUIET = 0.2
-"""Seconds of silence after which the end has come."""
+IDLE_TIMEOUT = 0.2
+"""The end of the log is reached after this many seconds without new lines."""
 
 
-async def read_end(logs: LogSource, pod: PodKey, container: str, tail: int, patience: float) -> list[LogBatch]:
-    """What comes until the log falls quiet. A busy server's never does: then what comes in `patience` seconds."""
-    found: list[LogBatch] = []
+async def read_log_tail(logs: LogSource, pod: PodKey, container: str, tail: int, timeout: float) -> list[LogBatch]:
+    """Return the batches that arrive until the log is idle, or within `timeout` seconds if it never is."""
+    batches: list[LogBatch] = []
     now = asyncio.get_running_loop().time
-    end = now() + patience
+    deadline = now() + timeout
     async with aclosing(cast("AsyncGenerator[LogBatch]", logs.follow(pod, container, tail=tail))) as stream:
         with suppress(TimeoutError, StopAsyncIteration):
-            while now() < end:
-                async with asyncio.timeout(QUIET if found else patience):
-                    found.append(await anext(stream))
-    return found
+            while now() < deadline:
+                async with asyncio.timeout(IDLE_TIMEOUT if batches else timeout):
+                    batches.append(await anext(stream))
+    return batches

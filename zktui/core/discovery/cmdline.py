@@ -1,7 +1,7 @@
-"""Which programs a container's command starts: behind shells, wrappers and the JVM, and never a word in passing.
+"""Finds the programs that a container's command starts, looking through shells, wrappers and the JVM.
 
-A shell's text is read as far as telling its simple commands apart takes; nothing is expanded. Each character is looked
-at a fixed number of times, so that a long script takes no longer than its length.
+A name that only appears as an argument does not count. Shell text is parsed just far enough to separate its simple
+commands, and nothing is expanded. Parsing takes linear time in the length of the script.
 """
 
 from __future__ import annotations
@@ -10,65 +10,66 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-DEPTH = 8
-"""Shells within shells that are looked into."""
+MAX_DEPTH = 8
+"""The maximum depth of nested shells that is inspected."""
 
 
-def words(text: str) -> frozenset[str]:
+def to_word_set(text: str) -> frozenset[str]:
     return frozenset(text.split())
 
 
 class Program(NamedTuple):
-    """One program with its arguments. Of a JVM it is the main class, or the jar."""
+    """A program with its arguments. For a JVM, the program is the main class or the jar."""
 
     path: str
     arguments: tuple[str, ...] = ()
 
     @property
     def name(self) -> str:
-        """Its file name without the ending of a script."""
+        """The file name without a script extension."""
         name = self.path.rstrip("/").rpartition("/")[2]
-        stem, dot, ending = name.rpartition(".")
-        return stem if dot and ending.lower() in _SCRIPTS else name
+        stem, dot, extension = name.rpartition(".")
+        return stem if dot and extension.lower() in _SCRIPT_EXTENSIONS else name
 
 
 class _Wrapper(NamedTuple):
-    """A program that starts the one which its arguments name."""
+    """The syntax of a program that starts another program named in its arguments."""
 
     operands: int = 0
-    """Arguments of its own that stand before that one."""
-    valued: frozenset[str] = frozenset()
-    """Its options that take the next argument."""
+    """The number of the wrapper's own operands before the wrapped program."""
+    value_options: frozenset[str] = frozenset()
+    """The options that take the next argument as their value."""
 
 
-_SCRIPTS = frozenset({"sh", "bash", "py", "cmd", "bat"})
+_SCRIPT_EXTENSIONS = frozenset({"sh", "bash", "py", "cmd", "bat"})
 _SHELLS = frozenset({"sh", "bash", "dash", "ash", "ksh", "zsh"})
-_JAVA = words("JAVA JAVACMD JAVA_CMD JAVA_BIN")
-"""Variables by which scripts name the JVM."""
-_JVM_VALUED = words(
+_JAVA_VARIABLES = to_word_set("JAVA JAVACMD JAVA_CMD JAVA_BIN")
+"""The variables in which scripts keep the path of the JVM."""
+_JVM_VALUE_OPTIONS = to_word_set(
     "-cp -classpath --class-path -p --module-path --upgrade-module-path --add-modules --limit-modules --add-opens "
     "--add-exports --add-reads --enable-native-access"
 )
 _WRAPPERS = {
     **dict.fromkeys(
-        words("exec command builtin nohup setsid time tini-static dumb-init catatonit busybox unbuffer"), _Wrapper()
+        to_word_set("exec command builtin nohup setsid time tini-static dumb-init catatonit busybox unbuffer"),
+        _Wrapper(),
     ),
-    **dict.fromkeys(words("gosu su-exec setuidgid s6-setuidgid"), _Wrapper(1)),
-    "tini": _Wrapper(valued=frozenset({"-p", "-e"})),
-    "env": _Wrapper(valued=frozenset({"-u", "--unset", "-C", "--chdir"})),
-    "sudo": _Wrapper(valued=frozenset({"-u", "-g", "-h", "-p", "-C", "-r", "-t", "-D", "--user", "--group"})),
-    "nice": _Wrapper(valued=frozenset({"-n", "--adjustment"})),
-    "ionice": _Wrapper(valued=frozenset({"-c", "-n", "--class", "--classdata"})),
-    "stdbuf": _Wrapper(valued=frozenset({"-i", "-o", "-e"})),
+    **dict.fromkeys(to_word_set("gosu su-exec setuidgid s6-setuidgid"), _Wrapper(1)),
+    "tini": _Wrapper(value_options=frozenset({"-p", "-e"})),
+    "env": _Wrapper(value_options=frozenset({"-u", "--unset", "-C", "--chdir"})),
+    "sudo": _Wrapper(value_options=frozenset({"-u", "-g", "-h", "-p", "-C", "-r", "-t", "-D", "--user", "--group"})),
+    "nice": _Wrapper(value_options=frozenset({"-n", "--adjustment"})),
+    "ionice": _Wrapper(value_options=frozenset({"-c", "-n", "--class", "--classdata"})),
+    "stdbuf": _Wrapper(value_options=frozenset({"-i", "-o", "-e"})),
     "timeout": _Wrapper(1, frozenset({"-s", "-k", "--signal", "--kill-after"})),
     "taskset": _Wrapper(1),
     "chroot": _Wrapper(1),
-    "numactl": _Wrapper(valued=frozenset({"-N", "-m", "-C", "-i", "-p"})),
-    "setpriv": _Wrapper(valued=frozenset({"--reuid", "--regid", "--groups", "--inh-caps", "--bounding-set"})),
+    "numactl": _Wrapper(value_options=frozenset({"-N", "-m", "-C", "-i", "-p"})),
+    "setpriv": _Wrapper(value_options=frozenset({"--reuid", "--regid", "--groups", "--inh-caps", "--bounding-set"})),
 }
-_KEYWORDS = words("if then elif else fi while until for do done case esac ! { } [[ function")
-_ASSIGNMENT = re.compile(r"[A-Za-z_]\w*\+?=")
-_TOKEN = re.compile(
+_SHELL_KEYWORDS = to_word_set("if then elif else fi while until for do done case esac ! { } [[ function")
+_ASSIGNMENT_PATTERN = re.compile(r"[A-Za-z_]\w*\+?=")
+_TOKEN_PATTERN = re.compile(
     r"""(?P<space>(?:[ \t\r]|\\\r?\n)++|[0-9]?[<>]&[0-9-]*+|&>>?)
     |(?P<comment>\#[^\n]*+)
     |(?P<line>\n)
@@ -77,140 +78,140 @@ _TOKEN = re.compile(
     |(?P<stray>.)""",
     re.VERBOSE | re.DOTALL,
 )
-_QUOTED = re.compile(r"""'([^']*+)'|"((?:[^"\\]|\\.)*+)"|\\(.)""", re.DOTALL)
-_ESCAPED = re.compile(r"""\\([\\"$`\n])""")
-_HERE = re.compile(r"\d?<<-?([A-Za-z_!]\w*|)")
+_QUOTED_PATTERN = re.compile(r"""'([^']*+)'|"((?:[^"\\]|\\.)*+)"|\\(.)""", re.DOTALL)
+_ESCAPE_PATTERN = re.compile(r"""\\([\\"$`\n])""")
+_HEREDOC_PATTERN = re.compile(r"\d?<<-?([A-Za-z_!]\w*|)")
 
 
-def programs(command: Sequence[str], depth: int = DEPTH) -> Iterator[Program]:
-    """Every program that the command starts, in its order, each as what it is behind shells and wrappers."""
-    at = 0
-    while at < len(command) and (command[at] in _KEYWORDS or _ASSIGNMENT.match(command[at])):
-        at += 1
-    for _ in range(DEPTH):
-        if at >= len(command):
+def iter_programs(command: Sequence[str], depth: int = MAX_DEPTH) -> Iterator[Program]:
+    """Yield every program that the command starts, in order, with shells and wrappers resolved."""
+    pos = 0
+    while pos < len(command) and (command[pos] in _SHELL_KEYWORDS or _ASSIGNMENT_PATTERN.match(command[pos])):
+        pos += 1
+    for _ in range(MAX_DEPTH):
+        if pos >= len(command):
             return
-        path, rest = command[at], command[at + 1 :]
+        path, rest = command[pos], command[pos + 1 :]
         name = Program(path).name
         if path.startswith("-"):
-            return  # arguments alone, for whatever the image starts by itself
+            return  # only arguments, for the image's own entrypoint
         if any(char.isspace() for char in path):
-            yield from _script(path, rest, depth)  # a whole line that stands as one word
+            yield from _iter_script_programs(path, rest, depth)  # a whole command line in one argument
         elif name in _SHELLS:
-            yield from _shell(rest, depth)
+            yield from _iter_shell_programs(rest, depth)
         elif name in ("su", "runuser") and "-c" in rest[:-1]:
-            yield from _script(rest[rest.index("-c") + 1], (), depth)
-        elif name == "java" or name.strip("${}").upper() in _JAVA:
-            yield from _jvm(rest)
+            yield from _iter_script_programs(rest[rest.index("-c") + 1], (), depth)
+        elif name == "java" or name.strip("${}").upper() in _JAVA_VARIABLES:
+            yield from _iter_jvm_programs(rest)
         elif name in (".", "source"):
-            at += 1
+            pos += 1
             continue
         elif wrapper := _WRAPPERS.get(name) or (_Wrapper() if name.endswith("entrypoint") and rest else None):
-            at = _behind(command, at + 1, wrapper)
+            pos = _skip_wrapper(command, pos + 1, wrapper)
             continue
         else:
             yield Program(path, tuple(rest))
         return
 
 
-def _behind(command: Sequence[str], at: int, wrapper: _Wrapper) -> int:
-    """Where the program stands that a wrapper starts."""
+def _skip_wrapper(command: Sequence[str], pos: int, wrapper: _Wrapper) -> int:
+    """Return the index of the program that a wrapper starts."""
     operands = wrapper.operands
-    while at < len(command):
-        word = command[at]
-        if word in wrapper.valued:
-            at += 1
-        elif not word.startswith("-") and not _ASSIGNMENT.match(word):
+    while pos < len(command):
+        word = command[pos]
+        if word in wrapper.value_options:
+            pos += 1
+        elif not word.startswith("-") and not _ASSIGNMENT_PATTERN.match(word):
             if not operands:
-                return at
+                return pos
             operands -= 1
-        at += 1
-    return at
+        pos += 1
+    return pos
 
 
-def _shell(arguments: Sequence[str], depth: int) -> Iterator[Program]:
-    """With -c the text of its first operand, else the file that it names."""
-    told, at = False, 0
-    while at < len(arguments) and arguments[at][:1] in ("-", "+"):
-        option = arguments[at]
+def _iter_shell_programs(arguments: Sequence[str], depth: int) -> Iterator[Program]:
+    """Yield the programs in a shell's -c script, or else the script file that it runs."""
+    has_inline_script, pos = False, 0
+    while pos < len(arguments) and arguments[pos][:1] in ("-", "+"):
+        option = arguments[pos]
         short = not option.startswith("--")
-        told = told or (short and "c" in option)
-        at += 2 if short and option[-1:] in ("o", "O") else 1
-    if at >= len(arguments):
+        has_inline_script = has_inline_script or (short and "c" in option)
+        pos += 2 if short and option[-1:] in ("o", "O") else 1
+    if pos >= len(arguments):
         return
-    if not told:
-        yield Program(arguments[at], tuple(arguments[at + 1 :]))
+    if not has_inline_script:
+        yield Program(arguments[pos], tuple(arguments[pos + 1 :]))
     else:
-        yield from _script(arguments[at], arguments[at + 2 :], depth)
+        yield from _iter_script_programs(arguments[pos], arguments[pos + 2 :], depth)
 
 
-def _jvm(arguments: Sequence[str]) -> Iterator[Program]:
-    at = 0
-    while at < len(arguments):
-        word = arguments[at]
-        if word in _JVM_VALUED:
-            at += 1
+def _iter_jvm_programs(arguments: Sequence[str]) -> Iterator[Program]:
+    pos = 0
+    while pos < len(arguments):
+        word = arguments[pos]
+        if word in _JVM_VALUE_OPTIONS:
+            pos += 1
         elif word in ("-jar", "-m", "--module") or not word.startswith(("-", "@")):
-            at += word.startswith("-")
-            if at < len(arguments):
-                # A class may be told with its module before it.
-                yield Program(arguments[at].rpartition("/")[2], tuple(arguments[at + 1 :]))
+            pos += word.startswith("-")
+            if pos < len(arguments):
+                # A class name may be prefixed with its module.
+                yield Program(arguments[pos].rpartition("/")[2], tuple(arguments[pos + 1 :]))
             return
-        at += 1
+        pos += 1
 
 
-def _script(text: str, given: Sequence[str], depth: int) -> Iterator[Program]:
-    """Of each simple command. `given` are the script's own arguments, which it may start as `"$@"`."""
+def _iter_script_programs(text: str, script_args: Sequence[str], depth: int) -> Iterator[Program]:
+    """Yield the programs of each simple command. The script may run its `script_args` through `"$@"`."""
     if not depth:
         return
-    for said in _commands(text):
-        if given and "$@" in said:
-            at = said.index("$@")
-            said[at : at + 1] = given
-            given = ()  # once: a script that says it often is no longer than itself
-        yield from programs(said, depth - 1)
+    for argv in _split_commands(text):
+        if script_args and "$@" in argv:
+            pos = argv.index("$@")
+            argv[pos : pos + 1] = script_args
+            script_args = ()  # only once, so that repeated uses cannot multiply the work
+        yield from iter_programs(argv, depth - 1)
 
 
-def _commands(text: str) -> Iterator[list[str]]:
-    """The words of each simple command, without their quotes."""
-    said: list[str] = []
-    ends: list[str] = []
-    """What ends each here-document that begins after this line; empty while that word is still to come."""
-    at = 0
-    while found := _TOKEN.match(text, at):
-        at = found.end()
-        kind = found.lastgroup
+def _split_commands(text: str) -> Iterator[list[str]]:
+    """Yield the unquoted words of each simple command."""
+    argv: list[str] = []
+    delimiters: list[str] = []
+    """The delimiter of each here-document that starts after this line, or "" until the delimiter has been read."""
+    pos = 0
+    while token := _TOKEN_PATTERN.match(text, pos):
+        pos = token.end()
+        kind = token.lastgroup
         if kind == "word":
-            word = _QUOTED.sub(_plain, found.group())
-            if here := _HERE.fullmatch(word):
-                ends.append(here.group(1))
-            elif ends and not ends[-1]:
-                ends[-1] = word
+            word = _QUOTED_PATTERN.sub(_unquote, token.group())
+            if heredoc := _HEREDOC_PATTERN.fullmatch(word):
+                delimiters.append(heredoc.group(1))
+            elif delimiters and not delimiters[-1]:
+                delimiters[-1] = word
             else:
-                said.append(word)
+                argv.append(word)
         elif kind in ("line", "end"):
-            if said:
-                yield said
-                said = []
-            if kind == "line" and ends:
-                at = _behind_documents(text, at, ends)
-                ends = []
-    if said:
-        yield said
+            if argv:
+                yield argv
+                argv = []
+            if kind == "line" and delimiters:
+                pos = _skip_heredocs(text, pos, delimiters)
+                delimiters = []
+    if argv:
+        yield argv
 
 
-def _plain(quoted: re.Match[str]) -> str:
+def _unquote(quoted: re.Match[str]) -> str:
     single, double, escaped = quoted.groups()
-    return single or escaped or _ESCAPED.sub(r"\1", double or "")
+    return single or escaped or _ESCAPE_PATTERN.sub(r"\1", double or "")
 
 
-def _behind_documents(text: str, at: int, ends: Sequence[str]) -> int:
-    """What a here-document holds is nobody's command."""
-    for end in ends:
-        while at < len(text):
-            stop = text.find("\n", at)
+def _skip_heredocs(text: str, pos: int, delimiters: Sequence[str]) -> int:
+    """Return the position after the here-documents, whose content is not commands."""
+    for delimiter in delimiters:
+        while pos < len(text):
+            stop = text.find("\n", pos)
             stop = stop if stop >= 0 else len(text)
-            line, at = text[at:stop], stop + 1
-            if line.lstrip("\t") == end:
+            line, pos = text[pos:stop], stop + 1
+            if line.lstrip("\t") == delimiter:
                 break
-    return at
+    return pos

@@ -10,9 +10,11 @@ from typing import NamedTuple
 from zktui.core.kube.objects import Container, Pod
 from zktui.core.zookeeper.types import DataDirs
 
-_SETTING = re.compile(r"^\s*(?P<name>dataDir|dataLogDir)\s*=\s*(?P<path>\S+?)(?:/version-2)?/?\s*$", re.MULTILINE)
-_DATA_IN_COMMAND = re.compile(r"(?:--data_dir[= ]|dataDir=)(/[\w./-]*)")
-_LOG_IN_COMMAND = re.compile(r"(?:--data_log_dir[= ]|dataLogDir=)(/[\w./-]*)")
+_SETTING_PATTERN = re.compile(
+    r"^\s*(?P<name>dataDir|dataLogDir)\s*=\s*(?P<path>\S+?)(?:/version-2)?/?\s*$", re.MULTILINE
+)
+_DATA_DIR_PATTERN = re.compile(r"(?:--data_dir[= ]|dataDir=)(/[\w./-]*)")
+_LOG_DIR_PATTERN = re.compile(r"(?:--data_log_dir[= ]|dataLogDir=)(/[\w./-]*)")
 _DATA_VARIABLES = ("ZOO_DATA_DIR", "ZOOKEEPER_DATA_DIR", "ZK_DATA_DIR", "dataDir", "PULSAR_PREFIX_dataDir")
 _LOG_VARIABLES = (
     "ZOO_DATA_LOG_DIR",
@@ -21,7 +23,7 @@ _LOG_VARIABLES = (
     "dataLogDir",
     "PULSAR_PREFIX_dataLogDir",
 )
-_OFFICIAL_IMAGE = re.compile(r"(?:docker\.io/|(?:.*/)?library/)?zookeeper(?:[:@][^/]*)?")
+_OFFICIAL_IMAGE_PATTERN = re.compile(r"(?:docker\.io/|(?:.*/)?library/)?zookeeper(?:[:@][^/]*)?")
 _USUAL_DATA_DIRS = (
     "/var/lib/zookeeper",
     "/data",
@@ -43,8 +45,8 @@ class VolumeKind(enum.Enum):
     NONE = "no volume"
 
 
-class Storage(NamedTuple):
-    """The volume that holds a directory. `name` is the claim's name for a claim, and otherwise the volume's."""
+class DataVolume(NamedTuple):
+    """The volume that holds a directory. `name` is the PVC's name for a PVC, and otherwise the volume's."""
 
     kind: VolumeKind
     name: str = ""
@@ -61,7 +63,7 @@ class VolatileDir(NamedTuple):
     """A data directory whose content does not follow the pod. `path` is empty if only its volume is known."""
 
     path: str
-    storage: Storage
+    storage: DataVolume
 
     def describe(self) -> str:
         return f"{self.path or 'its dataDir'} is {self.storage.describe()}"
@@ -69,30 +71,30 @@ class VolatileDir(NamedTuple):
 
 def parse_data_dirs(text: str) -> DataDirs:
     """Parse a zoo.cfg or a reply to `conf`, which appends `version-2`. dataLogDir defaults to dataDir."""
-    paths = {match["name"]: posixpath.normpath(match["path"]) for match in _SETTING.finditer(text)}
+    paths = {match["name"]: posixpath.normpath(match["path"]) for match in _SETTING_PATTERN.finditer(text)}
     data = paths.get("dataDir", "")
     return DataDirs(data, paths.get("dataLogDir", data))
 
 
-def find_storage(pod: Pod, path: str, container: str = "") -> Storage:
+def find_storage(pod: Pod, path: str, container: str = "") -> DataVolume:
     """Return the volume of the deepest mount that contains `path`."""
     spec = pod.spec
-    mounts = [(mount.rstrip("/"), volume) for volume, mount in spec.mounts_in(container) if _contains(mount, path)]
+    mounts = [(mount.rstrip("/"), volume) for volume, mount in spec.get_mounts(container) if _contains(mount, path)]
     if not mounts:
-        return Storage(VolumeKind.NONE)
+        return DataVolume(VolumeKind.NONE)
     _, volume = max(mounts, key=lambda mount: len(mount[0]))
     if volume in spec.empty_dirs:
-        return Storage(VolumeKind.EMPTY_DIR, volume)
+        return DataVolume(VolumeKind.EMPTY_DIR, volume)
     if volume in spec.host_paths:
-        return Storage(VolumeKind.HOST_PATH, volume)
+        return DataVolume(VolumeKind.HOST_PATH, volume)
     claim = dict(spec.claim_volumes).get(volume, "")
-    if claim and spec.lasting is not None and volume not in spec.lasting:
-        return Storage(VolumeKind.EPHEMERAL, volume)
-    return Storage(VolumeKind.CLAIM, claim) if claim else Storage(VolumeKind.OTHER, volume)
+    if claim and spec.durable_volumes is not None and volume not in spec.durable_volumes:
+        return DataVolume(VolumeKind.EPHEMERAL, volume)
+    return DataVolume(VolumeKind.CLAIM, claim) if claim else DataVolume(VolumeKind.OTHER, volume)
 
 
 def find_claim(pod: Pod, path: str, container: str = "") -> str:
-    """Return the name of the persistent claim that holds `path`, or "" if there is none."""
+    """Return the name of the non-ephemeral PVC that holds `path`, or "" if there is none."""
     storage = find_storage(pod, path, container)
     return storage.name if storage.kind is VolumeKind.CLAIM else ""
 
@@ -106,8 +108,8 @@ def resolve_data_dirs(pod: Pod, container: str, reported: DataDirs | None = None
         return DataDirs()
     defaults = DataDirs("/data", "/datalog") if _uses_official_defaults(pod, server) else DataDirs()
     return DataDirs(
-        _find_setting(server, _DATA_IN_COMMAND, _DATA_VARIABLES) or defaults.data,
-        _find_setting(server, _LOG_IN_COMMAND, _LOG_VARIABLES) or defaults.log,
+        _find_setting(server, _DATA_DIR_PATTERN, _DATA_VARIABLES) or defaults.data,
+        _find_setting(server, _LOG_DIR_PATTERN, _LOG_VARIABLES) or defaults.log,
     )
 
 
@@ -123,41 +125,43 @@ def find_volatile_dirs(
     located = [VolatileDir(path, find_storage(pod, path, container)) for path in paths]
     if not dirs.data and (storage := _guess_storage(pod, container)) is not None:
         located.insert(0, VolatileDir("", storage))
-    if pod.spec.lasting is None:  # The pod's volumes are unknown, so a missing mount proves nothing.
-        located = [item for item in located if item.storage.kind is not VolumeKind.NONE]
+    if pod.spec.durable_volumes is None:  # The pod's volumes are unknown, so a missing mount proves nothing.
+        located = [directory for directory in located if directory.storage.kind is not VolumeKind.NONE]
     return tuple(
-        item
-        for item in located
-        if item.storage.is_deleted_with_pod or (leaves_node and item.storage.kind is VolumeKind.HOST_PATH)
+        directory
+        for directory in located
+        if directory.storage.is_deleted_with_pod or (leaves_node and directory.storage.kind is VolumeKind.HOST_PATH)
     )
 
 
-def _find_setting(server: Container, in_command: re.Pattern[str], variables: tuple[str, ...]) -> str:
-    if match := in_command.search(" ".join(server.command)):
+def _find_setting(server: Container, command_pattern: re.Pattern[str], variables: tuple[str, ...]) -> str:
+    if match := command_pattern.search(" ".join(server.command)):
         return match[1]
     return next((value for name, value in server.env if name in variables and value.startswith("/")), "")
 
 
 def _uses_official_defaults(pod: Pod, server: Container) -> bool:
     """Return whether the official image's entrypoint writes zoo.cfg, with data in /data and the log in /datalog."""
-    mounts = [mount for _, mount in pod.spec.mounts_in(server.name)]
-    if _OFFICIAL_IMAGE.fullmatch(server.image) is None or server.command:
+    mounts = [mount for _, mount in pod.spec.get_mounts(server.name)]
+    if _OFFICIAL_IMAGE_PATTERN.fullmatch(server.image) is None or server.command:
         return False
     return any(_contains(mount, "/data") for mount in mounts) and not any(_contains("/conf", mount) for mount in mounts)
 
 
-def _guess_storage(pod: Pod, container: str) -> Storage | None:
+def _guess_storage(pod: Pod, container: str) -> DataVolume | None:
     """Return the likely volume of an unknown dataDir, or None if it may be on any of several."""
     spec = pod.spec
-    writable = (*(spec.lasting or ()), *spec.empty_dirs, *(volume for volume, _ in spec.claim_volumes))
-    mounts = [mount for volume, mount in spec.mounts_in(container) if spec.lasting is None or volume in writable]
+    writable = (*(spec.durable_volumes or ()), *spec.empty_dirs, *(volume for volume, _ in spec.claim_volumes))
+    mounts = [
+        mount for volume, mount in spec.get_mounts(container) if spec.durable_volumes is None or volume in writable
+    ]
     for usual in _USUAL_DATA_DIRS:
         if related := [mount for mount in mounts if _contains(mount, usual) or _contains(usual, mount)]:
             return find_storage(pod, max(related, key=len), container)
-    lasting = [storage for mount in mounts if not (storage := find_storage(pod, mount, container)).is_deleted_with_pod]
-    if not lasting:
-        return Storage(VolumeKind.NONE)
-    return lasting[0] if all(storage.kind is VolumeKind.HOST_PATH for storage in lasting) else None
+    durable = [storage for mount in mounts if not (storage := find_storage(pod, mount, container)).is_deleted_with_pod]
+    if not durable:
+        return DataVolume(VolumeKind.NONE)
+    return durable[0] if all(storage.kind is VolumeKind.HOST_PATH for storage in durable) else None
 
 
 def _contains(directory: str, path: str) -> bool:

@@ -1,6 +1,6 @@
-"""Whether a container runs a ZooKeeper server: by its image's own name, its programs, its variables and its ports.
+"""Detects whether a container runs a ZooKeeper server, from its image name, programs, environment and ports.
 
-A word somewhere in a path or an argument says nothing: brokers wait for ZooKeeper, and exporters ask it.
+A mention of ZooKeeper in a path or an argument is no evidence, because brokers wait for it and exporters query it.
 """
 
 from __future__ import annotations
@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
-from zktui.core.discovery.cmdline import Program, programs, words
+from zktui.core.discovery.cmdline import Program, iter_programs, to_word_set
 from zktui.core.kube.objects import Container, Pod
-from zktui.core.kube.overrides import SILENT, Override
+from zktui.core.kube.overrides import NO_OVERRIDE, Override
 from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT
 
 QUORUM_PORTS = frozenset({2888, 3888})
@@ -26,11 +26,11 @@ OPERATOR_LABELS = {
     "platform.confluent.io/type": ("zookeeper",),
 }
 
-_ZOOKEEPER = words("zookeeper zk zkserver")
+_ZOOKEEPER_WORDS = to_word_set("zookeeper zk zkserver")
 _MAIN_CLASSES = frozenset({"QuorumPeerMain", "ZooKeeperServerMain", "HQuorumPeer"})
-_LAUNCHERS = words("kafka-run-class run-class bookkeeper hbase")
+_LAUNCHERS = to_word_set("kafka-run-class run-class bookkeeper hbase")
 """Scripts that start a JVM with the main class that their first operand names."""
-_SERVICES = {
+_SERVICE_OPERANDS = {
     "pulsar": frozenset({"zookeeper", "global-zookeeper", "configuration-store"}),
     "pulsar-daemon": frozenset({"zookeeper", "global-zookeeper", "configuration-store"}),
     "hbase": frozenset({"zookeeper"}),
@@ -38,20 +38,20 @@ _SERVICES = {
     "service": frozenset({"zookeeper", "zookeeper-server"}),
     "pinot-admin": frozenset({"startzookeeper"}),
 }
-"""Programs that start one of many servers: by which operand, beside the verb, that is ZooKeeper."""
-_VERBS = words("start foreground_start autostart local_start")
-_STARTS = words(
+"""Programs that can start various servers, each with the operands that select ZooKeeper."""
+_START_VERBS = to_word_set("start foreground_start autostart local_start")
+_START_SCRIPT_WORDS = to_word_set(
     "start starter run runner server serve launch launcher boot entrypoint main foreground daemon standalone quorum "
     "ensemble cluster node peer member docker container kubernetes wrapper jar d"
 )
-"""What the name of a script that starts the server may say beside ZooKeeper."""
-_ASKS = words("status stop version print-cmd help --help -h --version -version")
-"""What such a script is told when it is to start nothing."""
-_PLACES = words("bin sbin libexec scripts docker current")
-"""Folders that don't say whose script it is."""
-_VALUED = frozenset({"--config", "-name", "-loggc"})
-_BESIDE = tuple(
-    words(
+"""The words that the name of a start script may contain besides ZooKeeper's."""
+_NON_START_ARGUMENTS = to_word_set("status stop version print-cmd help --help -h --version -version")
+"""The arguments with which a start script starts no server."""
+_GENERIC_DIRS = to_word_set("bin sbin libexec scripts docker current")
+"""Directory names that do not show which product a script belongs to."""
+_VALUE_OPTIONS = frozenset({"--config", "-name", "-loggc"})
+_COMPANION_WORDS = tuple(
+    to_word_set(
         "exporter metrics monitor monitoring operator controller webhook hook navigator console dashboard ui zkui web "
         "gui browser viewer explorer commander inspector admin manager shell cli client clients tool tools toolkit "
         "util utils backup restore cleaner cleanup purge migration migrator tester bench benchmark check checker "
@@ -60,112 +60,131 @@ _BESIDE = tuple(
         "producer provider evm prover rollup sync"
     )
 )
-"""What a name that goes on after ZooKeeper's is the name of: something for it, on it or beside it."""
-_IDLE = words("sleep echo printf true false test [ cd set export trap wait exit date read tail cat")
-_PEER_ADDRESS = re.compile(r"[^\s:,]:\d+:\d+")
+"""Words that, after ZooKeeper's name, indicate a tool, client or other product instead of a server."""
+_IDLE_PROGRAMS = to_word_set("sleep echo printf true false test [ cd set export trap wait exit date read tail cat")
+_PEER_ADDRESS_PATTERN = re.compile(r"[^\s:,]:\d+:\d+")
 """A host with a quorum port and an election port. A client's list of servers has one port for each host."""
 _ID_VARIABLES = frozenset({"ZOO_MY_ID", "ZOO_SERVER_ID"})
-_PARTS = re.compile(r"[a-z]+|[0-9]+")
-_HUMP = re.compile(r"(?<=[a-z])(?=[A-Z])")
-_SPELLED = re.compile(r"zoo[-_]?keeper", re.IGNORECASE)
+_WORD_PATTERN = re.compile(r"[a-z]+|[0-9]+")
+_CAMEL_CASE_PATTERN = re.compile(r"(?<=[a-z])(?=[A-Z])")
+_ZOOKEEPER_PATTERN = re.compile(r"zoo[-_]?keeper", re.IGNORECASE)
 
 
-class Found(NamedTuple):
+class Detection(NamedTuple):
     container: Container
     evidence: tuple[str, ...]
-    """Why it is taken for a server, in words."""
+    """The reasons, for display, why the container is considered a server."""
 
 
-class _Look(NamedTuple):
-    """What a container shows by itself."""
+class _Assessment(NamedTuple):
+    """The evidence from one container, without the pod's labels and overrides."""
 
     rank: int
-    """2: its command starts a server. 1: its image or its environment is a server's. 0: neither."""
-    signs: tuple[str, ...] = ()
-    against: str = ""
-    """Why it is taken for none, where nothing else speaks for it."""
+    """2 if the command starts a server, 1 if the image or the environment is a server's, and otherwise 0."""
+    evidence: tuple[str, ...] = ()
+    rejection_reason: str = ""
+    """Why the container is not considered a server, unless other evidence decides."""
 
 
-def server_of(pod: Pod) -> Found | None:
-    """The container of this pod that runs a ZooKeeper server, if one does."""
-    return server_in(_at_work(pod), pod.labels, pod.override)
+def detect_server(pod: Pod) -> Detection | None:
+    """Return the pod's container that runs a ZooKeeper server, or None if there is none."""
+    return detect_server_container(_list_active_containers(pod), pod.labels, pod.override)
 
 
-def server_in(containers: Iterable[Container], labels: Mapping[str, str], override: Override = SILENT) -> Found | None:
-    """The container that runs a ZooKeeper server, if one does. Never raises.
+def detect_server_container(
+    containers: Iterable[Container], labels: Mapping[str, str], override: Override = NO_OVERRIDE
+) -> Detection | None:
+    """Return the container that runs a ZooKeeper server, or None if there is none. Never raises.
 
-    What the user says decides. Else one strong sign is enough (its image, its command, or a server's ZOO_SERVERS), or
-    two weak ones: ZooKeeper's quorum ports, its client port, an operator's label, a ZOO_SERVERS without ports. Where
-    several qualify, the strongest is the server: a log shipper beside it may run from the same image.
+    A user override decides. Otherwise one strong sign is enough (the image, the command, or a server's ZOO_SERVERS), or
+    two weak ones (the quorum ports, the client port, an operator's label, a ZOO_SERVERS without ports). If several
+    containers qualify, the one with the strongest evidence wins, because a log shipper may use the same image.
     """
-    said = override.zookeeper is not None and override.zookeeper.value
-    if override.zookeeper is not None and not said:
+    forced = override.zookeeper is not None and override.zookeeper.value
+    if override.zookeeper is not None and not forced:
         return None
-    told = tuple(f"label {key}={labels[key]}" for key, values in OPERATOR_LABELS.items() if labels.get(key) in values)
-    looks = [(_look(each), each) for each in containers if _may_be(each, override)]
-    able = [(look, each) for look, each in looks if said or look.rank or len(look.signs) + bool(told) > 1]
-    if not able:
+    label_evidence = tuple(
+        f"label {key}={labels[key]}" for key, values in OPERATOR_LABELS.items() if labels.get(key) in values
+    )
+    assessments = [
+        (_assess_container(candidate), candidate) for candidate in containers if _is_candidate(candidate, override)
+    ]
+    qualified = [
+        (assessment, candidate)
+        for assessment, candidate in assessments
+        if forced or assessment.rank or len(assessment.evidence) + bool(label_evidence) > 1
+    ]
+    if not qualified:
         return None
-    look, container = max(able, key=lambda found: (found[0].rank, len(found[0].signs)))
-    return Found(container, (*override.sources, *look.signs, *told))
+    assessment, container = max(qualified, key=lambda pair: (pair[0].rank, len(pair[0].evidence)))
+    return Detection(container, (*override.sources, *assessment.evidence, *label_evidence))
 
 
-def why_none(pod: Pod) -> str:
-    """Where `server_of` finds none: why, in words."""
-    said = pod.override
-    if said.zookeeper is not None and not said.zookeeper.value:
-        return said.zookeeper.source
-    if said.container is not None and not any(_may_be(each, said) for each in pod.spec.containers):
-        return f"{said.container.source}: it has no such container"
-    return "; ".join(dict.fromkeys(_look(each).against for each in _at_work(pod))) or "its command only sleeps"
+def non_detection_reason(pod: Pod) -> str:
+    """Return why `detect_server` finds no server in the pod."""
+    override = pod.override
+    if override.zookeeper is not None and not override.zookeeper.value:
+        return override.zookeeper.source
+    if override.container is not None and not any(
+        _is_candidate(container, override) for container in pod.spec.containers
+    ):
+        return f"{override.container.source}: it has no such container"
+    return (
+        "; ".join(
+            dict.fromkeys(_assess_container(container).rejection_reason for container in _list_active_containers(pod))
+        )
+        or "its command only sleeps"
+    )
 
 
-def _at_work(pod: Pod) -> Iterable[Container]:
-    """Whatever the image of one has whose command starts nothing but sleep and the like, no server runs there."""
+def _list_active_containers(pod: Pod) -> Iterable[Container]:
+    """Return the containers that could run a server. Those that only sleep are excluded, unless overridden."""
     containers = (*pod.spec.containers, *pod.spec.sidecars)
-    said = pod.override.zookeeper is not None and pod.override.zookeeper.value
-    return containers if said else tuple(each for each in containers if not only_sleeps(each))
+    forced = pod.override.zookeeper is not None and pod.override.zookeeper.value
+    return containers if forced else tuple(container for container in containers if not is_idle_container(container))
 
 
-def _may_be(container: Container, override: Override) -> bool:
+def _is_candidate(container: Container, override: Override) -> bool:
     return override.container is None or container.name == override.container.value
 
 
-def only_sleeps(container: Container) -> bool:
-    return _starts_nothing(container.command)
+def is_idle_container(container: Container) -> bool:
+    return _is_idle_command(container.command)
 
 
 @lru_cache(maxsize=4096)  # thousands of pods come from few templates
-def _starts_nothing(command: tuple[str, ...]) -> bool:
-    started = tuple(programs(command))
-    return bool(started) and all(program.name in _IDLE for program in started)
+def _is_idle_command(command: tuple[str, ...]) -> bool:
+    programs = tuple(iter_programs(command))
+    return bool(programs) and all(program.name in _IDLE_PROGRAMS for program in programs)
 
 
-@lru_cache(maxsize=4096)  # every view asks this of each StatefulSet again, ten times a second
-def _look(container: Container) -> _Look:
-    started = tuple(programs(container.command))
-    runs = next((program for program in started if _starts_server(program)), None)
-    parts = _parts(_image_name(container.image))
-    if runs is None and _is_beside(parts):
-        return _Look(0, against=f"image {container.image} is no server, by its name")
-    if runs is None and (client := _only_asks(started)):
-        return _Look(0, against=f"its command runs {client}, which is no server")
-    numbers = {number for _, number in container.ports}
-    signs: list[str] = []
-    if _ZOOKEEPER.intersection(parts):
-        signs.append(f"image {container.image}")
-    if runs is not None:
-        signs.append(f"command runs {' '.join((runs.path, *runs.arguments[:1]))}")
+@lru_cache(maxsize=4096)  # every view repeats this for each StatefulSet, ten times a second
+def _assess_container(container: Container) -> _Assessment:
+    programs = tuple(iter_programs(container.command))
+    server_program = next((program for program in programs if _starts_server(program)), None)
+    parts = _split_name(_parse_image_name(container.image))
+    if server_program is None and _is_companion(parts):
+        return _Assessment(0, rejection_reason=f"image {container.image} is no server, by its name")
+    if server_program is None and (client := _find_non_server_program(programs)):
+        return _Assessment(0, rejection_reason=f"its command runs {client}, which is no server")
+    ports = {number for _, number in container.ports}
+    evidence: list[str] = []
+    if _ZOOKEEPER_WORDS.intersection(parts):
+        evidence.append(f"image {container.image}")
+    if server_program is not None:
+        evidence.append(f"command runs {' '.join((server_program.path, *server_program.arguments[:1]))}")
     env = dict(container.env)
-    rank = 2 if runs is not None else int(bool(signs) or _has_server_environment(env, parts))
+    rank = 2 if server_program is not None else int(bool(evidence) or _has_server_environment(env, parts))
     if "ZOO_SERVERS" in env and (rank or not (_is_connect_string(env["ZOO_SERVERS"]) or _is_other_product(parts))):
-        signs.append("variable ZOO_SERVERS")
-    if numbers >= QUORUM_PORTS:
-        signs.append("ports 2888 and 3888")
-    if DEFAULT_CLIENT_PORT in numbers:
-        signs.append(f"port {DEFAULT_CLIENT_PORT}")
-    what = f"image {container.image}" + (f" runs {started[-1].name}" if started else " is not ZooKeeper's, by its name")
-    return _Look(rank, tuple(signs), f"only {signs[0]} speaks for it" if signs else what)
+        evidence.append("variable ZOO_SERVERS")
+    if ports >= QUORUM_PORTS:
+        evidence.append("ports 2888 and 3888")
+    if DEFAULT_CLIENT_PORT in ports:
+        evidence.append(f"port {DEFAULT_CLIENT_PORT}")
+    description = f"image {container.image}" + (
+        f" runs {programs[-1].name}" if programs else " is not ZooKeeper's, by its name"
+    )
+    return _Assessment(rank, tuple(evidence), f"only {evidence[0]} speaks for it" if evidence else description)
 
 
 def _has_server_environment(env: Mapping[str, str], image_parts: Sequence[str]) -> bool:
@@ -174,77 +193,79 @@ def _has_server_environment(env: Mapping[str, str], image_parts: Sequence[str]) 
         return False
     if not _ID_VARIABLES.isdisjoint(env):
         return True
-    return _PEER_ADDRESS.search(env["ZOO_SERVERS"]) is not None and not _is_other_product(image_parts)
+    return _PEER_ADDRESS_PATTERN.search(env["ZOO_SERVERS"]) is not None and not _is_other_product(image_parts)
 
 
 def _is_connect_string(servers: str) -> bool:
-    return re.search(r":\d", servers) is not None and _PEER_ADDRESS.search(servers) is None
+    return re.search(r":\d", servers) is not None and _PEER_ADDRESS_PATTERN.search(servers) is None
 
 
 def _is_other_product(image_parts: Sequence[str]) -> bool:
     """Return whether the image is named after a known client or tool, which may share the servers' variables."""
-    return any(part in _BESIDE for part in image_parts)
+    return any(part in _COMPANION_WORDS for part in image_parts)
 
 
-def _image_name(image: str) -> str:
-    """The last component of its path, without tag and digest."""
+def _parse_image_name(image: str) -> str:
+    """Return the last component of the image's path, without the tag and the digest."""
     return image.partition("@")[0].rpartition("/")[2].partition(":")[0]
 
 
-def _parts(name: str) -> list[str]:
-    """What a name is made of: "zkServer" of zk and server."""
-    return _PARTS.findall(_HUMP.sub("-", _SPELLED.sub("-zookeeper-", name)).lower())
+def _split_name(name: str) -> list[str]:
+    """Split a name into lowercase words. For example, "zkServer" becomes zk and server."""
+    return _WORD_PATTERN.findall(_CAMEL_CASE_PATTERN.sub("-", _ZOOKEEPER_PATTERN.sub("-zookeeper-", name)).lower())
 
 
-def _is_beside(parts: Sequence[str]) -> bool:
-    """An exporter, a console, ClickHouse Keeper: by what follows ZooKeeper's name, as in "zookeeper-exporter"."""
+def _is_companion(parts: Sequence[str]) -> bool:
+    """Return whether a name belongs to an exporter, a console, ClickHouse Keeper or the like ("zookeeper-exporter")."""
     if "keeper" in parts or "exporter" in parts:
         return True
-    if "clickhouse" in parts and _ZOOKEEPER.isdisjoint(parts):
+    if "clickhouse" in parts and _ZOOKEEPER_WORDS.isdisjoint(parts):
         return True
-    last = max((at for at, part in enumerate(parts) if part in _ZOOKEEPER), default=-1)
-    return last >= 0 and any(part.endswith(_BESIDE) for part in parts[last + 1 :])  # a webui is a ui
+    last = max((i for i, part in enumerate(parts) if part in _ZOOKEEPER_WORDS), default=-1)
+    return last >= 0 and any(part.endswith(_COMPANION_WORDS) for part in parts[last + 1 :])  # "webui" matches "ui"
 
 
 def _starts_server(program: Program) -> bool:
-    name, operands = program.name, _operands(program.arguments)
+    name, operands = program.name, _get_first_operands(program.arguments)
     if name.rpartition(".")[2] in _MAIN_CLASSES:
         return True
     if name in _LAUNCHERS and operands and operands[0].rpartition(".")[2] in _MAIN_CLASSES:
         return True
-    if name in _SERVICES:
-        wanted = [operand.lower() for operand in operands if operand not in _VERBS]
-        return bool(wanted) and wanted[0] in _SERVICES[name] and _ASKS.isdisjoint(operands)
-    parts = [part for part in _parts(name) if not part.isdecimal()]
-    if not parts or not _STARTS.issuperset(part for part in parts if part not in _ZOOKEEPER):
+    if name in _SERVICE_OPERANDS:
+        services = [operand.lower() for operand in operands if operand not in _START_VERBS]
+        return bool(services) and services[0] in _SERVICE_OPERANDS[name] and _NON_START_ARGUMENTS.isdisjoint(operands)
+    parts = [part for part in _split_name(name) if not part.isdecimal()]
+    if not parts or not _START_SCRIPT_WORDS.issuperset(part for part in parts if part not in _ZOOKEEPER_WORDS):
         return False
-    ours = not _ZOOKEEPER.isdisjoint(parts) if parts != ["zk"] else False
-    return (ours or _in_its_folder(program.path)) and _ASKS.isdisjoint((*program.arguments[:1], *operands[:1]))
+    names_zookeeper = not _ZOOKEEPER_WORDS.isdisjoint(parts) if parts != ["zk"] else False
+    return (names_zookeeper or _is_in_zookeeper_dir(program.path)) and _NON_START_ARGUMENTS.isdisjoint(
+        (*program.arguments[:1], *operands[:1])
+    )
 
 
-def _operands(arguments: Sequence[str]) -> list[str]:
-    """The first two of them, without options."""
-    found: list[str] = []
-    valued = False
+def _get_first_operands(arguments: Sequence[str]) -> list[str]:
+    """Return the first two arguments that are not options."""
+    operands: list[str] = []
+    is_option_value = False
     for argument in arguments:
-        if not valued and not argument.startswith("-"):
-            found.append(argument)
-        valued = argument in _VALUED
-        if len(found) == 2:
+        if not is_option_value and not argument.startswith("-"):
+            operands.append(argument)
+        is_option_value = argument in _VALUE_OPTIONS
+        if len(operands) == 2:
             break
-    return found
+    return operands
 
 
-def _in_its_folder(path: str) -> bool:
-    """A script with a name like run.sh, in a folder of ZooKeeper's."""
-    folders = [folder for folder in path.split("/")[:-1] if folder not in _PLACES]
-    parts = _parts(folders[-1]) if folders else []
-    return not _ZOOKEEPER.isdisjoint(parts) and not _is_beside(parts)
+def _is_in_zookeeper_dir(path: str) -> bool:
+    """Return whether a script with a generic name, such as run.sh, is in a ZooKeeper directory."""
+    folders = [folder for folder in path.split("/")[:-1] if folder not in _GENERIC_DIRS]
+    parts = _split_name(folders[-1]) if folders else []
+    return not _ZOOKEEPER_WORDS.isdisjoint(parts) and not _is_companion(parts)
 
 
-def _only_asks(started: Sequence[Program]) -> str:
-    """ZooKeeper's own client, or something else that is not it, whatever the image is called; else empty."""
-    names = [program.name for program in started if program.name not in _IDLE]
-    if other := next((name for name in names if "clickhouse" in _parts(name)), ""):
+def _find_non_server_program(programs: Sequence[Program]) -> str:
+    """Return the name of a client or another product that the command runs instead of a server, or ""."""
+    names = [program.name for program in programs if program.name not in _IDLE_PROGRAMS]
+    if other := next((name for name in names if "clickhouse" in _split_name(name)), ""):
         return other
-    return names[0] if names and all(_is_beside(_parts(name)) for name in names) else ""
+    return names[0] if names and all(_is_companion(_split_name(name)) for name in names) else ""

@@ -1,8 +1,8 @@
-"""Which crews are one ensemble: those whose servers name the same server, whatever makes their pods.
+"""Merges the owner groups that form one ensemble, which are those whose servers list a common server.
 
-No server belongs to two ensembles, so one line that two memberships have in common is enough: while servers are added
-or removed, members count by different lists. Names are completed by the namespace of the pod that told them, since two
-ensembles of `zk1`, `zk2` and `zk3` in two namespaces tell the same text.
+A server belongs to only one ensemble, so one shared server line is enough. The full lists cannot be required to match,
+because they differ while servers are added or removed. Hosts are qualified with the namespace of the pod that reported
+them, because two ensembles of `zk1`, `zk2` and `zk3` in different namespaces report the same text.
 """
 
 from __future__ import annotations
@@ -15,204 +15,227 @@ from msgspec.structs import replace
 
 from zktui.core.kube.labels import Labels, Selector
 from zktui.core.kube.objects import Pod, StatefulSet
-from zktui.core.zookeeper.server_address import full_name, names_nobody
-from zktui.core.zookeeper.timing import slowest
-from zktui.core.zookeeper.types import Count, Ensemble, EnsembleConfig, Server, ServerRole
+from zktui.core.zookeeper.server_address import is_wildcard_host, normalize_host
+from zktui.core.zookeeper.timing import find_slowest_timing
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Server, ServerRole, VoterView
 
-_INSTANCE = "app.kubernetes.io/instance"
+_INSTANCE_LABEL = "app.kubernetes.io/instance"
 
 
-class Crew(NamedTuple):
-    """What one owner makes, with its pods as they are now, and what their servers have told."""
+class OwnerGroup(NamedTuple):
+    """The current pods of one owner, and the configuration that their servers reported."""
 
     ensemble: Ensemble
     pods: tuple[Pod, ...] = ()
     config: EnsembleConfig | None = None
-    """None: they have not told their membership. Such a crew stands alone, unless the user joins it."""
+    """None if no membership was reported. Such a group is merged with others only by a user override."""
 
 
-class Joined(NamedTuple):
-    """An ensemble with all its pods, and the membership as its crews tell it together."""
+class MergedEnsemble(NamedTuple):
+    """An ensemble with all its owner groups and their merged configuration."""
 
     ensemble: Ensemble
-    crews: tuple[Crew, ...]
+    owner_groups: tuple[OwnerGroup, ...]
     config: EnsembleConfig | None
 
     @property
     def pods(self) -> tuple[Pod, ...]:
-        return tuple(pod for crew in self.crews for pod in crew.pods)
+        return tuple(pod for group in self.owner_groups for pod in group.pods)
 
 
-def join(crews: Iterable[Crew]) -> tuple[Joined, ...]:
-    """The ensembles that these crews are, by namespace and name."""
-    ordered = sorted(crews, key=_place)
-    groups = [group for _, near in groupby(ordered, key=lambda crew: crew.ensemble.namespace) for group in _group(near)]
-    found = [Joined(_ensemble(group), tuple(group), united(group)) for group in groups]
-    return tuple(sorted(found, key=lambda joined: (joined.ensemble.namespace, joined.ensemble.name)))
+def merge_owner_groups(groups: Iterable[OwnerGroup]) -> tuple[MergedEnsemble, ...]:
+    """Return the ensembles that the owner groups form, sorted by namespace and name."""
+    ordered = sorted(groups, key=_sort_key)
+    partitions = [
+        partition
+        for _, same_namespace in groupby(ordered, key=lambda group: group.ensemble.namespace)
+        for partition in _partition_groups(same_namespace)
+    ]
+    ensembles = [
+        MergedEnsemble(_build_merged_ensemble(partition), tuple(partition), merge_configs(partition))
+        for partition in partitions
+    ]
+    return tuple(sorted(ensembles, key=lambda merged: (merged.ensemble.namespace, merged.ensemble.name)))
 
 
-def _place(crew: Crew) -> tuple[str, str]:
-    return crew.ensemble.namespace, crew.ensemble.name
+def _sort_key(group: OwnerGroup) -> tuple[str, str]:
+    return group.ensemble.namespace, group.ensemble.name
 
 
-def _group(crews: Iterable[Crew]) -> list[list[Crew]]:
-    """All of one namespace."""
-    groups: list[list[Crew]] = []
-    for crew in crews:
-        mine = [any(_belong(crew, other) for other in group) for group in groups]
-        joined = [each for group in compress(groups, mine) for each in group]
-        groups = [group for group, same in zip(groups, mine, strict=True) if not same]
-        groups.append(sorted([*joined, crew], key=_place))
-    return groups
+def _partition_groups(groups: Iterable[OwnerGroup]) -> list[list[OwnerGroup]]:
+    """Partition the owner groups of one namespace into ensembles."""
+    partitions: list[list[OwnerGroup]] = []
+    for group in groups:
+        related = [any(_belong_together(group, other) for other in partition) for partition in partitions]
+        merged = [other for partition in compress(partitions, related) for other in partition]
+        partitions = [partition for partition, is_related in zip(partitions, related, strict=True) if not is_related]
+        partitions.append(sorted([*merged, group], key=_sort_key))
+    return partitions
 
 
-def _belong(one: Crew, other: Crew) -> bool:
-    said = one.ensemble.statefulset.override.ensemble, other.ensemble.statefulset.override.ensemble
-    if said[0] is not None and said[1] is not None:
-        return said[0].value == said[1].value
-    if one.config is None or other.config is None:
+def _belong_together(first: OwnerGroup, second: OwnerGroup) -> bool:
+    overrides = first.ensemble.statefulset.override.ensemble, second.ensemble.statefulset.override.ensemble
+    if overrides[0] is not None and overrides[1] is not None:
+        return overrides[0].value == overrides[1].value
+    if first.config is None or second.config is None:
         return False
-    return _same_membership(_lines(one, one.config), _lines(other, other.config))
+    return _is_same_membership(_get_addresses(first, first.config), _get_addresses(second, second.config))
 
 
-def same_ensemble(one: Joined, other: Joined) -> bool:
-    """Of two namespaces, each of which completes its own names."""
+def is_same_ensemble(first: MergedEnsemble, second: MergedEnsemble) -> bool:
+    """Return whether ensembles in two namespaces are one. Each qualifies its hosts with its own namespace."""
 
-    def lines(joined: Joined) -> Iterable[tuple[int, _Line]]:
-        for crew in joined.crews:
-            told = _lines(crew, crew.config) if crew.config is not None else {}
-            yield from ((myid, line) for myid, line in told.items() if line is not None)
+    def iter_addresses(merged: MergedEnsemble) -> Iterable[tuple[int, _ServerAddress]]:
+        for group in merged.owner_groups:
+            addresses = _get_addresses(group, group.config) if group.config is not None else {}
+            yield from ((myid, address) for myid, address in addresses.items() if address is not None)
 
-    if one.config is None or other.config is None:
-        return _names_pod_of(one, other) or _names_pod_of(other, one)
-    mine = [*lines(one)]
-    return any(myid == its and line.same(theirs) for its, theirs in lines(other) for myid, line in mine)
+    if first.config is None or second.config is None:
+        return _lists_pod_of(first, second) or _lists_pod_of(second, first)
+    first_addresses = [*iter_addresses(first)]
+    return any(
+        myid == other_id and address.matches(other_address)
+        for other_id, other_address in iter_addresses(second)
+        for myid, address in first_addresses
+    )
 
 
-def _names_pod_of(one: Joined, other: Joined) -> bool:
-    """Return whether a server line of `one` names a pod of `other` together with its namespace."""
-    servers = one.config.servers if one.config is not None else ()
-    names = (full_name(server.host, one.ensemble.namespace).split(".") for server in servers)
+def _lists_pod_of(first: MergedEnsemble, second: MergedEnsemble) -> bool:
+    """Return whether a server line of `first` names a pod of `second` together with its namespace."""
+    servers = first.config.servers if first.config is not None else ()
+    names = (normalize_host(server.host, first.ensemble.namespace).split(".") for server in servers)
     qualified = {(labels[0], labels[2]) for labels in names if len(labels) == 3}
-    return any((pod.name, pod.namespace) in qualified for pod in other.pods)
+    return any((pod.name, pod.namespace) in qualified for pod in second.pods)
 
 
-class _Line(NamedTuple):
-    """Where clients and peers find one server."""
+class _ServerAddress(NamedTuple):
+    """The normalized host and the client port of one server."""
 
     host: str
     port: int | None
 
-    def same(self, other: _Line) -> bool:
-        """Not every source tells the port."""
+    def matches(self, other: _ServerAddress) -> bool:
+        """Return whether both are the same address. A missing port matches any, because not every source reports it."""
         return self.host == other.host and (self.port == other.port or None in (self.port, other.port))
 
 
-def _same_membership(mine: Mapping[int, _Line | None], theirs: Mapping[int, _Line | None]) -> bool:
-    """They have a server in common; or each has left out its own line alone, where it gives that as 0.0.0.0."""
-    shared = [(mine[myid], theirs[myid]) for myid in mine.keys() & theirs.keys()]
-    if any(a is not None and b is not None and a.same(b) for a, b in shared):
+def _is_same_membership(
+    first: Mapping[int, _ServerAddress | None], second: Mapping[int, _ServerAddress | None]
+) -> bool:
+    """Return whether both have a server in common, or have the same ids and each lists only itself as 0.0.0.0."""
+    shared = [(first[myid], second[myid]) for myid in first.keys() & second.keys()]
+    if any(a is not None and b is not None and a.matches(b) for a, b in shared):
         return True
-    return mine.keys() == theirs.keys() and all((a is None) is not (b is None) for a, b in shared)
+    return first.keys() == second.keys() and all((a is None) is not (b is None) for a, b in shared)
 
 
-def _lines(crew: Crew, config: EnsembleConfig) -> dict[int, _Line | None]:
-    """By server id. None: only the server itself has told, and says that it is everywhere."""
-    names = {config.ids[pod.uid]: pod.name for pod in crew.pods if pod.uid in config.ids}
+def _get_addresses(group: OwnerGroup, config: EnsembleConfig) -> dict[int, _ServerAddress | None]:
+    """Return the address of each server by id. It is None if only the server itself reported it, as a wildcard."""
+    names = {config.server_ids[pod.uid]: pod.name for pod in group.pods if pod.uid in config.server_ids}
 
-    def line(server: Server) -> _Line | None:
-        # What calls itself 0.0.0.0 has its pod's name here, see `clients.zookeeper.membership.voters`.
-        if names_nobody(server.host) or server.host == names.get(server.myid):
+    def get_address(server: Server) -> _ServerAddress | None:
+        # A server that lists itself as 0.0.0.0 has its pod's name here. See `clients.zookeeper.membership.voters`.
+        if is_wildcard_host(server.host) or server.host == names.get(server.myid):
             return None
-        return _Line(full_name(server.host, crew.ensemble.namespace), server.client_port)
+        return _ServerAddress(normalize_host(server.host, group.ensemble.namespace), server.client_port)
 
-    return {server.myid: line(server) for server in config.servers}
-
-
-# --- what they are together -------------------------------------------------------------------------------------------
+    return {server.myid: get_address(server) for server in config.servers}
 
 
-def _ensemble(crews: Sequence[Crew]) -> Ensemble:
-    """One StatefulSet alone is the ensemble, as it always was."""
-    found = [crew.ensemble for crew in crews]
-    return found[0] if len(found) == 1 and found[0].is_statefulset else of_crews(found, _name(found))
+# --- merging ---
 
 
-def of_crews(crews: Sequence[Ensemble], name: str) -> Ensemble:
-    """The ensemble that they are together; it has the slowest one's times."""
-    first, *others = crews
+def _build_merged_ensemble(groups: Sequence[OwnerGroup]) -> Ensemble:
+    """Return the ensemble that the groups form. A single StatefulSet is returned unchanged."""
+    parts = [group.ensemble for group in groups]
+    return parts[0] if len(parts) == 1 and parts[0].is_statefulset else combine_ensembles(parts, _choose_name(parts))
+
+
+def combine_ensembles(groups: Sequence[Ensemble], name: str) -> Ensemble:
+    """Combine owner groups into one ensemble, which has the timing of the slowest group."""
+    first, *others = groups
     if not others:
         return replace(first, statefulset=replace(first.statefulset, name=name))
-    sets = [crew.statefulset for crew in crews]
-    labels = _in_common([each.template_labels for each in sets])
-    stand_in = StatefulSet(
+    statefulsets = [group.statefulset for group in groups]
+    labels = _intersect_labels([statefulset.template_labels for statefulset in statefulsets])
+    placeholder = StatefulSet(
         first.namespace,
         name,
         first.key.uid,
         labels=labels,
-        replicas=sum(each.replicas for each in sets),
+        replicas=sum(statefulset.replicas for statefulset in statefulsets),
         pod_management="Parallel",
-        selector=Selector.of_labels(labels),
+        selector=Selector.from_labels(labels),
         template_labels=labels,
         template=first.statefulset.template,
     )
-    pattern = max(crews, key=lambda crew: crew.dwell)
-    return replace(pattern, statefulset=stand_in, maker=None, crews=tuple(crews))
+    slowest = max(groups, key=lambda group: group.stabilization_period)
+    return replace(slowest, statefulset=placeholder, controller=None, owner_groups=tuple(groups))
 
 
-def _in_common(labels: Sequence[Labels]) -> Labels:
+def _intersect_labels(labels: Sequence[Labels]) -> Labels:
     first, *others = labels
     return {key: value for key, value in first.items() if all(other.get(key) == value for other in others)}
 
 
-def _name(crews: Sequence[Ensemble]) -> str:
-    """What the user calls it, or the chart or the operator, else what its owners' names have in common."""
-    said = next((word.value for crew in crews if (word := crew.statefulset.override.ensemble) is not None), "")
-    if said:
-        return said
-    instances = {crew.statefulset.template_labels.get(_INSTANCE, "") for crew in crews}
+def _choose_name(groups: Sequence[Ensemble]) -> str:
+    """Return the name from an override, else from the instance label, else the common prefix of the owners' names."""
+    override_name = next(
+        (override.value for group in groups if (override := group.statefulset.override.ensemble) is not None), ""
+    )
+    if override_name:
+        return override_name
+    instances = {group.statefulset.template_labels.get(_INSTANCE_LABEL, "") for group in groups}
     if len(instances) == 1 and (instance := instances.pop()):
         return instance
-    names = [crew.name for crew in crews]
+    names = [group.name for group in groups]
     if len(names) == 1:
         return names[0]
-    alike = takewhile(lambda chars: len(set(chars)) == 1, zip(*names, strict=False))
-    return "".join(chars[0] for chars in alike).rstrip("0123456789").rstrip("-._") or names[0]
+    common_prefix = takewhile(lambda chars: len(set(chars)) == 1, zip(*names, strict=False))
+    return "".join(chars[0] for chars in common_prefix).rstrip("0123456789").rstrip("-._") or names[0]
 
 
-def united(crews: Sequence[Crew]) -> EnsembleConfig | None:
-    """The membership as those tell it that have pods: by the newest version alone. None where none has told."""
-    told = [(crew, crew.config) for crew in crews if crew.config is not None]
-    told = [(crew, config) for crew, config in told if crew.pods] or told
-    if len(told) < 2:
-        return told[0][1] if told else None
-    newest = max(config.version_number for _, config in told)
+def merge_configs(groups: Sequence[OwnerGroup]) -> EnsembleConfig | None:
+    """Merge the groups' configurations, or return None if none was reported.
+
+    Groups that have pods take precedence, and only the newest configuration version contributes servers.
+    """
+    reported = [(group, group.config) for group in groups if group.config is not None]
+    reported = [(group, config) for group, config in reported if group.pods] or reported
+    if len(reported) < 2:
+        return reported[0][1] if reported else None
+    newest = max(config.version_number for _, config in reported)
     servers: dict[int, Server] = {}
-    counts: dict[str, Count] = {}
-    for crew, config in told:
+    voter_views: dict[str, VoterView] = {}
+    for group, config in reported:
         if config.version_number == newest:
-            _add(servers, crew, config)
-        counts.update(config.counts or {pod.uid: Count(config.servers, config.source) for pod in crew.pods})
+            _merge_servers(servers, group, config)
+        voter_views.update(
+            config.voter_views or {pod.uid: VoterView(config.servers, config.source) for pod in group.pods}
+        )
     return EnsembleConfig(
         tuple(servers[myid] for myid in sorted(servers)),
-        next(config.version for _, config in told if config.version_number == newest),
-        told[0][1].source,
-        min(config.at for _, config in told),
-        counts,
-        settling=any(config.settling for _, config in told),
-        ids={uid: myid for _, config in told for uid, myid in config.ids.items()},
-        seats={seat: myid for _, config in told for seat, myid in config.seats.items()},
-        timing=slowest(config.timing for _, config in told if config.timing is not None),
+        next(config.version for _, config in reported if config.version_number == newest),
+        reported[0][1].source,
+        min(config.at for _, config in reported),
+        voter_views,
+        settling=any(config.settling for _, config in reported),
+        server_ids={uid: myid for _, config in reported for uid, myid in config.server_ids.items()},
+        slot_ids={slot: myid for _, config in reported for slot, myid in config.slot_ids.items()},
+        timing=find_slowest_timing(config.timing for _, config in reported if config.timing is not None),
     )
 
 
-def _add(servers: dict[int, Server], crew: Crew, config: EnsembleConfig) -> None:
-    """A server that anybody counts as a voter is one, a group or a weight that anybody knows is in use, and others know
-    better by which name a server is found."""
-    lines = _lines(crew, config)
+def _merge_servers(servers: dict[int, Server], group: OwnerGroup, config: EnsembleConfig) -> None:
+    """Merge one group's server lines into `servers`.
+
+    A server is a voter if any member lists it as one, and a group or weight that any member reports applies. The host
+    that other members report takes precedence over the server's own.
+    """
+    addresses = _get_addresses(group, config)
     for server in config.servers:
-        before = servers.get(server.myid, server)
-        weighs = server if (server.group, server.weight) != (None, 1) else before
-        named = server if lines[server.myid] is not None else before
-        role = ServerRole.PARTICIPANT if ServerRole.PARTICIPANT in (before.role, server.role) else ServerRole.OBSERVER
-        servers[server.myid] = replace(named, role=role, group=weighs.group, weight=weighs.weight)
+        existing = servers.get(server.myid, server)
+        weight_source = server if (server.group, server.weight) != (None, 1) else existing
+        host_source = server if addresses[server.myid] is not None else existing
+        role = ServerRole.PARTICIPANT if ServerRole.PARTICIPANT in (existing.role, server.role) else ServerRole.OBSERVER
+        servers[server.myid] = replace(host_source, role=role, group=weight_source.group, weight=weight_source.weight)

@@ -1,6 +1,7 @@
-"""ZooKeeper servers whose pods no StatefulSet makes: what each of their owners makes, read from the pods themselves.
+"""Builds and remembers the owner groups of ZooKeeper pods that no StatefulSet owns.
 
-Crews as they were seen: one whose pod is on its way still belongs to its ensemble, and is called as before.
+A group is derived from its pods. It is remembered, so that it keeps its ensemble and its name while its pod is being
+replaced.
 """
 
 from __future__ import annotations
@@ -10,15 +11,15 @@ from functools import reduce
 
 from msgspec.structs import replace
 
-from zktui.core.discovery.detect import server_of
-from zktui.core.discovery.membership import Crew, Joined, join
-from zktui.core.discovery.workloads import ensemble_of
+from zktui.core.discovery.detect import detect_server
+from zktui.core.discovery.membership import MergedEnsemble, OwnerGroup, merge_owner_groups
+from zktui.core.discovery.workloads import build_ensemble
 from zktui.core.kube.labels import Selector
-from zktui.core.kube.objects import Owner, Pod, StatefulSet
-from zktui.core.kube.owners import is_statefulset, maker_of, same_maker
+from zktui.core.kube.objects import OwnerReference, Pod, StatefulSet
+from zktui.core.kube.owners import is_same_owner, is_statefulset, resolve_owner
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 
-_PASSING = frozenset(
+_VOLATILE_LABELS = frozenset(
     {
         "pod-template-hash",
         "rollouts-pod-template-hash",
@@ -27,73 +28,87 @@ _PASSING = frozenset(
         "apps.kubernetes.io/pod-index",
     }
 )
-"""Labels that a successor does not have with the same value."""
+"""Labels whose values differ between a pod and its successor."""
 
 
-def crews_in(pods: Iterable[Pod]) -> tuple[tuple[Ensemble, tuple[Pod, ...]], ...]:
-    """A crew for each such owner, with its pods; by namespace and name."""
-    found: dict[tuple[str, str, str], tuple[Owner, list[Pod]]] = {}
+def group_pods_by_owner(pods: Iterable[Pod]) -> tuple[tuple[Ensemble, tuple[Pod, ...]], ...]:
+    """Return an owner group with its pods for each owner that is not a StatefulSet, sorted by namespace and name."""
+    by_owner: dict[tuple[str, str, str], tuple[OwnerReference, list[Pod]]] = {}
     for pod in pods:
-        if is_statefulset(pod.owner) or pod.finished or pod.mirror or server_of(pod) is None:
+        if is_statefulset(pod.owner) or pod.is_finished or pod.mirror or detect_server(pod) is None:
             continue
-        maker = maker_of(pod)
-        found.setdefault((pod.namespace, maker.name, maker.kind), (maker, []))[1].append(pod)
-    return tuple((_crew(maker, made), tuple(made)) for _, (maker, made) in sorted(found.items(), key=lambda x: x[0]))
+        owner = resolve_owner(pod)
+        by_owner.setdefault((pod.namespace, owner.name, owner.kind), (owner, []))[1].append(pod)
+    return tuple(
+        (_build_owner_group(owner, owned), tuple(owned))
+        for _, (owner, owned) in sorted(by_owner.items(), key=lambda x: x[0])
+    )
 
 
-def _crew(maker: Owner, pods: list[Pod]) -> Ensemble:
-    """With what a StatefulSet would tell of them, as far as the pods do."""
+def _build_owner_group(owner: OwnerReference, pods: list[Pod]) -> Ensemble:
+    """Build an owner group with a placeholder StatefulSet that is derived from the pods."""
     pods.sort(key=lambda pod: (pod.created_at or 0.0, pod.name))
     first, last = pods[0], pods[-1]
-    labels = common_labels(pod.labels for pod in pods)
-    stand_in = StatefulSet(
+    labels = find_common_labels(pod.labels for pod in pods)
+    placeholder = StatefulSet(
         first.namespace,
-        maker.name,
-        maker_of(first).uid,
+        owner.name,
+        resolve_owner(first).uid,
         labels=labels,
-        replicas=max(1, sum(not pod.terminating for pod in pods)),
+        replicas=max(1, sum(not pod.is_terminating for pod in pods)),
         pod_management="Parallel",
-        selector=Selector.of_labels(labels),
+        selector=Selector.from_labels(labels),
         template_labels=labels,
         template=last.spec,
         override=last.override,
     )
-    found = server_of(last)
-    assert found is not None, "only such pods are taken"
-    return ensemble_of(stand_in, found, maker=Owner(maker.kind, maker.name, stand_in.uid))
+    detection = detect_server(last)
+    assert detection is not None, "only such pods are taken"
+    return build_ensemble(placeholder, detection, controller=OwnerReference(owner.kind, owner.name, placeholder.uid))
 
 
-def common_labels(each: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
-    """Those that all of them have, and that their successors will have."""
-    items = reduce(lambda one, other: one & other, (frozenset(labels.items()) for labels in each))
-    return {key: value for key, value in sorted(items) if key not in _PASSING}
+def find_common_labels(label_sets: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
+    """Return the labels that all pods share and that their successors will have too."""
+    items = reduce(lambda a, b: a & b, (frozenset(labels.items()) for labels in label_sets))
+    return {key: value for key, value in sorted(items) if key not in _VOLATILE_LABELS}
 
 
-class Roll:
-    """Remembers who makes pods beside the StatefulSets, for as long as anything of their ensemble is there."""
+class OwnerGroupRegistry:
+    """Remembers the owner groups that are not StatefulSets for as long as any part of their ensemble exists."""
 
     def __init__(self) -> None:
         self._known: tuple[Ensemble, ...] = ()
 
-    def call(
+    def update(
         self,
-        statefulsets: Iterable[Crew],
-        others: Iterable[Pod],
-        config_of: Callable[[Ensemble], EnsembleConfig | None],
-    ) -> tuple[Joined, ...]:
-        """The ensembles as they are now. `others` are pods that no StatefulSet has made."""
-        there = [Crew(self._as_before(crew), pods) for crew, pods in crews_in(others)]
-        uids = {crew.ensemble.key.uid for crew in there}
-        there += [Crew(crew) for crew in self._known if crew.key.uid not in uids]
-        crews = [crew._replace(config=config_of(crew.ensemble)) for crew in there]
-        found = join((*statefulsets, *crews))
-        found = tuple(joined for joined in found if joined.pods or any(c.ensemble.maker is None for c in joined.crews))
-        self._known = tuple(c.ensemble for joined in found for c in joined.crews if c.ensemble.maker is not None)
-        return found
+        statefulsets: Iterable[OwnerGroup],
+        other_pods: Iterable[Pod],
+        get_config: Callable[[Ensemble], EnsembleConfig | None],
+    ) -> tuple[MergedEnsemble, ...]:
+        """Record the current groups, and return the ensembles. `other_pods` are those that no StatefulSet owns."""
+        current = [OwnerGroup(self._with_known_uid(group), pods) for group, pods in group_pods_by_owner(other_pods)]
+        uids = {group.ensemble.key.uid for group in current}
+        current += [OwnerGroup(group) for group in self._known if group.key.uid not in uids]
+        groups = [group._replace(config=get_config(group.ensemble)) for group in current]
+        ensembles = merge_owner_groups((*statefulsets, *groups))
+        ensembles = tuple(
+            merged
+            for merged in ensembles
+            if merged.pods or any(c.ensemble.controller is None for c in merged.owner_groups)
+        )
+        self._known = tuple(
+            c.ensemble for merged in ensembles for c in merged.owner_groups if c.ensemble.controller is not None
+        )
+        return ensembles
 
-    def _as_before(self, crew: Ensemble) -> Ensemble:
-        """A Deployment's next ReplicaSet is no other crew."""
+    def _with_known_uid(self, group: Ensemble) -> Ensemble:
+        """Return the group under its remembered UID, so that a Deployment's new ReplicaSet is not a new group."""
         for known in self._known:
-            if known.namespace == crew.namespace and known.maker and crew.maker and same_maker(known.maker, crew.maker):
-                return replace(crew, statefulset=replace(crew.statefulset, uid=known.key.uid))
-        return crew
+            if (
+                known.namespace == group.namespace
+                and known.controller
+                and group.controller
+                and is_same_owner(known.controller, group.controller)
+            ):
+                return replace(group, statefulset=replace(group.statefulset, uid=known.key.uid))
+        return group

@@ -1,4 +1,4 @@
-"""Voters of an ensemble that run in another namespace: they are no lost ones."""
+"""Accounts for voters that run in another namespace, so that they are not reported as lost."""
 
 from __future__ import annotations
 
@@ -7,107 +7,125 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.discovery.membership import Joined, same_ensemble, united
-from zktui.core.zookeeper.quorum import Health, Quorum, judge, members_of
-from zktui.core.zookeeper.quorum_verifier import left
-from zktui.core.zookeeper.types import Count, Ensemble, EnsembleConfig, Member, MemberReport, Server
+from zktui.core.discovery.membership import MergedEnsemble, is_same_ensemble, merge_configs
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
+from zktui.core.zookeeper.quorum_verifier import compute_margin
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, MemberReport, Server, VoterView
 from zktui.util.text import join_names
 
 
-class Afar(Struct, frozen=True):
-    """One of them."""
+class RemoteVoter(Struct, frozen=True):
+    """A voter of this ensemble whose pod runs in another namespace."""
 
     server: Server
     namespace: str
     member: Member | None = None
-    """None: nobody looks at that namespace."""
+    """None if that namespace is not watched."""
 
 
-def judge_afar(
-    joined: Joined, everybody: Sequence[Joined], reports: Mapping[str, MemberReport], now: float
-) -> tuple[tuple[Afar, ...], Quorum] | None:
-    """Its quorum with those of other namespaces; None where it has none. `everybody`: all that are seen."""
-    config = joined.config
-    if config is None or not _has_remote_voters(joined):
+def evaluate_with_remote_voters(
+    merged: MergedEnsemble, all_ensembles: Sequence[MergedEnsemble], reports: Mapping[str, MemberReport], now: float
+) -> tuple[tuple[RemoteVoter, ...], QuorumStatus] | None:
+    """Return the ensemble's remote voters and its quorum including them, or None if it has no remote voters."""
+    config = merged.config
+    if config is None or not _has_remote_voters(merged):
         return None
-    kin = [joined, *find_remote_parts(joined, everybody)]
-    whole = united([crew for each in kin for crew in each.crews]) or config
-    members = members_of([pod for each in kin for pod in each.pods], reports, whole)
-    mine = {pod.uid for pod in joined.pods}
-    seen = {member.myid: member for member in members if member.pod.uid not in mine}
-    there = {s.myid: (s, place) for s, place in _places(config) if place != joined.ensemble.namespace}
-    there |= {s.myid: (s, seen[s.myid].pod.namespace) for s in config.voters if s.myid in seen}
-    if not there:
+    parts = [merged, *find_remote_parts(merged, all_ensembles)]
+    merged_config = merge_configs([group for part in parts for group in part.owner_groups]) or config
+    members = assemble_members([pod for part in parts for pod in part.pods], reports, merged_config)
+    local_uids = {pod.uid for pod in merged.pods}
+    remote_members = {member.myid: member for member in members if member.pod.uid not in local_uids}
+    locations = {
+        s.myid: (s, namespace)
+        for s, namespace in _iter_voter_namespaces(config)
+        if namespace != merged.ensemble.namespace
+    }
+    locations |= {s.myid: (s, remote_members[s.myid].pod.namespace) for s in config.voters if s.myid in remote_members}
+    if not locations:
         return None
-    afar = tuple(Afar(server, place, seen.get(myid)) for myid, (server, place) in there.items())
-    unseen = {each.server.myid for each in afar if each.member is None}
-    return afar, _without(judge(members, whole, now), members, whole, unseen, now)
+    remote_voters = tuple(
+        RemoteVoter(server, namespace, remote_members.get(myid)) for myid, (server, namespace) in locations.items()
+    )
+    unseen = {voter.server.myid for voter in remote_voters if voter.member is None}
+    return remote_voters, _adjust_for_unseen(
+        evaluate_quorum(members, merged_config, now), members, merged_config, unseen, now
+    )
 
 
-def find_remote_parts(joined: Joined, everybody: Iterable[Joined]) -> list[Joined]:
+def find_remote_parts(merged: MergedEnsemble, all_ensembles: Iterable[MergedEnsemble]) -> list[MergedEnsemble]:
     """Return the ensembles of other namespaces whose servers are voters of this one."""
-    if not _has_remote_voters(joined):
+    if not _has_remote_voters(merged):
         return []
-    namespace = joined.ensemble.namespace
-    return [other for other in everybody if other.ensemble.namespace != namespace and same_ensemble(joined, other)]
+    namespace = merged.ensemble.namespace
+    return [
+        other for other in all_ensembles if other.ensemble.namespace != namespace and is_same_ensemble(merged, other)
+    ]
 
 
 def allow_for_unseen_voters(
-    quorum: Quorum, ensemble: Ensemble, members: Iterable[Member], config: EnsembleConfig | None, now: float
-) -> Quorum:
+    quorum: QuorumStatus, ensemble: Ensemble, members: Iterable[Member], config: EnsembleConfig | None, now: float
+) -> QuorumStatus:
     """Turn "no quorum" into "unknown" if voters in namespaces that were not read could make up the quorum."""
     namespaces = {part.namespace for part in ensemble.parts}
-    unseen = {server.myid for server, namespace in _places(config) if namespace not in namespaces}
-    return quorum if config is None else _without(quorum, members, config, unseen, now)
+    unseen = {server.myid for server, namespace in _iter_voter_namespaces(config) if namespace not in namespaces}
+    return quorum if config is None else _adjust_for_unseen(quorum, members, config, unseen, now)
 
 
-def _has_remote_voters(joined: Joined) -> bool:
+def _has_remote_voters(merged: MergedEnsemble) -> bool:
     """Return whether a voter's host names another namespace, or there are more voters than replicas."""
-    if joined.config is None:
+    if merged.config is None:
         return False
-    if len(joined.config.voters) > joined.ensemble.statefulset.replicas:
+    if len(merged.config.voters) > merged.ensemble.statefulset.replicas:
         return True
-    return any(namespace != joined.ensemble.namespace for _, namespace in _places(joined.config))
+    return any(namespace != merged.ensemble.namespace for _, namespace in _iter_voter_namespaces(merged.config))
 
 
-def in_words(afar: Iterable[Afar]) -> list[str]:
-    """What there is to say of them, for each namespace."""
-    told: list[str] = []
-    afar = [*afar]
-    for place in dict.fromkeys(each.namespace for each in afar):
-        mine = [each for each in afar if each.namespace == place]
-        hidden = [str(each.server.myid) for each in mine if each.member is None]
-        shown = [f"{m.pod.name} (server {m.myid}, {m.role})" for each in mine if (m := each.member) is not None]
-        if shown:
-            told.append(f"{join_names(shown)} of this ensemble {_run(shown)} in namespace {place}")
-        if hidden:
-            told.append(f"{_servers(hidden)} {_run(hidden)} in namespace {place}: --all-namespaces (-A) shows them")
-    return told
+def describe_remote_voters(remote_voters: Iterable[RemoteVoter]) -> list[str]:
+    """Return messages that describe the remote voters, grouped by namespace."""
+    messages: list[str] = []
+    remote_voters = [*remote_voters]
+    for namespace in dict.fromkeys(voter.namespace for voter in remote_voters):
+        voters = [voter for voter in remote_voters if voter.namespace == namespace]
+        unseen = [str(voter.server.myid) for voter in voters if voter.member is None]
+        observed = [f"{m.pod.name} (server {m.myid}, {m.role})" for voter in voters if (m := voter.member) is not None]
+        if observed:
+            messages.append(
+                f"{join_names(observed)} of this ensemble {_conjugate_run(observed)} in namespace {namespace}"
+            )
+        if unseen:
+            messages.append(
+                f"{_format_servers(unseen)} {_conjugate_run(unseen)} in namespace {namespace}: --all-namespaces (-A) shows them"
+            )
+    return messages
 
 
-def _places(config: EnsembleConfig | None) -> Iterable[tuple[Server, str]]:
-    """In which namespace each voter runs, where its line tells."""
+def _iter_voter_namespaces(config: EnsembleConfig | None) -> Iterable[tuple[Server, str]]:
+    """Yield each voter whose host names a namespace, with that namespace."""
     for server in config.voters if config is not None else ():
         labels = server.host.lower().split(".")
         if "svc" in labels[2:]:
             yield server, labels[labels.index("svc", 2) - 1]
 
 
-def _without(
-    quorum: Quorum, members: Iterable[Member], config: EnsembleConfig, unseen: Collection[int], now: float
-) -> Quorum:
-    """Who is not looked at may serve, and lead."""
-    serving = {member.myid for member in members if member.myid is not None and member.report.serving(now)}
-    if not unseen or quorum.health is not Health.NO_QUORUM or left(Count(config.servers), serving | {*unseen}) < 0:
+def _adjust_for_unseen(
+    quorum: QuorumStatus, members: Iterable[Member], config: EnsembleConfig, unseen: Collection[int], now: float
+) -> QuorumStatus:
+    """Turn "no quorum" into "unknown" if the `unseen` voters, which may be serving and leading, could complete it."""
+    serving = {member.myid for member in members if member.myid is not None and member.report.is_serving(now)}
+    if (
+        not unseen
+        or quorum.health is not QuorumHealth.NO_QUORUM
+        or compute_margin(VoterView(config.servers), serving | {*unseen}) < 0
+    ):
         return quorum
     ids = [str(myid) for myid in sorted(unseen)]
-    why = f"{_servers(ids)} {_run(ids)} in another namespace (--all-namespaces shows them)"
-    return replace(quorum, health=Health.UNKNOWN, why=why)
+    reason = f"{_format_servers(ids)} {_conjugate_run(ids)} in another namespace (--all-namespaces shows them)"
+    return replace(quorum, health=QuorumHealth.UNKNOWN, reason=reason)
 
 
-def _servers(ids: Sequence[str]) -> str:
+def _format_servers(ids: Sequence[str]) -> str:
     return f"server{'s' * (len(ids) > 1)} {join_names(ids)}"
 
 
-def _run(who: Sequence[str]) -> str:
-    return "run" if len(who) > 1 else "runs"
+def _conjugate_run(subjects: Sequence[str]) -> str:
+    return "run" if len(subjects) > 1 else "runs"

@@ -1,51 +1,55 @@
-"""Which StatefulSets and pods run ZooKeeper: by what they are, not by one label."""
+"""Builds ensembles from the StatefulSets and pods that run ZooKeeper, without relying on any single label."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
-from zktui.core.discovery.client_ports import listening
-from zktui.core.discovery.detect import Found, server_in, server_of
-from zktui.core.kube.objects import Owner, Pod, StatefulSet
-from zktui.core.zookeeper.timing import INIT_LIMIT, SYNC_LIMIT, TICK_TIME, declared
+from zktui.core.discovery.client_ports import infer_listen_ports
+from zktui.core.discovery.detect import Detection, detect_server, detect_server_container
+from zktui.core.kube.objects import OwnerReference, Pod, StatefulSet
+from zktui.core.zookeeper.timing import DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT, DEFAULT_TICK_TIME, infer_timing
 from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT, Ensemble
 
 
-def discover(statefulsets: Iterable[StatefulSet]) -> tuple[Ensemble, ...]:
-    """Every StatefulSet that runs ZooKeeper servers, with why it is taken for one; sorted by namespace and name."""
-    found = [ensemble for item in statefulsets if (ensemble := recognise(item)) is not None]
-    return tuple(sorted(found, key=lambda e: (e.namespace, e.name)))
+def detect_ensembles(statefulsets: Iterable[StatefulSet]) -> tuple[Ensemble, ...]:
+    """Return an ensemble for each StatefulSet that runs ZooKeeper servers, sorted by namespace and name."""
+    ensembles = [ensemble for statefulset in statefulsets if (ensemble := detect_ensemble(statefulset)) is not None]
+    return tuple(sorted(ensembles, key=lambda e: (e.namespace, e.name)))
 
 
-def recognise(statefulset: StatefulSet) -> Ensemble | None:
+def detect_ensemble(statefulset: StatefulSet) -> Ensemble | None:
     labels = {**statefulset.template_labels, **statefulset.labels}
     template = statefulset.template
-    found = server_in((*template.containers, *template.sidecars), labels, statefulset.override)
-    return ensemble_of(statefulset, found) if found is not None else None
+    detection = detect_server_container((*template.containers, *template.sidecars), labels, statefulset.override)
+    return build_ensemble(statefulset, detection) if detection is not None else None
 
 
-def as_ensemble(pod: Pod) -> Ensemble:
-    """What the pod's owner makes, whatever kind that is, so that each of them can be asked as a member is."""
+def build_pod_ensemble(pod: Pod) -> Ensemble:
+    """Return a minimal ensemble for a pod with any kind of owner, so that the pod can be polled like a member."""
     uid = pod.owner.uid if pod.owner is not None else ""
     owner = StatefulSet(pod.namespace, "", uid, override=pod.override)
-    found = server_of(pod)
-    return ensemble_of(owner, found) if found is not None else Ensemble(owner, "")
+    detection = detect_server(pod)
+    return build_ensemble(owner, detection) if detection is not None else Ensemble(owner, "")
 
 
-def ensemble_of(statefulset: StatefulSet, found: Found, maker: Owner | None = None) -> Ensemble:
-    """With the settings that its container's command and environment tell."""
-    container = found.container
-    ports = listening(container)
-    timing = declared(container.command, container.env)
-    said = statefulset.override.client_port
+def build_ensemble(
+    statefulset: StatefulSet, detection: Detection, controller: OwnerReference | None = None
+) -> Ensemble:
+    """Return an ensemble with the settings from the detected container's command and environment."""
+    container = detection.container
+    ports = infer_listen_ports(container)
+    timing = infer_timing(container.command, container.env)
+    port_override = statefulset.override.client_port
     return Ensemble(
         statefulset,
         container.name,
-        client_port=said.value if said is not None else ports.client or ports.secure or DEFAULT_CLIENT_PORT,
-        evidence=found.evidence,
-        tick_time=timing.tick_time or TICK_TIME,
-        init_limit=timing.init_limit or INIT_LIMIT,
-        sync_limit=timing.sync_limit or SYNC_LIMIT,
+        client_port=port_override.value
+        if port_override is not None
+        else ports.client or ports.secure or DEFAULT_CLIENT_PORT,
+        evidence=detection.evidence,
+        tick_time=timing.tick_time or DEFAULT_TICK_TIME,
+        init_limit=timing.init_limit or DEFAULT_INIT_LIMIT,
+        sync_limit=timing.sync_limit or DEFAULT_SYNC_LIMIT,
         min_session_timeout=timing.min_session_timeout,
-        maker=maker,
+        controller=controller,
     )

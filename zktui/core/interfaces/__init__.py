@@ -1,53 +1,61 @@
-"""What the inner layers ask of the outer ones. Adapters fulfil these in `cluster` and `ensemble`; fakes in tests.
+"""The protocols through which the inner layers use the outer ones. They are implemented in `clients`.
 
-A request's outcome is a value, never an exception: `Answer`, `Refused` (the server said no), or `Unanswered` (nobody
-knows). A change whose outcome is `Unanswered` is never sent again without reading first.
+The outcome of a request is a value, never an exception: `Success`, `Rejection` (the server refused), or `NoResponse`
+(the outcome is unknown). A change that ends in `NoResponse` is never sent again without a read first. Tests implement
+the protocols with fakes.
 """
 
-from zktui.core.interfaces.client_probe import Probe, ProbeGap, ProbeSession, ProbeSummary
+from zktui.core.interfaces.client_probe import ClientProbe, ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.interfaces.clock import Clock
-from zktui.core.interfaces.fault_injection import Breakage, Breaker
-from zktui.core.interfaces.kube import Cluster, Evicted, Place
-from zktui.core.interfaces.kube_objects import Announcer, Executed, Executor, Notice, Objects, Where
-from zktui.core.interfaces.replies import Answer, Cause, Refused, Reply, Unanswered, why_not
-from zktui.core.interfaces.sources import LogBatch, LogSource, Past, Source
-from zktui.core.interfaces.znode_browser import Tree, TreeError, Trees, Znode
-from zktui.core.interfaces.zookeeper import Dialer, DialError, Members, Rounds, Words
+from zktui.core.interfaces.fault_injection import FaultChoice, FaultInjector
+from zktui.core.interfaces.kube import ClusterContext, EvictionReceipt, KubeClient
+from zktui.core.interfaces.kube_objects import (
+    ApiResource,
+    DynamicClient,
+    EventRecorder,
+    EventSpec,
+    ExecResult,
+    PodExecutor,
+)
+from zktui.core.interfaces.replies import NoResponse, Rejection, Reply, StatusCause, Success, failure_reason
+from zktui.core.interfaces.sources import DeltaSource, LogBatch, LogRange, LogSource
+from zktui.core.interfaces.znode_browser import BrowserConnector, BrowserError, BrowserSession, Znode
+from zktui.core.interfaces.zookeeper import Dialer, DialError, FourLetterClient, MemberClient, WriteChecker
 
 __all__ = [
-    "Announcer",
-    "Answer",
-    "Breakage",
-    "Breaker",
-    "Cause",
+    "ApiResource",
+    "BrowserConnector",
+    "BrowserError",
+    "BrowserSession",
+    "ClientProbe",
     "Clock",
-    "Cluster",
+    "ClusterContext",
+    "DeltaSource",
     "DialError",
     "Dialer",
-    "Evicted",
-    "Executed",
-    "Executor",
+    "DynamicClient",
+    "EventRecorder",
+    "EventSpec",
+    "EvictionReceipt",
+    "ExecResult",
+    "FaultChoice",
+    "FaultInjector",
+    "FourLetterClient",
+    "KubeClient",
     "LogBatch",
+    "LogRange",
     "LogSource",
-    "Members",
-    "Notice",
-    "Objects",
-    "Past",
-    "Place",
-    "Probe",
+    "MemberClient",
+    "NoResponse",
+    "PodExecutor",
     "ProbeGap",
     "ProbeSession",
     "ProbeSummary",
-    "Refused",
+    "Rejection",
     "Reply",
-    "Rounds",
-    "Source",
-    "Tree",
-    "TreeError",
-    "Trees",
-    "Unanswered",
-    "Where",
-    "Words",
+    "StatusCause",
+    "Success",
+    "WriteChecker",
     "Znode",
-    "why_not",
+    "failure_reason",
 ]

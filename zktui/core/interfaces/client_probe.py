@@ -1,4 +1,4 @@
-"""What clients feel: sessions beside a maintenance."""
+"""The client probe, which measures the impact of a maintenance on ZooKeeper clients."""
 
 from __future__ import annotations
 
@@ -12,69 +12,69 @@ from zktui.core.zookeeper.types import Ensemble
 
 
 class ProbeGap(Struct, frozen=True):
-    """A stretch without an answer that one session of the probe has felt."""
+    """A period in which one probe session got no reply."""
 
     wall: float
-    """When the last operation before it had succeeded, in seconds since the epoch."""
+    """The time of the last successful operation before the gap, in seconds since the epoch."""
     seconds: float
-    """Until the next that succeeded."""
+    """The time until the next successful operation."""
     session: str
-    """Pod name of the member at which the session began."""
+    """The pod name of the member on which the session started."""
     lost: str
-    """Pod name of the member that it talked to before."""
+    """The pod name of the member that the session used before the gap."""
     found: str
-    """Pod name of the member that answered after it; empty while none has."""
+    """The pod name of the member that replied after the gap, or "" if none has yet."""
     why: str
-    """What the first operation that failed has said."""
+    """The error of the first operation that failed."""
 
 
 class ProbeSession(Struct, frozen=True):
-    """One session of the probe."""
+    """The statistics of one probe session."""
 
     namespace: str
     home: str
-    """Pod name of the member at which it began."""
+    """The pod name of the member on which the session started."""
     through: str
-    """Pod name of the member that it talks to; empty while it talks to none."""
+    """The pod name of the connected member, or "" while disconnected."""
     operations: int
     failures: int
     longest_gap: float
     expired: int
-    """How often the ensemble had given the session up before it could be resumed."""
+    """How often the session expired before it could be resumed."""
     writes: int = 0
-    """Writes that were acknowledged."""
+    """The number of acknowledged writes."""
     lost_writes: int = 0
-    """Writes that were acknowledged, and not there any more after a reconnect."""
+    """The number of acknowledged writes that were missing after a reconnect."""
     refused: str = ""
-    """Why it may not write; empty when it may, or was not asked to."""
+    """Why the session cannot write, or "" if it can or writes were not requested."""
 
 
 class ProbeSummary(Struct, frozen=True):
-    """What client sessions felt: one session for each member, reading (and when asked writing) all the while."""
+    """The client impact, measured by one session per member that continuously reads and, if requested, writes."""
 
     operations: int = 0
     failures: int = 0
     longest_gap: float = 0.0
-    """Seconds between two successful operations of the session that fared worst."""
+    """The longest time in seconds between two successful operations of any session."""
     by_member: Mapping[str, float] = {}
-    """Pod name to that session's longest gap in seconds."""
+    """The longest gap in seconds of each session, by pod name."""
     sessions: tuple[ProbeSession, ...] = ()
-    """By namespace and pod name."""
+    """The sessions, sorted by namespace and pod name."""
     gaps: tuple[ProbeGap, ...] = ()
-    """Those of more than 0.3 s, oldest first, with those that last; bounded."""
+    """A bounded list of the gaps longer than 0.3 s, oldest first, including those still open."""
     off: str = ""
     """A sentence that says which members get no session because of their connection limit. Usually it is empty."""
 
 
-class Probe(Protocol):
-    """Client sessions beside a maintenance. Nothing here raises or waits for a network."""
+class ClientProbe(Protocol):
+    """Runs client sessions during a maintenance. No method raises or blocks on the network."""
 
     def start(self, ensemble: Ensemble, pods: Sequence[Pod]) -> None:
-        """Begin for an ensemble; called again, it shows the pods as they are now, and counting goes on."""
+        """Start probing an ensemble. A later call updates the pods and keeps the statistics."""
         ...
 
-    def summary(self) -> ProbeSummary: ...
+    def summarize(self) -> ProbeSummary: ...
 
     async def stop(self) -> ProbeSummary:
-        """End all sessions in at most a second; what was felt until then."""
+        """Close all sessions within one second, and return the final summary."""
         ...

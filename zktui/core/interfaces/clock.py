@@ -1,7 +1,4 @@
-"""The real clock.
-
-Time.
-"""
+"""The clock protocol and the system clock."""
 
 from __future__ import annotations
 
@@ -11,19 +8,20 @@ from typing import Protocol
 
 
 class SystemClock:
-    """Monotonic and wall time of this machine; see `ports.Clock`.
+    """The `Clock` of this machine.
 
-    `now` goes on while the machine is suspended. Linux' CLOCK_MONOTONIC, which is Python's, stands still then: what
-    was read before a lid was closed, and a lease that others have taken since, would seem to be seconds old after it.
+    `now` keeps advancing while the machine is suspended. Python's monotonic clock (CLOCK_MONOTONIC) stops during a
+    suspend on Linux. After a resume, old observations and a Lease that others have since acquired would then seem only
+    seconds old.
     """
 
-    _now = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
-    """Elsewhere (macOS, the BSDs) CLOCK_MONOTONIC goes on, and it is `time.monotonic` that stands still."""
+    _clock_id = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+    """On macOS and the BSDs, CLOCK_MONOTONIC advances during a suspend, and `time.monotonic` does not."""
 
     def now(self) -> float:
-        return time.clock_gettime(self._now)
+        return time.clock_gettime(self._clock_id)
 
-    def wall(self) -> float:
+    def timestamp(self) -> float:
         return time.time()
 
     async def sleep(self, seconds: float) -> None:
@@ -31,8 +29,8 @@ class SystemClock:
 
 
 class Clock(Protocol):
-    """Time. `now` is monotonic seconds for ages and deadlines, `wall` seconds since the epoch for people."""
+    """A time source. `now` is monotonic seconds for ages and deadlines, and `timestamp` is seconds since the epoch."""
 
     def now(self) -> float: ...
-    def wall(self) -> float: ...
+    def timestamp(self) -> float: ...
     async def sleep(self, seconds: float) -> None: ...

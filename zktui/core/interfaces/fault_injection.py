@@ -1,4 +1,4 @@
-"""What can be broken in a rehearsal."""
+"""Fault injection for the demo cluster."""
 
 from __future__ import annotations
 
@@ -7,21 +7,23 @@ from typing import Protocol
 from msgspec import Struct
 
 
-class Breakage(Struct, frozen=True):
-    """One thing that can be broken, or made whole again, in a rehearsal; `target` may be empty."""
+class FaultChoice(Struct, frozen=True):
+    """A fault that can be injected or repaired in the demo cluster. `target` may be empty."""
 
     name: str
     target: str
-    words: str
+    description: str
 
 
-class Breaker(Protocol):
-    """What can be broken in a rehearsal cluster. No other cluster has one."""
+class FaultInjector(Protocol):
+    """Injects and repairs faults. Only the demo cluster has an injector."""
 
-    async def choices(self) -> tuple[tuple[Breakage, ...], str]:
-        """What there is to break now, and in words what is broken. Raises ZktuiError when it does not answer."""
+    async def list_choices(self) -> tuple[tuple[FaultChoice, ...], str]:
+        """Return the available choices and a description of the active faults. Raises ZktuiError if there is no
+        reply.
+        """
         ...
 
-    async def carry_out(self, choice: Breakage) -> str:
-        """Break it, or repair it; returns what was done. Raises ZktuiError for a refusal."""
+    async def apply(self, choice: FaultChoice) -> str:
+        """Inject or repair the fault, and return a description of the change. Raises ZktuiError if it is rejected."""
         ...

@@ -1,4 +1,4 @@
-"""Single requests about what a maintenance and its ensembles are made of, and where the program is connected to."""
+"""The typed Kubernetes client protocol, and the description of the connected cluster."""
 
 from __future__ import annotations
 
@@ -9,12 +9,23 @@ from typing import Protocol
 from msgspec import Struct
 
 from zktui.core.interfaces.replies import Reply
-from zktui.core.kube.objects import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
+from zktui.core.kube.objects import (
+    AttachLimits,
+    DisruptionBudget,
+    Lease,
+    Node,
+    PersistentVolume,
+    Pod,
+    PodKey,
+    StatefulSet,
+    Taint,
+    VolumeClaim,
+)
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
-    """Where the program is connected to, for the banner and for messages."""
+class ClusterContext:
+    """The cluster that zktui is connected to, for the banner and for messages."""
 
     context: str
     cluster: str
@@ -24,49 +35,51 @@ class Place:
     kubeconfig: str = ""
     demo: bool = False
     contexts: tuple[str, ...] = field(default=(), compare=False)
-    """All that the kubeconfig has."""
+    """The names of all contexts in the kubeconfig."""
 
 
-class Evicted(Struct, frozen=True):
-    """201: the server granted the eviction. The pod is gone only when it is absent or has another UID."""
+class EvictionReceipt(Struct, frozen=True):
+    """The server accepted an eviction (201). The pod is deleted only once it is absent or has another UID."""
 
     message: str = ""
 
 
-class Cluster(Protocol):
-    """Single requests to the API server, each read fresh (quorum read, no resourceVersion)."""
+class KubeClient(Protocol):
+    """Sends single requests to the API server. Every read is a quorum read, without a resourceVersion."""
 
-    async def node(self, name: str) -> Reply[Node]: ...
-    async def nodes(self) -> Reply[tuple[Node, ...]]: ...
-    async def pod(self, namespace: str, name: str) -> Reply[Pod]: ...
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
-        """Pods of a namespace, or of all when it is empty; `selector` as kubectl's -l takes it.
+    async def get_node(self, name: str) -> Reply[Node]: ...
+    async def list_nodes(self) -> Reply[tuple[Node, ...]]: ...
+    async def get_pod(self, namespace: str, name: str) -> Reply[Pod]: ...
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
+        """List the pods of a namespace, or of all namespaces if it is empty. `selector` has the syntax of kubectl's -l.
 
-        `waiting`: nothing is decided by them yet, so what a live watch shows will do.
+        `allow_cached` accepts the state of a live watch. Use it only if no decision depends on the result.
         """
         ...
 
-    async def pods_on(self, node: str) -> Reply[tuple[Pod, ...]]:
-        """All pods bound to a node, of every namespace (field selector spec.nodeName)."""
+    async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
+        """List the pods of all namespaces that are bound to a node (field selector spec.nodeName)."""
         ...
 
-    async def pods_at(self, address: str) -> Reply[tuple[Pod, ...]]:
-        """Pods of every namespace that have this IP address (field selector status.podIP)."""
+    async def list_pods_by_ip(self, address: str) -> Reply[tuple[Pod, ...]]:
+        """List the pods of all namespaces that have this IP address (field selector status.podIP)."""
         ...
 
-    async def budgets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[Budget, ...]]:
-        """`waiting` as for pods."""
+    async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
+        """List the PDBs of a namespace. `allow_cached` works as in `pods`."""
         ...
 
-    async def statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]: ...
-    async def statefulsets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        """An empty namespace asks for all of them. `waiting` as for pods."""
+    async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]: ...
+    async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
+        """List the StatefulSets of a namespace, or of all if it is empty. `allow_cached` works as in `pods`."""
         ...
 
-    async def claims(self, namespace: str) -> Reply[tuple[Claim, ...]]: ...
-    async def volumes(self) -> Reply[tuple[Volume, ...]]: ...
-    async def attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
-        """How many volumes each node can have attached (CSINode)."""
+    async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]: ...
+    async def list_volumes(self) -> Reply[tuple[PersistentVolume, ...]]: ...
+    async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
+        """List the volume attachment limits of each node, from its CSINode."""
         ...
 
     async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]: ...
@@ -74,14 +87,14 @@ class Cluster(Protocol):
     async def cordon(
         self, node: Node, unschedulable: bool, annotations: Mapping[str, str | None] | None = None
     ) -> Reply[Node]:
-        """Set spec.unschedulable with the node's UID and resourceVersion as preconditions (409 when it moved on).
+        """Set spec.unschedulable, with the node's UID and resourceVersion as preconditions (409 if it has changed).
 
-        Annotations are set, or removed with None, by the same request: both happen or neither.
+        The same request atomically sets the annotations, and removes those whose value is None.
         """
         ...
 
     async def annotate_node(self, node: Node, annotations: Mapping[str, str | None]) -> Reply[Node]:
-        """Set (or with None remove) annotations, with the UID as precondition."""
+        """Set annotations, and remove those whose value is None. The node's UID is a precondition."""
         ...
 
     async def taint_node(
@@ -92,34 +105,36 @@ class Cluster(Protocol):
         present: bool = True,
         annotations: Mapping[str, str | None] | None = None,
     ) -> Reply[Node]:
-        """Put one taint on the node, or take it off; others stay as they are. 409 when the node has changed since.
+        """Add or remove one taint, and leave the others unchanged. The reply is 409 if the node has changed.
 
-        Annotations are set, or removed with None, by the same request: both happen or neither.
+        The same request atomically sets the annotations, and removes those whose value is None.
         """
         ...
 
-    async def create_budget(self, budget: Budget) -> Reply[Budget]:
-        """Create a PodDisruptionBudget of this name, selector and maxUnavailable."""
+    async def create_budget(self, budget: DisruptionBudget) -> Reply[DisruptionBudget]:
+        """Create a PodDisruptionBudget with the name, selector and maxUnavailable of `budget`."""
         ...
 
-    async def delete_claim(self, claim: Claim) -> Reply[bool]:
-        """Delete a PersistentVolumeClaim with its UID as precondition. True; it may be kept until its user is gone."""
+    async def delete_claim(self, claim: VolumeClaim) -> Reply[bool]:
+        """Delete a PVC, with its UID as a precondition. The value is True, but the PVC may remain while a pod uses
+        it.
+        """
         ...
 
     async def delete_pod(self, pod: PodKey) -> Reply[bool]:
-        """Delete a pod with its UID as precondition and its own grace: no budget is asked."""
+        """Delete a pod with its own grace period, and its UID as a precondition. This bypasses PDBs."""
         ...
 
-    async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[Evicted]:
-        """POST an eviction with the UID as precondition, once; never retried by the transport."""
+    async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[EvictionReceipt]:
+        """POST an Eviction with the pod's UID as a precondition. The transport never retries it."""
         ...
 
-    async def lease(self, namespace: str, name: str) -> Reply[Lease]: ...
+    async def get_lease(self, namespace: str, name: str) -> Reply[Lease]: ...
     async def create_lease(self, lease: Lease) -> Reply[Lease]: ...
     async def update_lease(self, lease: Lease) -> Reply[Lease]:
-        """Replace; 409 when its resourceVersion is not the current one."""
+        """Replace the Lease. The reply is 409 if its resourceVersion is out of date."""
         ...
 
-    async def allowed(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
-        """SelfSubjectAccessReview; `resource` as `plural.group` (group omitted for core)."""
+    async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
+        """Send a SelfSubjectAccessReview. `resource` is `plural.group`, without the group for core resources."""
         ...

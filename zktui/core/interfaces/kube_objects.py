@@ -1,4 +1,4 @@
-"""Objects of any kind as documents, commands in containers, and Events."""
+"""The protocols for untyped Kubernetes objects, exec in containers, and Events."""
 
 from __future__ import annotations
 
@@ -12,87 +12,97 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import Document
 
 
-class Executed(Struct, frozen=True):
-    """What a command in a container wrote, and how it ended."""
+class ExecResult(Struct, frozen=True):
+    """The output and the exit code of a command in a container."""
 
-    out: str
-    err: str = ""
-    code: int = 0
-    cut: bool = False
-    """More was written than was asked for; the rest was left unread."""
+    stdout: str
+    stderr: str = ""
+    exit_code: int = 0
+    truncated: bool = False
+    """Whether the output exceeded the limit. The rest was not read."""
 
 
-class Executor(Protocol):
-    """Commands in containers (`pods/exec`), as `kubectl exec POD -c CONTAINER -- COMMAND` runs them: no terminal."""
+class PodExecutor(Protocol):
+    """Runs commands in containers (`pods/exec`) without a TTY, like `kubectl exec POD -c CONTAINER -- COMMAND`."""
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
-    ) -> Reply[Executed]:
-        """Refused when it is not permitted or could not be started; Unanswered when its end was not heard of in
-        `timeout` seconds. At most `limit` bytes of each output are kept; bytes that are no UTF-8 are replaced."""
+    ) -> Reply[ExecResult]:
+        """Run a command, and keep at most `limit` bytes of each output stream. Invalid UTF-8 is replaced.
+
+        The reply is a `Rejection` if exec is forbidden or the command cannot start, and `NoResponse` if no exit status
+        arrives within `timeout` seconds.
+        """
         ...
 
 
-class Where(Struct, frozen=True):
-    """A collection of the API: `root` such as /api/v1 or /apis/apps/v1, and its plural."""
+class ApiResource(Struct, frozen=True):
+    """An API collection, identified by a `root` such as /api/v1 or /apis/apps/v1 and by its plural name."""
 
     root: str
     plural: str
     namespaced: bool = True
 
 
-class Objects(Protocol):
-    """Objects of any kind, as documents. Reads are fresh; a change is sent once."""
+class DynamicClient(Protocol):
+    """Reads and changes objects of any kind as JSON documents. Reads are never cached, and a change is sent once."""
 
-    async def read(self, where: Where, namespace: str, name: str) -> Reply[Document]: ...
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]: ...
 
     async def list(
-        self, where: Where, namespace: str = "", selector: str = "", *, fields: str = ""
+        self, resource: ApiResource, namespace: str = "", selector: str = "", *, fields: str = ""
     ) -> Reply[tuple[Document, ...]]:
-        """An empty namespace asks for all of them. `selector` is a label selector, and `fields` a field selector."""
+        """List objects, in all namespaces if `namespace` is empty. `selector` selects by label, and `fields` by
+        field.
+        """
         ...
 
     async def apply(
-        self, where: Where, document: Document, *, force: bool = False, dry: bool = False
+        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
     ) -> Reply[Document]:
-        """Server-side apply as field manager `zktui`. 409 names the fields that another manager owns; `force` takes
-        them. `dry` goes through admission and stores nothing. The Answer's code is 201 for a new object, else 200."""
+        """Send a server-side apply as the field manager `zktui`.
+
+        A 409 names the fields that another manager owns, and `force` takes them over. `dry_run` passes through
+        admission and stores nothing. The code of a `Success` is 201 for a new object, and otherwise 200.
+        """
         ...
 
     async def patch(
-        self, where: Where, namespace: str, name: str, patch: Document | Sequence[Document]
+        self, resource: ApiResource, namespace: str, name: str, patch: Document | Sequence[Document]
     ) -> Reply[Document]:
-        """A JSON patch where `patch` is a list, else a strategic merge patch; put a resourceVersion or a `test` in it
-        where it must not meet another's change."""
+        """Send a JSON patch if `patch` is a list, and otherwise a strategic merge patch.
+
+        Include a resourceVersion or a `test` operation to guard against concurrent changes.
+        """
         ...
 
-    async def create(self, where: Where, document: Document) -> Reply[Document]: ...
+    async def create(self, resource: ApiResource, document: Document) -> Reply[Document]: ...
 
     async def delete(
-        self, where: Where, namespace: str, name: str, *, uid: str, orphan: bool = False
+        self, resource: ApiResource, namespace: str, name: str, *, uid: str, orphan: bool = False
     ) -> Reply[Document]:
-        """Of this very object: 409 for another UID. `orphan` leaves what it owns (`--cascade=orphan`)."""
+        """Delete the object with this UID (409 for another UID). `orphan` keeps its dependents (`--cascade=orphan`)."""
         ...
 
 
-class Notice(Struct, frozen=True):
-    """A Kubernetes Event to be written about an object, for anyone who asks `kubectl describe` for it."""
+class EventSpec(Struct, frozen=True):
+    """A Kubernetes Event to record about an object, which `kubectl describe` then shows."""
 
     api_version: str
     kind: str
-    """Node, StatefulSet, …"""
+    """The object's kind, such as Node or StatefulSet."""
     namespace: str
-    """Of the object; empty for one that has none."""
+    """The object's namespace, or "" if it is cluster-scoped."""
     name: str
     uid: str
     reason: str
     """One word in CamelCase."""
     message: str
-    """For people; at most 1,024 characters are kept."""
+    """The message for users, which is truncated to 1,024 characters."""
     warning: bool = False
 
 
-class Announcer(Protocol):
-    async def announce(self, notice: Notice) -> Reply[str]:
-        """Write it once; the answer is the Event's name. Nothing depends on it."""
+class EventRecorder(Protocol):
+    async def record(self, event: EventSpec) -> Reply[str]:
+        """Create the Event with a single attempt, and return its name. No decision depends on the result."""
         ...

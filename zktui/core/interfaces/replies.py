@@ -1,4 +1,4 @@
-"""What became of a request: it was answered, the server said no, or nobody knows."""
+"""The outcomes of a request: success, rejection, or no response."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from msgspec import Struct
 T_co = TypeVar("T_co", covariant=True)
 
 
-class Answer(Struct, Generic[T_co], frozen=True):
-    """The server did it or told it. `at` is monotonic, taken before the request was sent."""
+class Success(Struct, Generic[T_co], frozen=True):
+    """The request succeeded. `at` is the monotonic time just before it was sent."""
 
     value: T_co
     at: float
@@ -18,7 +18,7 @@ class Answer(Struct, Generic[T_co], frozen=True):
     warnings: tuple[str, ...] = ()
 
 
-class Cause(Struct, frozen=True):
+class StatusCause(Struct, frozen=True):
     """One entry of a Status's details.causes."""
 
     reason: str
@@ -26,53 +26,54 @@ class Cause(Struct, frozen=True):
     field: str = ""
 
 
-class Refused(Struct, frozen=True):
-    """The server answered with a Status that is not success; nothing was changed by this request.
+class Rejection(Struct, frozen=True):
+    """The server replied with a failure Status, so the request changed nothing.
 
-    (One exception: an eviction refused by its UID precondition has still spent the budget, see docs/maintenance.md.)
+    There is one exception: an eviction that fails its UID precondition still consumes a disruption from the PDB (see
+    docs/maintenance.md).
     """
 
     code: int
     reason: str
     message: str
     at: float
-    causes: tuple[Cause, ...] = ()
+    causes: tuple[StatusCause, ...] = ()
     retry_after: float | None = None
-    """Seconds, from the Retry-After header or details.retryAfterSeconds."""
+    """The delay in seconds from the Retry-After header or from details.retryAfterSeconds."""
 
-    def caused_by(self, reason: str) -> bool:
+    def has_cause(self, reason: str) -> bool:
         return any(cause.reason == reason for cause in self.causes)
 
     @property
-    def not_found(self) -> bool:
+    def is_not_found(self) -> bool:
         return self.code == 404
 
     @property
-    def forbidden(self) -> bool:
+    def is_forbidden(self) -> bool:
         return self.code == 403
 
 
-class Unanswered(Struct, frozen=True):
-    """No answer: the request may or may not have been carried out (`sent`), or never left (`sent` False)."""
+class NoResponse(Struct, frozen=True):
+    """No reply arrived. If `sent` is true, the request may have taken effect. Otherwise it was never sent."""
 
-    why: str
+    error: str
     at: float
     sent: bool = True
-    cut: bool = False
-    """The connection broke, and the next one may hold."""
+    disconnected: bool = False
+    """Whether the connection broke, so that a new connection may succeed."""
     pending: bool = False
-    """It was asked for the first time, and may still be answered."""
+    """Whether this was the first request, and its reply may still arrive."""
 
 
-Reply = Answer[T_co] | Refused | Unanswered
+Reply = Success[T_co] | Rejection | NoResponse
 
 
-def why_not(reply: Reply[object]) -> str:
-    """Why there is no answer, as a clause: in the server's words where it refused."""
+def failure_reason(reply: Reply[object]) -> str:
+    """Return why a request failed as a clause, or "" if it succeeded. A rejection yields the server's message."""
     match reply:
-        case Refused():
+        case Rejection():
             return reply.message.rstrip(".")
-        case Unanswered():
-            return reply.why
+        case NoResponse():
+            return reply.error
         case _:
             return ""

@@ -1,4 +1,4 @@
-"""What flows in while the program runs: facts of the cluster, and lines of logs."""
+"""The protocols for streaming sources: cluster deltas and container logs."""
 
 from __future__ import annotations
 
@@ -7,52 +7,57 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from zktui.core.deltas import Batch, Kind
+from zktui.core.deltas import Batch, SourceKind
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
 
 
-class Source(Protocol):
-    """A stream of facts. Batches until it is closed; it reconnects by itself, says Lost when cut, and never raises."""
+class DeltaSource(Protocol):
+    """Streams batches of deltas until it is closed.
+
+    It emits `SourceFailure` when the connection breaks, reconnects by itself, and never raises.
+    """
 
     @property
-    def kinds(self) -> tuple[Kind, ...]: ...
+    def kinds(self) -> tuple[SourceKind, ...]: ...
 
     def open(self) -> AsyncIterator[Batch]: ...
 
 
 class LogBatch(Struct, frozen=True):
-    """Lines of one pod in the order written, and where to resume. `ended` says why the stream is over, if it is."""
+    """Log lines of one pod in their written order, with the cursor from which to resume."""
 
     lines: tuple[LogLine, ...]
     cursor: LogCursor | None
-    ended: str = ""
+    end_reason: str = ""
     complete: bool = False
-    """It ended since all that was asked for was read."""
+    """Whether the stream ended because everything requested was read. `end_reason` is "" until the stream ends."""
     denied: bool = False
-    """It ended for want of a right."""
-    truncated: str = ""
-    """Why the first lines that were asked for may be missing. Only `read` with `Past.since` reports this, once."""
+    """Whether the stream ended because a permission is missing."""
+    truncation_reason: str = ""
+    """Why the first requested lines may be missing. Only `read` with `LogRange.since` reports this, once."""
 
 
-class Past(Struct, frozen=True):
-    """How much of a log that was written is wanted."""
+class LogRange(Struct, frozen=True):
+    """The part of an existing log to read."""
 
     tail: int | None = None
-    """Lines from its end; None for all."""
+    """The number of lines from the end, or None for all lines."""
     since: str = ""
-    """RFC 3339 time of the first line; empty for no bound."""
+    """The RFC 3339 time of the first line, or "" for no lower bound."""
     previous: bool = False
-    """Of the container before the one that runs."""
+    """Whether to read the log of the previous container instance."""
 
 
 class LogSource(Protocol):
     def follow(
         self, pod: PodKey, container: str, *, cursor: LogCursor | None = None, tail: int = 500
     ) -> AsyncIterator[LogBatch]:
-        """Follow one container's log until it ends; never raises. With a cursor it resumes without repeating."""
+        """Follow a container's log until it ends. With a cursor, resume without repeating lines. Never raises."""
         ...
 
-    def read(self, pod: PodKey, container: str, past: Past) -> AsyncIterator[LogBatch]:
-        """What one container has logged so far, then an end; never raises. The end is `complete` if all was read."""
+    def read(self, pod: PodKey, container: str, log_range: LogRange) -> AsyncIterator[LogBatch]:
+        """Read what a container has logged so far. The last batch is `complete` if everything was read. Never
+        raises.
+        """
         ...

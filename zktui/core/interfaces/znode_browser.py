@@ -1,4 +1,4 @@
-"""Znodes as a browser reads them."""
+"""The protocols through which the znode browser reads znodes."""
 
 from __future__ import annotations
 
@@ -8,36 +8,36 @@ from typing import Protocol
 from msgspec import Struct
 
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import Children, Ensemble, Stat
+from zktui.core.zookeeper.types import Ensemble, Stat, ZnodeChildren
 
 
 class Znode(Struct, frozen=True):
     path: str
     data: bytes | None
-    """None is null, as `zkCli.sh create /x` leaves it, and Kafka the parents of its own: other than empty."""
+    """None means null data, which differs from empty data. `zkCli.sh create /x` and Kafka's parent znodes have it."""
     stat: Stat
     acl: tuple[str, ...] = ()
-    """Each entry as `scheme:id:perms`; empty when it could not be read."""
+    """The entries as `scheme:id:perms`. Empty if the ACL could not be read."""
     truncated: bool = False
 
 
-class TreeError(Exception):
-    """A znode could not be read or the session is gone; the message is one line for people.
+class BrowserError(Exception):
+    """A znode could not be read, or the session was lost. The message is one line for the user.
 
-    `gone` is true if the znode does not exist, and `denied` if its ACL forbids the request.
+    `not_found` is true if the znode does not exist, and `denied` if its ACL forbids the request.
     """
 
-    def __init__(self, reason: str, *, gone: bool = False, denied: bool = False) -> None:
+    def __init__(self, reason: str, *, not_found: bool = False, denied: bool = False) -> None:
         super().__init__(reason)
         self.reason = reason
-        self.gone = gone
+        self.not_found = not_found
         self.denied = denied
 
 
-class Tree(Protocol):
-    """A read session for the znode browser, through any serving member. Raises TreeError."""
+class BrowserSession(Protocol):
+    """A read-only session for the znode browser, through any serving member. Its methods raise `BrowserError`."""
 
-    async def children(self, path: str) -> Children: ...
+    async def get_children(self, path: str) -> ZnodeChildren: ...
     async def stat(self, path: str) -> Znode:
         """Return the stat and the ACL, with empty data."""
         ...
@@ -46,12 +46,12 @@ class Tree(Protocol):
     async def close(self) -> None: ...
 
     @property
-    def through(self) -> str:
-        """Pod name of the member the session talks to; empty while there is none."""
+    def member_name(self) -> str:
+        """The pod name of the connected member, or "" while disconnected."""
         ...
 
 
-class Trees(Protocol):
-    def open(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Tree:
-        """A lazily connected tree over the given pods, in the order of preference."""
+class BrowserConnector(Protocol):
+    def open(self, ensemble: Ensemble, pods: Sequence[Pod]) -> BrowserSession:
+        """Return a session that connects on first use, and tries the pods in the given order."""
         ...

@@ -1,4 +1,4 @@
-"""Znodes in bulk: what tools read, compare and change. All of it blocks, and is for worker threads."""
+"""The protocols and types for reading and changing znodes in bulk. All calls block, so use worker threads."""
 
 from __future__ import annotations
 
@@ -9,45 +9,45 @@ from typing import NamedTuple, Protocol, runtime_checkable
 
 from msgspec import Struct
 
-from zktui.core.interfaces.znode_browser import TreeError
+from zktui.core.interfaces.znode_browser import BrowserError
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, Stat
 
-PASSWORD = "ZKTUI_PASSWORD"  # noqa: S105 - the name of a variable
-ANY = -1
-"""A version that fits always. Nothing that replaces or deletes what exists is sent with it."""
+PASSWORD_ENV_VAR = "ZKTUI_PASSWORD"  # noqa: S105 - the name of a variable
+ANY_VERSION = -1
+"""Matches every znode version. zktui never uses it to replace or delete existing data."""
 
 
-class Why(enum.StrEnum):
-    """Why a server refused a request. The value is what people read."""
+class ZnodeErrorReason(enum.StrEnum):
+    """The reason why a server rejected a request. The value is the message for the user."""
 
-    GONE = "it does not exist"
-    DENIED = "not permitted by its ACL"
-    CHANGED = "it was changed in the meantime"
-    EXISTS = "it exists already"
-    CHILDREN = "it has children"
-    EPHEMERAL = "an ephemeral znode can't have children"
-    ACL = "ZooKeeper does not take this ACL"
-    QUOTA = "it would exceed a quota"
+    NO_NODE = "it does not exist"
+    NO_AUTH = "not permitted by its ACL"
+    BAD_VERSION = "it was changed in the meantime"
+    NODE_EXISTS = "it exists already"
+    NOT_EMPTY = "it has children"
+    EPHEMERAL_PARENT = "an ephemeral znode can't have children"
+    INVALID_ACL = "ZooKeeper does not take this ACL"
+    QUOTA_EXCEEDED = "it would exceed a quota"
     READ_ONLY = "this member has no quorum: it answers reads alone"
-    ARGUMENTS = "ZooKeeper does not take this name or value"
-    UNKNOWN = "ZooKeeper does not know this request"
-    LIMIT = "zktui refuses to keep a session open for it"
+    BAD_ARGUMENTS = "ZooKeeper does not take this name or value"
+    UNIMPLEMENTED = "ZooKeeper does not know this request"
+    CONNECTION_LIMIT = "zktui refuses to keep a session open for it"
     OTHER = "ZooKeeper refused it"
 
 
-class ZnodeError(TreeError):
-    """A server refused something about one znode. The session stands."""
+class ZnodeError(BrowserError):
+    """A server rejected a request for one znode. The session remains valid."""
 
-    def __init__(self, path: str, why: Why, more: str = "") -> None:
-        message = f"{path}: {why.value}{f' ({more})' if more else ''}"
-        super().__init__(message, gone=why is Why.GONE, denied=why is Why.DENIED)
+    def __init__(self, path: str, code: ZnodeErrorReason, detail: str = "") -> None:
+        message = f"{path}: {code.value}{f' ({detail})' if detail else ''}"
+        super().__init__(message, not_found=code is ZnodeErrorReason.NO_NODE, denied=code is ZnodeErrorReason.NO_AUTH)
         self.path = path
-        self.why = why
+        self.code = code
 
 
-class LinkLost(TreeError):
-    """There is no session, or it gave no answer. `sent`: a change had left, and nobody knows what became of it."""
+class ConnectionLostError(BrowserError):
+    """There is no session, or no reply arrived. If `sent` is true, a change was sent and its outcome is unknown."""
 
     def __init__(self, reason: str, *, sent: bool = False) -> None:
         super().__init__(reason)
@@ -57,54 +57,54 @@ class LinkLost(TreeError):
 @dataclass(frozen=True, slots=True)
 class Login:
     scheme: str
-    """digest or sasl."""
+    """The authentication scheme: digest or sasl."""
     user: str
     password: str = field(repr=False)
 
 
 @dataclass(frozen=True, slots=True)
-class Tls:
-    """Names of PEM files; each may be empty."""
+class TlsFiles:
+    """The paths of PEM files. Each may be empty."""
 
     ca: str = ""
     cert: str = ""
     key: str = ""
-    """Empty: it is in the certificate's file."""
+    """Empty if the key is in the certificate file."""
     password: str = field(default="", repr=False)
-    """The key's."""
+    """The password of the private key."""
 
 
-class Access(Struct, frozen=True):
-    """How a client makes itself known."""
+class ClientCredentials(Struct, frozen=True):
+    """The credentials and connection options of a ZooKeeper client."""
 
     login: Login | None = None
-    tls: Tls | None = None
+    tls: TlsFiles | None = None
     port: int | None = None
-    """Another one than the ensemble's own, such as secureClientPort."""
+    """A port to use instead of the ensemble's client port, such as secureClientPort."""
     writable: bool = False
-    """Ask for a `WritableLink`. Any other link has no method that changes data."""
+    """Whether to open a `WritableZnodeClient`. Other clients have no method that changes data."""
 
 
-class Value(NamedTuple):
+class ZnodeValue(NamedTuple):
     data: bytes | None
-    """None is null: other than empty."""
+    """None means null data, which differs from empty data."""
     stat: Stat
 
 
-class Acl(NamedTuple):
-    """One entry. `perms` has the bits of org.apache.zookeeper.ZooDefs.Perms."""
+class AclEntry(NamedTuple):
+    """One ACL entry. `perms` holds the bits of org.apache.zookeeper.ZooDefs.Perms."""
 
     perms: int
     scheme: str
     id: str
 
 
-class Acls(NamedTuple):
-    entries: tuple[Acl, ...]
+class ZnodeAcl(NamedTuple):
+    entries: tuple[AclEntry, ...]
     stat: Stat
 
 
-class Mode(enum.IntEnum):
+class CreateMode(enum.IntEnum):
     """Flags of org.apache.zookeeper.CreateMode."""
 
     PERSISTENT = 0
@@ -117,84 +117,84 @@ class Mode(enum.IntEnum):
 
     @property
     def is_sequential(self) -> bool:
-        return self in (Mode.SEQUENTIAL, Mode.EPHEMERAL_SEQUENTIAL, Mode.TTL_SEQUENTIAL)
+        return self in (CreateMode.SEQUENTIAL, CreateMode.EPHEMERAL_SEQUENTIAL, CreateMode.TTL_SEQUENTIAL)
 
     @property
     def is_ephemeral(self) -> bool:
-        return self in (Mode.EPHEMERAL, Mode.EPHEMERAL_SEQUENTIAL)
+        return self in (CreateMode.EPHEMERAL, CreateMode.EPHEMERAL_SEQUENTIAL)
 
     @property
     def has_ttl(self) -> bool:
-        return self in (Mode.TTL, Mode.TTL_SEQUENTIAL)
+        return self in (CreateMode.TTL, CreateMode.TTL_SEQUENTIAL)
 
 
-class Create(Struct, frozen=True):
+class CreateOp(Struct, frozen=True):
     path: str
     data: bytes | None
-    acl: tuple[Acl, ...]
-    mode: Mode = Mode.PERSISTENT
+    acl: tuple[AclEntry, ...]
+    mode: CreateMode = CreateMode.PERSISTENT
     ttl: int = 0
-    """Milliseconds."""
+    """The time to live in milliseconds."""
 
 
-class Write(Struct, frozen=True):
+class SetDataOp(Struct, frozen=True):
     path: str
     data: bytes | None
     version: int
 
 
-class Delete(Struct, frozen=True):
+class DeleteOp(Struct, frozen=True):
     path: str
     version: int
 
 
-class Check(Struct, frozen=True):
-    """Changes nothing: those beside it are made only if the znode has this version."""
+class CheckOp(Struct, frozen=True):
+    """A version check. The other operations of the transaction are applied only if the znode has this version."""
 
     path: str
     version: int
 
 
-Change = Create | Write | Delete | Check
+ZnodeOp = CreateOp | SetDataOp | DeleteOp | CheckOp
 
 
-class Done(NamedTuple):
-    """One change that was made. `path` is the name that a sequential znode was given."""
+class OpResult(NamedTuple):
+    """The result of one applied operation. For a sequential znode, `path` includes the assigned number."""
 
     path: str
     stat: Stat | None
-    """As the change left it; None for what was deleted or only checked."""
+    """The stat after the operation, or None for a delete or a check."""
 
 
-class Happening(enum.StrEnum):
+class WatchEventType(enum.StrEnum):
     CREATED = "created"
     DELETED = "deleted"
     CHANGED = "changed"
     CHILDREN = "children"
-    LOST = "lost"
-    """The session is over: nothing more will be told."""
+    SESSION_LOST = "lost"
+    """The session has ended, and no more events follow."""
 
 
-Listener = Callable[[Happening, str], None]
-"""Called in a thread of the session's, with what happened and to which path."""
+WatchListener = Callable[[WatchEventType, str], None]
+"""A callback that receives the event type and the path, on one of the session's threads."""
 
 
-class Link(Protocol):
-    """One read-only session, through one member. Thread-safe. Paths are below the chroot, if there is one.
+class ZnodeClient(Protocol):
+    """A thread-safe, read-only session through one member. Paths are relative to the chroot, if there is one.
 
-    Every call raises LinkLost when there is no answer. It never reconnects after that: who holds it decides what is
-    next. Under a low connection limit the session may be replaced between two calls, unless it has a watch or an
-    ephemeral znode.
+    Every call raises `ConnectionLostError` if no reply arrives. The client never reconnects after that, so the caller
+    decides how to continue. Under a low connection limit the session may be replaced between two calls, unless it has a
+    watch or an ephemeral znode.
     """
 
     @property
-    def through(self) -> str:
-        """The member that it talks to: a pod's name, or host:port."""
+    def member_name(self) -> str:
+        """The connected member, as a pod name or as host:port."""
         ...
 
     @property
-    def place(self) -> str:
-        """Which ensemble this is, in words that stay the same from one session to the next."""
+    def ensemble_id(self) -> str:
+        """A readable identifier of the ensemble, which is stable across sessions."""
         ...
 
     @property
@@ -203,86 +203,87 @@ class Link(Protocol):
         ...
 
     @property
-    def read_only(self) -> bool:
-        """The member has no quorum: what it shows may be old, and nothing can be changed."""
+    def is_read_only(self) -> bool:
+        """Whether the member has no quorum, so that its data may be stale and writes are impossible."""
         ...
 
     @property
-    def session(self) -> int:
-        """The session's id: the ephemeralOwner of what is created through it."""
+    def session_id(self) -> int:
+        """The session id, which is the ephemeralOwner of the ephemeral znodes that this session creates."""
         ...
 
     @property
-    def alive(self) -> bool: ...
+    def is_alive(self) -> bool: ...
 
     def read(
-        self, values: Sequence[str], lists: Sequence[str] = (), *, timeout: float | None = None
-    ) -> tuple[list[Value | ZnodeError], list[list[str] | ZnodeError]]:
-        """Return the data of `values` and the child names of `lists`, in one request where the server supports it.
+        self, data_paths: Sequence[str], parent_paths: Sequence[str] = (), *, timeout: float | None = None
+    ) -> tuple[list[ZnodeValue | ZnodeError], list[list[str] | ZnodeError]]:
+        """Return the data of `data_paths` and the child names of `parent_paths`, in one request if the server can.
 
         The server builds the whole reply in memory. Read several znodes only through `znodes.fetch`, which limits the
         size of the reply.
         """
         ...
 
-    def stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
+    def get_stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
         """Return the stats. Recent servers require the read permission for this."""
         ...
 
-    def acls(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Acls | ZnodeError]:
+    def get_acls(self, paths: Sequence[str], *, timeout: float | None = None) -> list[ZnodeAcl | ZnodeError]:
         """Return the ACLs with the stats. This requires the read or the admin permission."""
         ...
 
     def sync(self, path: str = "/") -> None:
-        """What is read from now on is no older than this call."""
+        """Wait for the member to catch up with the leader, so that later reads are no older than this call."""
         ...
 
-    def watch(self, path: str, listener: Listener) -> None:
-        """Everything that happens to it and below it, until the session ends (ZooKeeper 3.6 and later).
+    def watch(self, path: str, listener: WatchListener) -> None:
+        """Watch a znode and its descendants until the session ends (ZooKeeper 3.6 and later).
 
         Raises ZnodeError if the member's connection limit has no room for a session that stays open.
         """
         ...
 
-    def who(self) -> list[tuple[str, str]]:
-        """Schemes and ids by which ACLs judge this session (ZooKeeper 3.7 and later)."""
+    def who_am_i(self) -> list[tuple[str, str]]:
+        """Return the schemes and ids with which this session is authenticated (ZooKeeper 3.7 and later)."""
         ...
 
-    def acl_ids(self) -> list[tuple[str, str]]:
+    def get_acl_ids(self) -> list[tuple[str, str]]:
         """Return this session's schemes and ids in the form that ACL entries use. An unknown id is ""."""
         ...
 
-    def clients(self) -> Mapping[str, str]:
-        """Addresses of all members' clients by their session (0x…), as far as the members tell (`cons`)."""
+    def get_client_addresses(self) -> Mapping[str, str]:
+        """Return the client addresses by session id (0x…), from all members that reply to `cons`."""
         ...
 
     def close(self) -> None: ...
 
 
 @runtime_checkable
-class WritableLink(Link, Protocol):
+class WritableZnodeClient(ZnodeClient, Protocol):
     """A session that can change data. Only `znodes.edit.writer` calls these methods."""
 
-    def commit(self, changes: Sequence[Change]) -> list[Done]:
-        """Apply all of the changes or none.
+    def commit(self, ops: Sequence[ZnodeOp]) -> list[OpResult]:
+        """Apply the operations atomically.
 
-        Raises ZnodeError for the change that was refused, and LinkLost with `sent` if the outcome is unknown.
+        Raises ZnodeError for the operation that was rejected, and `ConnectionLostError` with `sent` if the outcome is
+        unknown.
         """
         ...
 
-    def set_acl(self, path: str, acl: Sequence[Acl], version: int) -> Stat:
+    def set_acl(self, path: str, acl: Sequence[AclEntry], version: int) -> Stat:
         """Replace the ACL if its version (`Stat.aversion`) is `version`. Raises the same errors as `commit`."""
         ...
 
 
-class Links(Protocol):
-    def open(self, ensemble: Ensemble, pods: Sequence[Pod], access: Access = ...) -> Link:
-        """A session through the first of the pods that serves, or else one that answers reads alone. It blocks.
+class ZnodeConnector(Protocol):
+    def open(self, ensemble: Ensemble, pods: Sequence[Pod], credentials: ClientCredentials = ...) -> ZnodeClient:
+        """Open a session through the first serving pod, or else through a read-only one. This call blocks.
 
-        Raises LinkLost when there is none.
+        Raises `ConnectionLostError` if there is neither.
         """
         ...
 
-    def connect(self, address: str, access: Access, member: str = "") -> Link:
-        """As `open`, to `HOST:PORT,…/chroot` and without the cluster."""
+    def connect(self, address: str, credentials: ClientCredentials, member: str = "") -> ZnodeClient:
+        """Open a session like `open`, but directly to `HOST:PORT,…/chroot` and without Kubernetes."""
         ...

@@ -1,7 +1,4 @@
-"""ZooKeeper's servers: the way to a pod's port, and questions to members.
-
-What a connection can tell of the way that it takes, beside what the server at its end says.
-"""
+"""The protocols for connecting to a pod's port and for querying ZooKeeper servers."""
 
 from __future__ import annotations
 
@@ -12,99 +9,109 @@ from typing import Protocol, runtime_checkable
 from zktui.core.interfaces.replies import Reply
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions
-from zktui.core.zookeeper.write_check import Found, Round
+from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
 
 
 class DialError(OSError):
-    """A pod's port can't be reached; the message says why in one line."""
+    """A pod's port is unreachable. The message gives the reason in one line."""
 
     status = 0
-    """The HTTP status with which the API server refused; 0 when it did not."""
+    """The HTTP status of the API server's rejection, or 0 if it did not reject the request."""
 
 
 class Dialer(Protocol):
-    """The way to a pod's port. Called from worker threads: it blocks."""
+    """Opens connections to pod ports. It blocks, so call it from worker threads."""
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        """A connected blocking stream socket to the port. The caller closes it. Raises DialError within `timeout` s."""
-        ...
+        """Return a connected, blocking stream socket, which the caller must close.
 
-
-class Members(Protocol):
-    """Questions to ZooKeeper servers, by way of a Dialer."""
-
-    async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
-        """Ask one member `srvr` (and for `detail` what else is open). Silence is a report too: never raises."""
-        ...
-
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        """The running configuration, from the first of the pods that shows it."""
-        ...
-
-    async def synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
-        """`sync` and a read of `/` through this very member: proof that it has caught up with its leader."""
-        ...
-
-    async def sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
-        """What `conf`, `cons` and `dump` tell of its clients' sessions, as far as they are open. Never raises."""
-        ...
-
-    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
-        """Return the server's dataDir and dataLogDir, which are empty if it does not report them. Never raises."""
-        ...
-
-    async def clients(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
-        """Addresses of one member's clients by their sessions (0x…); empty where it tells nobody. Never raises."""
-        ...
-
-
-class Words(Protocol):
-    async def word(self, ensemble: Ensemble, pod: Pod, word: str, timeout: float = 4.0) -> Reply[str]:
-        """One member's reply to a four-letter word. Refused (code 403) where the server has it closed."""
-        ...
-
-
-class Rounds(Protocol):
-    """Writes of zktui's own, each to a new znode of its own in the root, and reads of them through chosen members."""
-
-    async def play(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float = 10.0) -> Round:
-        """An ephemeral znode through each of the pods, and each of those read through every other pod.
-
-        Everything is deleted before this returns, also when it fails or is cancelled. `timeout` is for each step.
-        Never raises, save that it can be cancelled.
+        Raises DialError within `timeout` seconds.
         """
         ...
 
-    async def create(self, ensemble: Ensemble, pod: Pod, path: str, data: bytes, timeout: float = 10.0) -> Reply[Found]:
-        """A lasting znode, through this pod. Unanswered: it may be there."""
+
+class MemberClient(Protocol):
+    """Queries ZooKeeper servers through a `Dialer`."""
+
+    async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
+        """Send `srvr` to one member, and with `detail` the other enabled commands too.
+
+        Never raises. An unresponsive member also yields a report.
+        """
         ...
 
-    async def find(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[Found]:
-        """A `sync`, then the znode, through this pod. Refused with code 404: it does not exist."""
+    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+        """Return the running configuration from the first pod that reports it."""
         ...
 
-    async def remove(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[bool]:
-        """Delete it, whatever its version. False: it did not exist."""
+    async def check_synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
+        """Run `sync` and read `/` through this member, which proves that it has caught up with the leader."""
+        ...
+
+    async def read_sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
+        """Return the member's client sessions from `conf`, `cons` and `dump`, if those are enabled. Never raises."""
+        ...
+
+    async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+        """Return the server's dataDir and dataLogDir, which are empty if it does not report them. Never raises."""
+        ...
+
+    async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
+        """Return a member's client addresses by session id (0x…). Empty if it does not report them. Never raises."""
         ...
 
 
-class WayLost(DialError):
-    """The connection broke between here and the pod: its server has said nothing, and may be well."""
+class FourLetterClient(Protocol):
+    async def send_command(self, ensemble: Ensemble, pod: Pod, send_command: str, timeout: float = 4.0) -> Reply[str]:
+        """Return a member's reply to a four-letter word, or a `Rejection` with code 403 if the word is not enabled."""
+        ...
+
+
+class WriteChecker(Protocol):
+    """Writes test znodes of zktui's own under the root, and reads them back through chosen members."""
+
+    async def run_check(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float = 10.0) -> WriteCheckResult:
+        """Create an ephemeral znode through each pod, and read each znode through every other pod.
+
+        All znodes are deleted before this returns, even on failure or cancellation. `timeout` applies to each step.
+        Raises nothing except a cancellation.
+        """
+        ...
+
+    async def create(
+        self, ensemble: Ensemble, pod: Pod, path: str, data: bytes, timeout: float = 10.0
+    ) -> Reply[SyncedZnode]:
+        """Create a persistent znode through this pod. After `NoResponse`, the znode may or may not exist."""
+        ...
+
+    async def read(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[SyncedZnode]:
+        """Run `sync` and read the znode through this pod. A `Rejection` with code 404 means that it does not exist."""
+        ...
+
+    async def delete(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[bool]:
+        """Delete the znode regardless of its version. The value is False if it did not exist."""
+        ...
+
+
+class TunnelLostError(DialError):
+    """The tunnel to the pod broke. This is no evidence about the server, which may be healthy."""
 
 
 @runtime_checkable
-class Holding(Protocol):
-    """A Dialer that knows what it has dialled: servers count these connections as they count their clients'."""
+class TrackingDialer(Protocol):
+    """A `Dialer` that tracks its connections, which count toward a server's limit like those of any client."""
 
-    def held(self, pod: PodKey, port: int) -> int:
-        """How many connections to that port its server still counts."""
+    def count_connections(self, pod: PodKey, port: int) -> int:
+        """Return how many of this dialer's connections to the port the server still counts."""
         ...
 
 
 @runtime_checkable
-class Confirming(Protocol):
-    """A socket whose way confirms what was sent. So a server that is silent is told from a way that is slow."""
+class AckingSocket(Protocol):
+    """A socket whose tunnel acknowledges sent data, which distinguishes an unresponsive server from a slow tunnel."""
 
-    def confirmed(self) -> float | None:
-        """When (`time.monotonic`) the pod's node confirmed that the first bytes had come; None while it has not."""
+    def get_ack_time(self) -> float | None:
+        """Return the `time.monotonic` at which the pod's node acknowledged the first bytes, or None if it has not
+        yet.
+        """
         ...

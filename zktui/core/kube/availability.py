@@ -1,7 +1,7 @@
-"""Which Ready pods a StatefulSet's controller does not yet call available.
+"""Finds the Ready pods that the StatefulSet controller does not yet count as available.
 
-It waits for `minReadySeconds` of readiness before it goes on. How many have come so far is its own count: the clock of
-anyone who reads it is not asked.
+The controller waits until a pod has been Ready for `minReadySeconds`. This module relies on the controller's own count,
+never on the local clock.
 """
 
 from __future__ import annotations
@@ -11,18 +11,21 @@ from collections.abc import Iterable
 from zktui.core.kube.objects import Pod, StatefulSet
 
 
-def not_yet_available(owner: StatefulSet, pods: Iterable[Pod]) -> tuple[Pod, ...]:
-    """Of all its pods those that are Ready, but not for long enough: the ones that became so last."""
+def find_pods_not_yet_available(owner: StatefulSet, pods: Iterable[Pod]) -> tuple[Pod, ...]:
+    """Return the pods that are Ready but not yet available, which are those that became Ready last."""
     if not owner.min_ready_seconds:
         return ()
-    # Its count has those that terminate as well, as long as they are Ready.
+    # availableReplicas includes terminating pods while they are Ready.
     ready = sorted((pod for pod in pods if pod.ready), key=lambda pod: pod.ready_since or 0.0)
-    return tuple(pod for pod in ready[owner.available_replicas :] if not pod.terminating)
+    return tuple(pod for pod in ready[owner.available_replicas :] if not pod.is_terminating)
 
 
-def awaited(owner: StatefulSet, pods: Iterable[Pod], besides: str = "") -> str:
-    """The same in words, without the pod of this UID; empty when there is none. `pods` are all of them."""
-    names = [pod.name for pod in not_yet_available(owner, pods) if pod.uid != besides]
+def describe_not_yet_available(owner: StatefulSet, pods: Iterable[Pod], exclude_uid: str = "") -> str:
+    """Return a message that names the Ready pods that are not yet available, or "" if there are none.
+
+    `pods` must be all pods of the StatefulSet.
+    """
+    names = [pod.name for pod in find_pods_not_yet_available(owner, pods) if pod.uid != exclude_uid]
     if not names:
         return ""
     return f"{', '.join(names)} not available yet: Ready for less than minReadySeconds ({owner.min_ready_seconds} s)"

@@ -1,7 +1,4 @@
-"""Kubernetes label selectors, evaluated as the API machinery does.
-
-Label selectors as people type them, in the grammar of kubectl's -l and --pod-selector.
-"""
+"""Kubernetes label selectors, evaluated like apimachinery and parsed like kubectl's -l and --pod-selector."""
 
 from __future__ import annotations
 
@@ -17,10 +14,10 @@ NO_LABELS: Labels = MappingProxyType({})
 
 
 class Requirement(Struct, frozen=True):
-    """One entry of `matchExpressions` (or of a node selector term).
+    """One entry of `matchExpressions`, or of a node selector term.
 
-    `operator` is Kubernetes' own word: In, NotIn, Exists, DoesNotExist, and for nodes also Gt and Lt.
-    An operator this version does not know never matches: unknown is not safe.
+    `operator` is In, NotIn, Exists or DoesNotExist, and for nodes also Gt or Lt. An unknown operator never matches,
+    because unknown is not safe.
     """
 
     key: str
@@ -40,12 +37,12 @@ class Requirement(Struct, frozen=True):
             case "DoesNotExist":
                 return value is None
             case "Gt" | "Lt":
-                return _compares(value, self.operator, self.values)
+                return _matches_comparison(value, self.operator, self.values)
             case _:
                 return False
 
 
-def _compares(value: str | None, operator: str, values: tuple[str, ...]) -> bool:
+def _matches_comparison(value: str | None, operator: str, values: tuple[str, ...]) -> bool:
     try:
         left, right = int(value or ""), int(values[0])
     except (ValueError, IndexError):
@@ -59,58 +56,58 @@ class Selector(Struct, frozen=True):
     requirements: tuple[Requirement, ...] = ()
 
     @classmethod
-    def of_labels(cls, labels: Labels) -> Selector:
+    def from_labels(cls, labels: Labels) -> Selector:
         return cls(tuple(Requirement(key, "In", (value,)) for key, value in sorted(labels.items())))
 
     def matches(self, labels: Labels) -> bool:
         return all(requirement.matches(labels) for requirement in self.requirements)
 
     def __str__(self) -> str:
-        """The selector as kubectl's `-l` takes it."""
+        """Return the selector in the syntax of kubectl's `-l`."""
         parts: list[str] = []
-        for item in self.requirements:
-            values = ",".join(item.values)
-            match item.operator:
-                case "In" if len(item.values) == 1:
-                    parts.append(f"{item.key}={values}")
+        for requirement in self.requirements:
+            values = ",".join(requirement.values)
+            match requirement.operator:
+                case "In" if len(requirement.values) == 1:
+                    parts.append(f"{requirement.key}={values}")
                 case "In":
-                    parts.append(f"{item.key} in ({values})")
+                    parts.append(f"{requirement.key} in ({values})")
                 case "NotIn":
-                    parts.append(f"{item.key} notin ({values})")
+                    parts.append(f"{requirement.key} notin ({values})")
                 case "Exists":
-                    parts.append(item.key)
+                    parts.append(requirement.key)
                 case "DoesNotExist":
-                    parts.append(f"!{item.key}")
+                    parts.append(f"!{requirement.key}")
                 case _:
-                    parts.append(f"{item.key} {item.operator} {values}")
+                    parts.append(f"{requirement.key} {requirement.operator} {values}")
         return ",".join(parts)
 
 
-_KEY = r"(?:[A-Za-z0-9.-]+/)?[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?"
-_VALUE = r"[A-Za-z0-9._-]*"
-_SET = re.compile(rf"^(?P<key>{_KEY})\s+(?P<word>in|notin)\s*\((?P<values>[^()]*)\)$")
-_EQUALS = re.compile(rf"^(?P<key>{_KEY})\s*(?P<sign>==|=|!=)\s*(?P<value>{_VALUE})$")
-_COMPARES = re.compile(rf"^(?P<key>{_KEY})\s*(?P<sign>[<>])\s*(?P<value>-?\d+)$")
-_EXISTS = re.compile(rf"^(?P<no>!?)\s*(?P<key>{_KEY})$")
+_KEY_REGEX = r"(?:[A-Za-z0-9.-]+/)?[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?"
+_VALUE_REGEX = r"[A-Za-z0-9._-]*"
+_SET_PATTERN = re.compile(rf"^(?P<key>{_KEY_REGEX})\s+(?P<word>in|notin)\s*\((?P<values>[^()]*)\)$")
+_EQUALITY_PATTERN = re.compile(rf"^(?P<key>{_KEY_REGEX})\s*(?P<sign>==|=|!=)\s*(?P<value>{_VALUE_REGEX})$")
+_COMPARISON_PATTERN = re.compile(rf"^(?P<key>{_KEY_REGEX})\s*(?P<sign>[<>])\s*(?P<value>-?\d+)$")
+_EXISTS_PATTERN = re.compile(rf"^(?P<no>!?)\s*(?P<key>{_KEY_REGEX})$")
 
 
 def parse_selector(text: str) -> Selector:
-    """A selector from its text; an empty text selects everything. Raises ValueError naming the part not understood."""
+    """Parse a label selector. An empty text selects everything. Raises ValueError, which names the invalid part."""
     parts = [part.strip() for part in re.split(r",(?![^()]*\))", text)]
     if parts == [""]:
         return Selector()
-    return Selector(tuple(_requirement(part) for part in parts))
+    return Selector(tuple(_parse_requirement(part) for part in parts))
 
 
-def _requirement(part: str) -> Requirement:
-    if found := _SET.match(part):
-        values = tuple(value.strip() for value in found["values"].split(","))
-        if all(re.fullmatch(_VALUE, value) for value in values):
-            return Requirement(found["key"], "In" if found["word"] == "in" else "NotIn", values)
-    elif found := _EQUALS.match(part):
-        return Requirement(found["key"], "NotIn" if found["sign"] == "!=" else "In", (found["value"],))
-    elif found := _COMPARES.match(part):
-        return Requirement(found["key"], "Gt" if found["sign"] == ">" else "Lt", (found["value"],))
-    elif found := _EXISTS.match(part):
-        return Requirement(found["key"], "DoesNotExist" if found["no"] else "Exists")
+def _parse_requirement(part: str) -> Requirement:
+    if match := _SET_PATTERN.match(part):
+        values = tuple(value.strip() for value in match["values"].split(","))
+        if all(re.fullmatch(_VALUE_REGEX, value) for value in values):
+            return Requirement(match["key"], "In" if match["word"] == "in" else "NotIn", values)
+    elif match := _EQUALITY_PATTERN.match(part):
+        return Requirement(match["key"], "NotIn" if match["sign"] == "!=" else "In", (match["value"],))
+    elif match := _COMPARISON_PATTERN.match(part):
+        return Requirement(match["key"], "Gt" if match["sign"] == ">" else "Lt", (match["value"],))
+    elif match := _EXISTS_PATTERN.match(part):
+        return Requirement(match["key"], "DoesNotExist" if match["no"] else "Exists")
     raise ValueError(f"not a label selector: {part!r}")

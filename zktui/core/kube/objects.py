@@ -1,7 +1,7 @@
-"""What zktui keeps of Kubernetes' objects: only the fields that a screen or a gate reads.
+"""Kubernetes objects, reduced to the fields that a screen or a gate reads.
 
-Timestamps are seconds since the epoch (float), CPU is in millicores, memory and storage in bytes. Every object is
-immutable and known by its UID: a pod that comes back under its old name is another pod.
+Timestamps are seconds since the epoch (float), CPU is in millicores, and memory and storage are in bytes. Every object
+is immutable and identified by its UID, so a pod that is recreated under the same name is a different pod.
 """
 
 from __future__ import annotations
@@ -12,27 +12,27 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement, Selector
-from zktui.core.kube.overrides import SILENT, Override
+from zktui.core.kube.overrides import NO_OVERRIDE, Override
 
 HOSTNAME_TOPOLOGY = "kubernetes.io/hostname"
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
-NAMESPACE_NAME = "kubernetes.io/metadata.name"
-"""The label that every namespace has by itself: its name."""
+NAMESPACE_NAME_LABEL = "kubernetes.io/metadata.name"
+"""The label that Kubernetes sets on every namespace to the namespace's name."""
 NODE_NAME_FIELD = "metadata.name"
-"""Key of a `matchFields` requirement: it is about the node's name, not a label."""
-TEMPLATE_HASHES = {"pod-template-hash": "Deployment", "rollouts-pod-template-hash": "Rollout"}
-"""Labels that tell whose ReplicaSet a pod is from: its name ends with their value."""
+"""The `matchFields` key that selects a node by name instead of by label."""
+TEMPLATE_HASH_LABELS = {"pod-template-hash": "Deployment", "rollouts-pod-template-hash": "Rollout"}
+"""The labels whose value is the suffix of a pod's ReplicaSet name, each with the kind that owns the ReplicaSet."""
 
 
 class PodKey(NamedTuple):
-    """A pod by identity. `name` is for people and for request paths; `uid` decides whether it is still the same."""
+    """The identity of a pod. `name` is for display and request paths, and `uid` decides whether it is the same pod."""
 
     namespace: str
     name: str
     uid: str
 
 
-class Owner(Struct, frozen=True):
+class OwnerReference(Struct, frozen=True):
     """The controlling owner reference (`controller: true`)."""
 
     kind: str
@@ -48,7 +48,7 @@ class Toleration(Struct, frozen=True):
     effect: str = ""
 
     def tolerates(self, taint: Taint) -> bool:
-        """As the scheduler judges (core/v1 Toleration.ToleratesTaint): empty effect and empty key match all."""
+        """Return whether the taint is tolerated, like core/v1 ToleratesTaint. An empty effect or key matches all."""
         if self.effect and self.effect != taint.effect:
             return False
         if self.key and self.key != taint.key:
@@ -65,25 +65,25 @@ class Taint(Struct, frozen=True):
 
 
 class AffinityTerm(Struct, frozen=True):
-    """A required pod (anti-)affinity term. `namespaces` empty means the pod's own namespace."""
+    """A required pod affinity or anti-affinity term. Empty `namespaces` means the pod's own namespace."""
 
     topology_key: str
     selector: Selector | None
     namespaces: tuple[str, ...] = ()
-    every_namespace: bool = False
+    all_namespaces: bool = False
     namespace_selector: Selector | None = None
-    """Adds the namespaces that have these labels; one that selects all of them is `every_namespace`."""
+    """Adds the namespaces with these labels. A selector that matches everything is stored as `all_namespaces`."""
 
-    def covers(self, namespace: str, own: str) -> bool | None:
-        """Whether pods of the namespace are meant, for a pod in `own`. None: its labels would have to be known."""
-        if self.every_namespace or namespace in self.namespaces:
+    def covers(self, namespace: str, own_namespace: str) -> bool | None:
+        """Return whether the term applies to pods in `namespace`, or None if that depends on the namespace's labels."""
+        if self.all_namespaces or namespace in self.namespaces:
             return True
         if self.namespace_selector is None:
-            return not self.namespaces and namespace == own
-        named = [r for r in self.namespace_selector.requirements if r.key == NAMESPACE_NAME]
-        if not all(requirement.matches({NAMESPACE_NAME: namespace}) for requirement in named):
+            return not self.namespaces and namespace == own_namespace
+        name_requirements = [r for r in self.namespace_selector.requirements if r.key == NAMESPACE_NAME_LABEL]
+        if not all(requirement.matches({NAMESPACE_NAME_LABEL: namespace}) for requirement in name_requirements):
             return False
-        return True if len(named) == len(self.namespace_selector.requirements) else None
+        return True if len(name_requirements) == len(self.namespace_selector.requirements) else None
 
 
 class SpreadConstraint(Struct, frozen=True):
@@ -93,25 +93,25 @@ class SpreadConstraint(Struct, frozen=True):
     topology_key: str
     selector: Selector | None
     min_domains: int = 1
-    """With fewer domains than these, the emptiest counts as having none of its pods."""
+    """With fewer domains than this, the global minimum of matching pods is taken as 0."""
     honours_affinity: bool = True
-    """Nodes that the pod's node selector and affinity rule out are no domains (nodeAffinityPolicy)."""
+    """Whether nodes that the pod's node selector and affinity exclude are ignored (nodeAffinityPolicy)."""
     honours_taints: bool = False
-    """Nor are nodes whose taints it does not tolerate (nodeTaintsPolicy)."""
+    """Whether nodes with taints that the pod does not tolerate are ignored (nodeTaintsPolicy)."""
 
 
 class HostPort(NamedTuple):
-    """A port of the node itself that a container takes."""
+    """A port that a container binds on its node."""
 
     port: int
     protocol: str = "TCP"
     ip: str = "0.0.0.0"  # noqa: S104 - compared with, never bound
 
-    def clashes(self, other: HostPort) -> bool:
-        """Two on one node: the address of all interfaces clashes with each of them."""
-        everywhere = HostPort(0).ip
-        same = self.ip == other.ip or everywhere in (self.ip, other.ip)
-        return same and (self.port, self.protocol) == (other.port, other.protocol)
+    def conflicts_with(self, other: HostPort) -> bool:
+        """Return whether both ports cannot be bound on one node. The wildcard address conflicts with every address."""
+        wildcard = HostPort(0).ip
+        ips_overlap = self.ip == other.ip or wildcard in (self.ip, other.ip)
+        return ips_overlap and (self.port, self.protocol) == (other.port, other.protocol)
 
 
 class Container(Struct, frozen=True):
@@ -123,50 +123,50 @@ class Container(Struct, frozen=True):
     """(name, containerPort) of each declared port."""
     env: tuple[tuple[str, str], ...] = ()
     readiness: str = ""
-    """The readiness probe in one line, for people; empty when there is none."""
+    """A one-line description of the readiness probe, or "" if there is none."""
     mounts: tuple[tuple[str, str], ...] | None = None
-    """(volume name, mountPath). None: only those of all containers together are known."""
+    """The (volume name, mountPath) pairs, or None if only the combined mounts of all containers are known."""
     has_exec_probe: bool = False
     """A startup, readiness or liveness probe runs a command in the container."""
 
 
 class PodSpec(Struct, frozen=True):
-    """The part of a pod's specification that decides where it can run and what a drain does to its data."""
+    """The part of a pod's spec that decides where it can run and how a drain affects its data."""
 
     containers: tuple[Container, ...] = ()
     tolerations: tuple[Toleration, ...] = ()
     node_selector: Labels = NO_LABELS
     node_affinity: tuple[tuple[Requirement, ...], ...] | None = None
-    """Terms of required node affinity: alternatives of requirements that hold together. None: no such rule."""
+    """The required node affinity terms, or None. Terms are ORed, and the requirements within a term are ANDed."""
     anti_affinity: tuple[AffinityTerm, ...] = ()
     affinity: tuple[AffinityTerm, ...] = ()
     spread: tuple[SpreadConstraint, ...] = ()
     cpu: int = 0
     memory: int = 0
-    more: tuple[tuple[str, int], ...] = ()
-    """(resource, amount) of whatever else it requests: ephemeral-storage, hugepages-2Mi, devices."""
+    other_requests: tuple[tuple[str, int], ...] = ()
+    """The (resource, amount) of every other request, such as ephemeral-storage, hugepages-2Mi or a device."""
     host_ports: tuple[HostPort, ...] = ()
     claims: tuple[str, ...] = ()
-    """Names of the PersistentVolumeClaims it mounts."""
+    """The names of the PVCs that the pod mounts."""
     empty_dirs: tuple[str, ...] = ()
-    """Names of its emptyDir volumes."""
+    """The names of the emptyDir volumes."""
     host_paths: tuple[str, ...] = ()
-    """Names of its hostPath volumes."""
+    """The names of the hostPath volumes."""
     mounts: tuple[tuple[str, str], ...] = ()
-    """(volume name, mountPath) over all containers."""
+    """The (volume name, mountPath) pairs of all containers."""
     claim_volumes: tuple[tuple[str, str], ...] = ()
-    """(volume name, claim name)."""
-    lasting: tuple[str, ...] | None = None
-    """Names of volumes whose data does not end with the pod. None: it is not known which volumes it has."""
-    grace: int = 30
-    """terminationGracePeriodSeconds."""
+    """The (volume name, PVC name) pairs."""
+    durable_volumes: tuple[str, ...] | None = None
+    """The names of the volumes whose data outlives the pod, or None if the pod's volumes are unknown."""
+    grace_period: int = 30
+    """The terminationGracePeriodSeconds."""
     sidecars: tuple[Container, ...] = ()
-    """Init containers that go on running beside the others (restartPolicy: Always)."""
+    """The init containers that keep running alongside the others (restartPolicy: Always)."""
 
-    def mounts_in(self, container: str) -> tuple[tuple[str, str], ...]:
-        """Those of the container of this name, as far as they are known."""
-        found = next((c.mounts for c in (*self.containers, *self.sidecars) if c.name == container), None)
-        return self.mounts if found is None else found
+    def get_mounts(self, container: str) -> tuple[tuple[str, str], ...]:
+        """Return the mounts of the named container, or those of all containers if its own are unknown."""
+        mounts = next((c.mounts for c in (*self.containers, *self.sidecars) if c.name == container), None)
+        return self.mounts if mounts is None else mounts
 
 
 class Pod(Struct, frozen=True):
@@ -175,47 +175,49 @@ class Pod(Struct, frozen=True):
     uid: str
     resource_version: str = ""
     node: str = ""
-    """spec.nodeName; empty while the pod is not scheduled."""
+    """The spec.nodeName, or "" while the pod is not scheduled."""
     phase: str = "Unknown"
     ready: bool = False
     """The pod's Ready condition is True."""
     ready_since: float | None = None
     containers_ready: int = 0
     restarts: int = 0
-    starts: tuple[tuple[str, float], ...] = ()
-    """Name of each running container, and when it was started."""
+    start_times: tuple[tuple[str, float], ...] = ()
+    """The name and the start time of each running container."""
     created_at: float | None = None
     deleting_since: float | None = None
-    """deletionTimestamp minus the grace period; not None means terminating, whatever the phase says."""
+    """The deletionTimestamp minus the grace period. If it is set, the pod is terminating, whatever its phase."""
     deletion_grace: int = 0
     labels: Labels = NO_LABELS
-    owner: Owner | None = None
+    owner: OwnerReference | None = None
     ip: str = ""
     mirror: bool = False
     reason: str = ""
-    """What kubectl shows in STATUS when it says more than the phase: CrashLoopBackOff, Unschedulable, …"""
+    """The STATUS that kubectl shows instead of the phase, such as CrashLoopBackOff or Unschedulable."""
     message: str = ""
     disruption_target: str = ""
-    """Reason of a true DisruptionTarget condition; empty when there is none."""
+    """The reason of a true DisruptionTarget condition, or "" if there is none."""
     spec: PodSpec = PodSpec()
-    override: Override = SILENT
+    override: Override = NO_OVERRIDE
 
     @property
     def key(self) -> PodKey:
         return PodKey(self.namespace, self.name, self.uid)
 
     @property
-    def terminating(self) -> bool:
+    def is_terminating(self) -> bool:
         return self.deleting_since is not None
 
     @property
-    def finished(self) -> bool:
-        """Succeeded or Failed and not merely dying: a terminating pod can show Failed (seen on Kubernetes 1.37)."""
-        return self.phase in ("Succeeded", "Failed") and not self.terminating
+    def is_finished(self) -> bool:
+        """Whether the pod is Succeeded or Failed, and not terminating. A terminating pod can show Failed (seen on
+        1.37).
+        """
+        return self.phase in ("Succeeded", "Failed") and not self.is_terminating
 
-    def started(self, container: str) -> float | None:
-        """When this container was started last, in wall seconds; None while it does not run, or that is not told."""
-        return next((at for name, at in self.starts if name == container), None)
+    def get_start_time(self, container: str) -> float | None:
+        """Return when the container last started, in epoch seconds, or None if it is not running or that is unknown."""
+        return next((started_at for name, started_at in self.start_times if name == container), None)
 
     @property
     def revision(self) -> str:
@@ -223,19 +225,19 @@ class Pod(Struct, frozen=True):
 
     @property
     def workload(self) -> tuple[str, str]:
-        """Kind and name of what people made to have it: the Deployment, not its ReplicaSet of the day."""
+        """The kind and name of the top-level owner, such as the Deployment instead of its current ReplicaSet."""
         if self.owner is None:
             return "Pod", self.name
-        for label, kind in TEMPLATE_HASHES.items():
-            ending = f"-{self.labels.get(label, '')}"
-            if self.owner.kind == "ReplicaSet" and len(ending) > 1 and self.owner.name.endswith(ending):
-                return kind, self.owner.name.removesuffix(ending)
+        for label, kind in TEMPLATE_HASH_LABELS.items():
+            suffix = f"-{self.labels.get(label, '')}"
+            if self.owner.kind == "ReplicaSet" and len(suffix) > 1 and self.owner.name.endswith(suffix):
+                return kind, self.owner.name.removesuffix(suffix)
         return self.owner.kind, self.owner.name
 
     @property
     def status(self) -> str:
-        """One word for a table, as `kubectl get pods` would put it."""
-        if self.terminating:
+        """The one-word status that `kubectl get pods` would show."""
+        if self.is_terminating:
             return "Terminating"
         return self.reason or self.phase
 
@@ -253,15 +255,15 @@ class Node(Struct, frozen=True):
     cpu: int = 0
     memory: int = 0
     pod_limit: int = 0
-    """Allocatable CPU, memory and pods."""
-    more: Mapping[str, int] = {}
-    """Allocatable amount of every other resource, by its name."""
+    """`cpu`, `memory` and `pod_limit` are the allocatable amounts."""
+    other_allocatable: Mapping[str, int] = {}
+    """The allocatable amount of every other resource, by name."""
     created_at: float | None = None
     pressures: tuple[str, ...] = ()
     """Conditions other than Ready that are True, such as DiskPressure."""
 
 
-class Budget(Struct, frozen=True):
+class DisruptionBudget(Struct, frozen=True):
     """A PodDisruptionBudget."""
 
     namespace: str
@@ -274,18 +276,18 @@ class Budget(Struct, frozen=True):
     unhealthy_policy: str = "IfHealthyBudget"
     generation: int = 0
     observed_generation: int = 0
-    allowed: int = 0
-    current: int = 0
-    desired: int = 0
-    expected: int = 0
-    disrupted: Mapping[str, float] = {}
-    """status.disruptedPods: pod name to the time at which its eviction was granted."""
+    disruptions_allowed: int = 0
+    current_healthy: int = 0
+    desired_healthy: int = 0
+    expected_pods: int = 0
+    disrupted_pods: Mapping[str, float] = {}
+    """The time at which each pod's eviction was granted, by pod name (status.disruptedPods)."""
     error: str = ""
-    """Why the disruption controller can't tell what it allows: then it allows nothing."""
+    """Why the disruption controller cannot compute the status. The PDB then allows no disruption."""
 
     @property
     def is_current(self) -> bool:
-        """The disruption controller has seen this generation; until then the server refuses every eviction."""
+        """Whether the disruption controller has observed this generation. Until then, every eviction is rejected."""
         return self.observed_generation >= self.generation
 
     def covers(self, pod: Pod) -> bool:
@@ -304,7 +306,7 @@ class StatefulSet(Struct, frozen=True):
     first_ordinal: int = 0
     ready_replicas: int = 0
     available_replicas: int = 0
-    """Those that have been Ready for `min_ready_seconds`, as the controller counts them."""
+    """The number of pods that the controller counts as Ready for at least `min_ready_seconds`."""
     updated_replicas: int = 0
     generation: int = 0
     observed_generation: int = 0
@@ -319,7 +321,7 @@ class StatefulSet(Struct, frozen=True):
     template_labels: Labels = NO_LABELS
     template: PodSpec = PodSpec()
     created_at: float | None = None
-    override: Override = SILENT
+    override: Override = NO_OVERRIDE
 
     @property
     def workload(self) -> tuple[str, str]:
@@ -327,7 +329,7 @@ class StatefulSet(Struct, frozen=True):
 
     @property
     def is_updating(self) -> bool:
-        """A rolling update is under way: it deletes pods without asking any budget."""
+        """Whether a rolling update is in progress. It deletes pods regardless of any PDB."""
         if self.observed_generation < self.generation:
             return True
         if self.update_strategy == "OnDelete":
@@ -337,7 +339,7 @@ class StatefulSet(Struct, frozen=True):
         )
 
 
-class Claim(Struct, frozen=True):
+class VolumeClaim(Struct, frozen=True):
     """A PersistentVolumeClaim."""
 
     namespace: str
@@ -349,22 +351,22 @@ class Claim(Struct, frozen=True):
     capacity: int = 0
 
 
-class Volume(Struct, frozen=True):
-    """A PersistentVolume; `node_affinity` as in PodSpec: None means it can be mounted on any node."""
+class PersistentVolume(Struct, frozen=True):
+    """A PersistentVolume. `node_affinity` is as in `PodSpec`, and None means that any node can mount the volume."""
 
     name: str
     uid: str
     node_affinity: tuple[tuple[Requirement, ...], ...] | None = None
-    places: tuple[Requirement, ...] = ()
-    """Its own zone and region labels, each with the values that it lists."""
+    topology: tuple[Requirement, ...] = ()
+    """The volume's zone and region labels, each with the values that it lists."""
     driver: str = ""
-    """The CSI driver that attaches it to a node; empty when none does."""
+    """The CSI driver that attaches the volume to a node, or "" if there is none."""
     claim: tuple[str, str] = ("", "")
-    """Namespace and name of the claim that it is bound to."""
+    """The namespace and name of the bound PVC."""
 
 
 class AttachLimits(Struct, frozen=True):
-    """A CSINode: how many volumes of each driver can be attached to the node at once, where the driver says so."""
+    """A CSINode: the number of volumes that each driver can attach to the node, for drivers that report a limit."""
 
     node: str
     drivers: Mapping[str, int] = {}
@@ -384,8 +386,8 @@ class Lease(Struct, frozen=True):
     transitions: int = 0
     annotations: Labels = NO_LABELS
 
-    def expired(self, now: float) -> bool:
-        """True when nobody holds it at `now` (epoch seconds, by the reader's clock)."""
+    def is_expired(self, now: float) -> bool:
+        """Return whether the Lease has no valid holder at `now` (epoch seconds on the caller's clock)."""
         if not self.holder:
             return True
         return self.renewed_at is None or now > self.renewed_at + self.duration

@@ -1,6 +1,6 @@
-"""What people say of a workload, where zktui's own judgement is wrong: by annotations, or by rules of their own.
+"""User overrides of ZooKeeper detection, from annotations or from configured rules.
 
-It is part of each pod and StatefulSet from the moment it is read, so that whatever judges one needs no other source.
+An override is attached to each pod and StatefulSet when it is read, so detection needs no other source.
 """
 
 from __future__ import annotations
@@ -11,141 +11,159 @@ from typing import Generic, NamedTuple, TypeVar
 
 T = TypeVar("T")
 
-PREFIX = "zktui/"
-"""Of the annotations on a pod template that say the words below."""
-WORDS = ("zookeeper", "container", "client-port", "ensemble")
+ANNOTATION_PREFIX = "zktui/"
+"""The prefix of the pod template annotations that set the `OVERRIDE_KEYS`."""
+OVERRIDE_KEYS = ("zookeeper", "container", "client-port", "ensemble")
 
 _SHORT_KINDS = {"sts": "statefulset", "deploy": "deployment", "rs": "replicaset", "ds": "daemonset", "po": "pod"}
-"""As kubectl abbreviates them."""
+"""The short names that kubectl accepts for these kinds."""
 
 
-class Word(NamedTuple, Generic[T]):
-    """One thing that was said, and as it stands where it was written."""
+class OverrideValue(NamedTuple, Generic[T]):
+    """One overridden value, with a description of where it was set."""
 
     value: T
     source: str
 
 
 class Override(NamedTuple):
-    """All that was said of one workload. Of what is None nothing was said, and zktui judges by itself."""
+    """All overrides of one workload. zktui detects each setting that is None by itself."""
 
-    zookeeper: Word[bool] | None = None
-    """Whether it runs ZooKeeper servers."""
-    container: Word[str] | None = None
-    """The container that does."""
-    client_port: Word[int] | None = None
-    ensemble: Word[str] | None = None
+    zookeeper: OverrideValue[bool] | None = None
+    """Whether the workload runs ZooKeeper servers."""
+    container: OverrideValue[str] | None = None
+    """The container that runs the server."""
+    client_port: OverrideValue[int] | None = None
+    ensemble: OverrideValue[str] | None = None
     """Workloads of one namespace that share this name are one ensemble."""
-    wrong: tuple[str, ...] = ()
-    """What can't be followed, and what was expected."""
+    errors: tuple[str, ...] = ()
+    """A message for each invalid value, which includes what was expected."""
 
-    def over(self, weaker: Override) -> Override:
-        """What is said here counts, word by word; what is not, as `weaker` says."""
-        if weaker is SILENT or self is SILENT:
-            return self if weaker is SILENT else weaker
+    def merge_over(self, base: Override) -> Override:
+        """Return these overrides, with each unset field taken from `base`."""
+        if base is NO_OVERRIDE or self is NO_OVERRIDE:
+            return self if base is NO_OVERRIDE else base
         return Override(
-            _stronger(self.zookeeper, weaker.zookeeper),
-            _stronger(self.container, weaker.container),
-            _stronger(self.client_port, weaker.client_port),
-            _stronger(self.ensemble, weaker.ensemble),
-            tuple(dict.fromkeys((*self.wrong, *weaker.wrong))),
+            _merge_value(self.zookeeper, base.zookeeper),
+            _merge_value(self.container, base.container),
+            _merge_value(self.client_port, base.client_port),
+            _merge_value(self.ensemble, base.ensemble),
+            tuple(dict.fromkeys((*self.errors, *base.errors))),
         )
 
     @property
     def sources(self) -> tuple[str, ...]:
-        """Every word that counts, as it was written."""
-        words = (self.zookeeper, self.container, self.client_port, self.ensemble)
-        return tuple(word.source for word in words if word is not None)
+        """The source of each value that is set."""
+        values = (self.zookeeper, self.container, self.client_port, self.ensemble)
+        return tuple(value.source for value in values if value is not None)
 
 
-SILENT = Override()
+NO_OVERRIDE = Override()
 
 
-def _stronger(mine: Word[T] | None, weaker: Word[T] | None) -> Word[T] | None:
-    if mine is None or weaker is None:
-        return mine or weaker
-    return mine if mine.value == weaker.value else Word(mine.value, f"{mine.source}, over {weaker.source}")
+def _merge_value(preferred: OverrideValue[T] | None, base: OverrideValue[T] | None) -> OverrideValue[T] | None:
+    if preferred is None or base is None:
+        return preferred or base
+    return (
+        preferred
+        if preferred.value == base.value
+        else OverrideValue(preferred.value, f"{preferred.source}, over {base.source}")
+    )
 
 
-def override(said: Mapping[str, object], source: Callable[[str, object], str]) -> Override:
-    """Read the words among `said`, text or not. `source` tells people where a word with its value stands.
+def parse_override(settings: Mapping[str, object], describe_source: Callable[[str, object], str]) -> Override:
+    """Parse the `OVERRIDE_KEYS` in `settings`, whose values need not be strings.
 
-    Never raises: a word that can't be followed is named in `wrong`, and says nothing.
+    `describe_source` formats where a key and its value were set. Never raises: an invalid value is ignored and reported
+    in `errors`.
     """
-    wrong: list[str] = []
+    errors: list[str] = []
 
-    def word(key: str, read: Callable[[object], T]) -> Word[T] | None:
-        if key not in said:
+    def parse_key(key: str, parse: Callable[[object], T]) -> OverrideValue[T] | None:
+        if key not in settings:
             return None
-        value = said[key]
+        value = settings[key]
         try:
-            return Word(read(value), source(key, value))
+            return OverrideValue(parse(value), describe_source(key, value))
         except ValueError as expected:
-            wrong.append(f"{source(key, value)}: expected {expected}")
+            errors.append(f"{describe_source(key, value)}: expected {expected}")
             return None
 
-    words = word("zookeeper", _yes_or_no), word("container", _name), word("client-port", _port), word("ensemble", _name)
-    return Override(*words, tuple(wrong))
+    values = (
+        parse_key("zookeeper", _parse_bool),
+        parse_key("container", _parse_name),
+        parse_key("client-port", _parse_port),
+        parse_key("ensemble", _parse_name),
+    )
+    return Override(*values, tuple(errors))
 
 
-def annotated(annotations: Mapping[str, str] | None) -> Override:
-    """What the annotations of a pod or of its template say."""
+def parse_override_annotations(annotations: Mapping[str, str] | None) -> Override:
+    """Return the overrides in the annotations of a pod or a pod template."""
     if not annotations:
-        return SILENT
-    said = {word: annotations[PREFIX + word] for word in WORDS if PREFIX + word in annotations}
-    return override(said, lambda word, value: f"annotation {PREFIX}{word}={value}") if said else SILENT
+        return NO_OVERRIDE
+    settings = {
+        key: annotations[ANNOTATION_PREFIX + key] for key in OVERRIDE_KEYS if ANNOTATION_PREFIX + key in annotations
+    }
+    return (
+        parse_override(settings, lambda key, value: f"annotation {ANNOTATION_PREFIX}{key}={value}")
+        if settings
+        else NO_OVERRIDE
+    )
 
 
-def _yes_or_no(value: object) -> bool:
-    found = {"true": True, "false": False}.get(str(value).strip().lower())
-    if found is None:
+def _parse_bool(value: object) -> bool:
+    parsed = {"true": True, "false": False}.get(str(value).strip().lower())
+    if parsed is None:
         raise ValueError("true or false")
-    return found
+    return parsed
 
 
-def _port(value: object) -> int:
+def _parse_port(value: object) -> int:
     text = str(value).strip()
     if not (text.isascii() and text.isdecimal() and len(text) < 6 and 0 < int(text) < 65536):
         raise ValueError("a port from 1 to 65535")
     return int(text)
 
 
-def _name(value: object) -> str:
+def _parse_name(value: object) -> str:
     if not isinstance(value, str) or not value.strip():
         raise ValueError("a name")
     return value.strip()
 
 
-class Rule(NamedTuple):
-    """What is said of every workload that it covers. In its patterns `*` stands for any characters."""
+class OverrideRule(NamedTuple):
+    """An override for every workload that the rule covers. In its patterns, `*` matches any characters."""
 
     names: tuple[str, ...]
-    """As kubectl has them: `statefulset/zk`, or `zk` for any kind."""
+    """Workload patterns in kubectl notation: `statefulset/zk`, or `zk` for any kind."""
     override: Override
     namespace: str = "*"
     context: str = "*"
 
-    def holds_in(self, context: str) -> bool:
+    def matches_context(self, context: str) -> bool:
         return fnmatchcase(context, self.context)
 
     def covers(self, namespace: str, kind: str, name: str) -> bool:
-        return fnmatchcase(namespace, self.namespace) and any(_is_named(kind, name, each) for each in self.names)
+        return fnmatchcase(namespace, self.namespace) and any(
+            _matches_workload(kind, name, pattern) for pattern in self.names
+        )
 
 
-def _is_named(kind: str, name: str, pattern: str) -> bool:
-    given, slash, wanted = pattern.rpartition("/")
+def _matches_workload(kind: str, name: str, pattern: str) -> bool:
+    kind_part, slash, name_pattern = pattern.rpartition("/")
     if slash:
-        # A plural and an API group are said as well: strimzipodsets.core.strimzi.io/zk.
-        told = given.lower().partition(".")[0]
-        if _SHORT_KINDS.get(told, told).removesuffix("s") != kind.lower().removesuffix("s"):
+        # A plural and an API group are accepted too: strimzipodsets.core.strimzi.io/zk.
+        pattern_kind = kind_part.lower().partition(".")[0]
+        if _SHORT_KINDS.get(pattern_kind, pattern_kind).removesuffix("s") != kind.lower().removesuffix("s"):
             return False
-    return fnmatchcase(name, wanted)
+    return fnmatchcase(name, name_pattern)
 
 
-def ruled(rules: Sequence[Rule], namespace: str, kind: str, name: str) -> Override:
-    """What the rules say of one workload. The last one that says a word decides it."""
-    found = SILENT
+def apply_override_rules(rules: Sequence[OverrideRule], namespace: str, kind: str, name: str) -> Override:
+    """Return the combined overrides of the rules that cover a workload. For each key, the last rule wins."""
+    merged = NO_OVERRIDE
     for rule in rules:
         if rule.covers(namespace, kind, name):
-            found = rule.override.over(found) if found is not SILENT else rule.override
-    return found
+            merged = rule.override.merge_over(merged) if merged is not NO_OVERRIDE else rule.override
+    return merged

@@ -1,35 +1,36 @@
-"""Who makes a pod, and recreates it: its controller, or the Deployment behind that.
+"""Identifies the owner that creates and recreates a pod: its controller, or the Deployment behind it.
 
-A Deployment makes another ReplicaSet with each change of its template. Its own UID is not told by its pods, so it is
-known by its name.
+A Deployment creates a new ReplicaSet for each change of its template. Its pods do not carry its UID, so it is
+identified by name.
 """
 
 from __future__ import annotations
 
-from zktui.core.kube.objects import TEMPLATE_HASHES, Owner, Pod
+from zktui.core.kube.objects import TEMPLATE_HASH_LABELS, OwnerReference, Pod
 
-BARE = "Pod"
-"""Kind of the maker of a pod without a controller: nobody recreates it, but by hand under the same name."""
-_BY_NAME = (BARE, *TEMPLATE_HASHES.values())
-"""Kinds of makers that are known by their names."""
+BARE_POD_KIND = "Pod"
+"""The owner kind of a pod without a controller. Such a pod can only be recreated manually, under the same name."""
+_KINDS_MATCHED_BY_NAME = (BARE_POD_KIND, *TEMPLATE_HASH_LABELS.values())
 
 
-def maker_of(pod: Pod) -> Owner:
-    """The UID is that of the pod's controller, also where the maker stands behind that."""
+def resolve_owner(pod: Pod) -> OwnerReference:
+    """Return the pod's top-level owner. The UID is that of the direct controller, even for a Deployment."""
     kind, name = pod.workload
-    return Owner(kind, name, pod.owner.uid if pod.owner is not None else pod.uid)
+    return OwnerReference(kind, name, pod.owner.uid if pod.owner is not None else pod.uid)
 
 
-def made_by(maker: Owner, pod: Pod) -> bool:
-    """Whether this is one of the maker's pods; both are of one namespace."""
-    return (pod.owner is not None and pod.owner.uid == maker.uid) or same_maker(maker, maker_of(pod))
+def owns_pod(owner: OwnerReference, pod: Pod) -> bool:
+    """Return whether the pod belongs to the owner. Both must be in the same namespace."""
+    return (pod.owner is not None and pod.owner.uid == owner.uid) or is_same_owner(owner, resolve_owner(pod))
 
 
-def same_maker(one: Owner, other: Owner) -> bool:
-    """Within one namespace."""
-    return one.uid == other.uid or (one.kind in _BY_NAME and (one.kind, one.name) == (other.kind, other.name))
+def is_same_owner(first: OwnerReference, second: OwnerReference) -> bool:
+    """Return whether two references in the same namespace identify the same owner."""
+    return first.uid == second.uid or (
+        first.kind in _KINDS_MATCHED_BY_NAME and (first.kind, first.name) == (second.kind, second.name)
+    )
 
 
-def is_statefulset(owner: Owner | None) -> bool:
-    """Kubernetes' own, and not another group's kind of that name."""
+def is_statefulset(owner: OwnerReference | None) -> bool:
+    """Return whether the owner is an apps/v1 StatefulSet, and not a kind of that name in another API group."""
     return owner is not None and owner.kind == "StatefulSet" and owner.api_version in ("", "apps/v1")

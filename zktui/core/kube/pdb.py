@@ -1,7 +1,7 @@
-"""The budget's judgement of one eviction, as the API server's eviction handler makes it.
+"""Predicts how the API server's eviction handler applies PDBs to one eviction.
 
-Source of the rules: pods/eviction in kubernetes (registry/core/pod/storage) as of 1.31 and later, with the answers seen
-on 1.37 in docs/maintenance.md.
+The rules follow pods/eviction (registry/core/pod/storage) in Kubernetes 1.31 and later. docs/maintenance.md lists the
+replies that were observed on 1.37.
 """
 
 from __future__ import annotations
@@ -11,61 +11,70 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from zktui.core.kube.objects import Budget, Pod
+from zktui.core.kube.objects import DisruptionBudget, Pod
 
 
-class Allowance(enum.StrEnum):
-    """What the server would say to an eviction sent now."""
+class EvictionAllowance(enum.StrEnum):
+    """The predicted reply to an eviction that is sent now."""
 
     YES = "yes"
     NO = "no"
-    """429: the budget does not allow it."""
+    """The PDB allows no disruption (429)."""
     STALE = "stale"
-    """429: the budget's status is older than its specification."""
-    REFUSED = "refused"
-    """500: more than one budget covers the pod."""
+    """The PDB's status is older than its spec (429)."""
+    MULTIPLE_BUDGETS = "refused"
+    """More than one PDB covers the pod (500)."""
 
 
 class BudgetVerdict(Struct, frozen=True):
-    allowance: Allowance
-    why: str
-    budget: Budget | None = None
-    spends: bool = False
-    """A granted eviction takes one from disruptionsAllowed."""
+    allowance: EvictionAllowance
+    reason: str
+    budget: DisruptionBudget | None = None
+    consumes_disruption: bool = False
+    """Whether a granted eviction decrements disruptionsAllowed."""
 
 
-def budgets_of(pod: Pod, budgets: Iterable[Budget]) -> tuple[Budget, ...]:
+def find_pod_budgets(pod: Pod, budgets: Iterable[DisruptionBudget]) -> tuple[DisruptionBudget, ...]:
     return tuple(budget for budget in budgets if budget.covers(pod))
 
 
-def judge_eviction(pod: Pod, budgets: Iterable[Budget]) -> BudgetVerdict:
-    """How the server would judge the eviction of this very pod.
+def predict_eviction(pod: Pod, budgets: Iterable[DisruptionBudget]) -> BudgetVerdict:
+    """Return how the API server would decide the eviction of this pod.
 
-    A pending or finished or terminating pod is evicted without a look at any budget. A pod that is not ready goes with
-    0 allowed if enough others are healthy (IfHealthyBudget) or always (AlwaysAllow).
+    A pending, finished or terminating pod is evicted regardless of any PDB. A pod that is not Ready can be evicted with
+    0 disruptions allowed if enough others are healthy (IfHealthyBudget), or always (AlwaysAllow).
     """
-    if pod.phase in ("Pending", "Succeeded", "Failed") or pod.terminating:
-        return BudgetVerdict(Allowance.YES, f"a {pod.status.lower()} pod is not counted by any budget")
-    mine = list(budgets_of(pod, budgets))
-    if not mine:
-        return BudgetVerdict(Allowance.YES, "no budget covers this pod: the server always says yes")
-    if len(mine) > 1:
-        names = ", ".join(sorted(budget.name for budget in mine))
-        return BudgetVerdict(Allowance.REFUSED, f"{names} all cover this pod: the server refuses it (500)", mine[0])
-    budget = mine[0]
+    if pod.phase in ("Pending", "Succeeded", "Failed") or pod.is_terminating:
+        return BudgetVerdict(EvictionAllowance.YES, f"a {pod.status.lower()} pod is not counted by any budget")
+    covering = list(find_pod_budgets(pod, budgets))
+    if not covering:
+        return BudgetVerdict(EvictionAllowance.YES, "no budget covers this pod: the server always says yes")
+    if len(covering) > 1:
+        names = ", ".join(sorted(budget.name for budget in covering))
+        return BudgetVerdict(
+            EvictionAllowance.MULTIPLE_BUDGETS, f"{names} all cover this pod: the server refuses it (500)", covering[0]
+        )
+    budget = covering[0]
     if not pod.ready:
         if budget.unhealthy_policy == "AlwaysAllow":
-            return BudgetVerdict(Allowance.YES, f"{budget.name} lets pods that are not ready go (AlwaysAllow)", budget)
-        if budget.is_current and budget.current >= budget.desired and budget.desired > 0:
-            why = f"not ready, and {budget.name} has its {budget.desired} healthy without it"
-            return BudgetVerdict(Allowance.YES, why, budget)
+            return BudgetVerdict(
+                EvictionAllowance.YES, f"{budget.name} lets pods that are not ready go (AlwaysAllow)", budget
+            )
+        if budget.is_current and budget.current_healthy >= budget.desired_healthy and budget.desired_healthy > 0:
+            reason = f"not ready, and {budget.name} has its {budget.desired_healthy} healthy without it"
+            return BudgetVerdict(EvictionAllowance.YES, reason, budget)
     if budget.error:
-        return BudgetVerdict(Allowance.NO, f"{budget.name} allows none: {budget.error}", budget)
+        return BudgetVerdict(EvictionAllowance.NO, f"{budget.name} allows none: {budget.error}", budget)
     if not budget.is_current:
-        seen, wanted = budget.observed_generation, budget.generation
-        why = f"{budget.name}'s status is older than its specification ({seen} < {wanted})"
-        return BudgetVerdict(Allowance.STALE, why, budget)
-    if budget.allowed < 1:
-        why = f"{budget.name} allows 0: needs {budget.desired} healthy, has {budget.current}"
-        return BudgetVerdict(Allowance.NO, why, budget)
-    return BudgetVerdict(Allowance.YES, f"{budget.name} allows {budget.allowed}, status current", budget, spends=True)
+        observed, generation = budget.observed_generation, budget.generation
+        reason = f"{budget.name}'s status is older than its specification ({observed} < {generation})"
+        return BudgetVerdict(EvictionAllowance.STALE, reason, budget)
+    if budget.disruptions_allowed < 1:
+        reason = f"{budget.name} allows 0: needs {budget.desired_healthy} healthy, has {budget.current_healthy}"
+        return BudgetVerdict(EvictionAllowance.NO, reason, budget)
+    return BudgetVerdict(
+        EvictionAllowance.YES,
+        f"{budget.name} allows {budget.disruptions_allowed}, status current",
+        budget,
+        consumes_disruption=True,
+    )

@@ -24,7 +24,7 @@ class DataCheck(Struct, frozen=True):
 
 def take_watermark(report: MemberReport, earlier: Watermark | None = None) -> Watermark | None:
     """Return the watermark in a report. Whatever the report lacks is taken from the `earlier` one."""
-    if not report.mode.serving or report.zxid is None:
+    if not report.mode.is_serving or report.zxid is None:
         return earlier
     detail = report.detail
     if detail is None or detail.znodes is None or detail.ephemerals is None:

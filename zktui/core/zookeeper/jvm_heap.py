@@ -1,4 +1,4 @@
-"""How large a server's heap may grow, as its command line or its variables say."""
+"""Reads a server's maximum JVM heap size from its command line and environment."""
 
 from __future__ import annotations
 
@@ -6,41 +6,43 @@ import re
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
 
-_XMX = re.compile(r"-Xmx(?P<size>\d+[kKmMgGtT]?)(?!\w)")
-_SHARE = re.compile(r"-XX:MaxRAMPercentage=(?P<percent>\d+(?:\.\d+)?)")
-_FLAG = re.compile(r"--heap=(?P<size>\S+)")
-_HEAP = re.compile(r"(?P<number>\d+)(?P<unit>[kKmMgGtT]?)")
+_XMX_PATTERN = re.compile(r"-Xmx(?P<size>\d+[kKmMgGtT]?)(?!\w)")
+_RAM_PERCENTAGE_PATTERN = re.compile(r"-XX:MaxRAMPercentage=(?P<percent>\d+(?:\.\d+)?)")
+_HEAP_FLAG_PATTERN = re.compile(r"--heap=(?P<size>\S+)")
+_HEAP_SIZE_PATTERN = re.compile(r"(?P<number>\d+)(?P<unit>[kKmMgGtT]?)")
 _HEAP_UNITS = {"": 1, "k": 2**10, "m": 2**20, "g": 2**30, "t": 2**40}
 
 
-def heap_bytes(text: str) -> int | None:
-    """Bytes of a JVM's `512m` or `2G` (its units are powers of 1024); None for anything else."""
-    found = _HEAP.fullmatch(text)
-    return int(found["number"]) * _HEAP_UNITS[found["unit"].lower()] if found else None
+def parse_heap_size(text: str) -> int | None:
+    """Return the bytes in a JVM size such as `512m` or `2G` (powers of 1024), or None if it is malformed."""
+    match = _HEAP_SIZE_PATTERN.fullmatch(text)
+    return int(match["number"]) * _HEAP_UNITS[match["unit"].lower()] if match else None
 
 
-def heap_of(words: Sequence[str], env: Mapping[str, str]) -> int | None:
-    """Bytes of the heap that a container's command and variables ask for; None where they do not say.
+def find_max_heap(command: Sequence[str], env: Mapping[str, str]) -> int | None:
+    """Return the heap size in bytes that a container's command and environment set, or None if they set none.
 
-    In the order in which they win: -Xmx (the last one), the tutorial's --heap, ZK_SERVER_HEAP (MiB, zkEnv.sh).
+    The order of precedence is the last -Xmx, the tutorial's --heap, and ZK_SERVER_HEAP (in MiB, read by zkEnv.sh).
     """
-    joined = " ".join(words)
-    if sizes := [m["size"] for m in _XMX.finditer(f"{_flags(env)} {joined}")]:
-        return heap_bytes(sizes[-1])
-    if found := _FLAG.search(joined):
-        return heap_bytes(found["size"])
+    command_line = " ".join(command)
+    if sizes := [m["size"] for m in _XMX_PATTERN.finditer(f"{_join_jvm_flags(env)} {command_line}")]:
+        return parse_heap_size(sizes[-1])
+    if match := _HEAP_FLAG_PATTERN.search(command_line):
+        return parse_heap_size(match["size"])
     mebibytes = env.get("ZK_SERVER_HEAP", "")
     return int(mebibytes) << 20 if mebibytes.isdecimal() else None
 
 
-def share_of(words: Sequence[str], env: Mapping[str, str]) -> Decimal | None:
-    """Percent of the memory that the JVM may take for its heap; None where -XX:MaxRAMPercentage is not given.
+def find_max_ram_percentage(command: Sequence[str], env: Mapping[str, str]) -> Decimal | None:
+    """Return the last value of -XX:MaxRAMPercentage, or None if it is not set.
 
-    Of the container's limit, else of the node's memory; the last one counts, and only without -Xmx.
+    It is a percentage of the container's memory limit, or else of the node's memory. It applies only without -Xmx.
     """
-    found = [m["percent"] for m in _SHARE.finditer(f"{_flags(env)} {' '.join(words)}")]
-    return Decimal(found[-1]) if found else None
+    percentages = [
+        m["percent"] for m in _RAM_PERCENTAGE_PATTERN.finditer(f"{_join_jvm_flags(env)} {' '.join(command)}")
+    ]
+    return Decimal(percentages[-1]) if percentages else None
 
 
-def _flags(env: Mapping[str, str]) -> str:
+def _join_jvm_flags(env: Mapping[str, str]) -> str:
     return " ".join(env.get(name, "") for name in ("SERVER_JVMFLAGS", "JVMFLAGS", "JAVA_TOOL_OPTIONS"))

@@ -1,7 +1,8 @@
-"""Who leads, where the leader does not tell: with `leaderServes=no` it answers as a server does without a quorum.
+"""Infers the leader when it does not report its role.
 
-Its followers tell. One of them has passed a `sync` on that was answered: somebody leads. Where every other voter says
-after that that it follows, or does not run, it can only be the one that is left.
+With `leaderServes=no`, a leader replies like a server without a quorum. A successful `sync` through a follower proves
+that a leader exists. If every other voter then reports that it follows, or is not running, the remaining voter must be
+the leader.
 """
 
 from __future__ import annotations
@@ -11,51 +12,62 @@ from collections.abc import Mapping, Sequence
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, EnsembleConfig, MemberReport, Mode
+from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, EnsembleConfig, MemberReport, ServerMode
 
-_SAY = (Mode.LEADER, Mode.STANDALONE)
-BY_EXCLUSION = "it leads, since all other voters follow, and serves no clients by itself (leaderServes=no)"
-
-
-def leads_unsaid(pods: Sequence[Pod], reports: Mapping[str, MemberReport]) -> bool:
-    """Followers tell that somebody leads, nobody says so of itself, and one says what a leader that serves no clients
-    says."""
-    mine = [reports[pod.uid] for pod in pods if pod.uid in reports]
-    modes = {report.mode for report in mine if not report.separate}
-    led = any(report.mode is Mode.FOLLOWER and report.leader_at is not None for report in mine)
-    return led and Mode.LOOKING in modes and modes.isdisjoint(_SAY)
+_LEADER_MODES = (ServerMode.LEADER, ServerMode.STANDALONE)
+INFERRED_LEADER_NOTE = "it leads, since all other voters follow, and serves no clients by itself (leaderServes=no)"
 
 
-def with_leader(
+def has_hidden_leader(pods: Sequence[Pod], reports: Mapping[str, MemberReport]) -> bool:
+    """Return whether a follower has reached a leader, no member reports leading, and one replies as not serving."""
+    member_reports = [reports[pod.uid] for pod in pods if pod.uid in reports]
+    modes = {report.mode for report in member_reports if not report.separate}
+    leader_reached = any(
+        report.mode is ServerMode.FOLLOWER and report.leader_synced_at is not None for report in member_reports
+    )
+    return leader_reached and ServerMode.LOOKING in modes and modes.isdisjoint(_LEADER_MODES)
+
+
+def infer_leader(
     pods: Sequence[Pod], reports: Mapping[str, MemberReport], config: EnsembleConfig | None
 ) -> Mapping[str, MemberReport]:
-    """The reports, by pod UID; that of such a leader says that it leads. `pods` are all of the ensemble."""
-    if config is None or not leads_unsaid(pods, reports):
+    """Return the reports by pod UID, with an inferred leader marked as the leader.
+
+    `pods` must be all pods of the ensemble.
+    """
+    if config is None or not has_hidden_leader(pods, reports):
         return reports
-    mine = {pod.uid: reports[pod.uid] for pod in pods if pod.uid in reports}
-    looking = [uid for uid, report in mine.items() if report.mode is Mode.LOOKING]
-    followers = {uid: report for uid, report in mine.items() if report.mode is Mode.FOLLOWER}
-    led = [report.leader_at for report in followers.values() if report.leader_at is not None]
-    newest = max(report.at for report in mine.values())
-    if newest - min(led) > EVIDENCE_MAX_AGE:
+    member_reports = {pod.uid: reports[pod.uid] for pod in pods if pod.uid in reports}
+    looking = [uid for uid, report in member_reports.items() if report.mode is ServerMode.LOOKING]
+    followers = {uid: report for uid, report in member_reports.items() if report.mode is ServerMode.FOLLOWER}
+    sync_times = [report.leader_synced_at for report in followers.values() if report.leader_synced_at is not None]
+    newest = max(report.at for report in member_reports.values())
+    if newest - min(sync_times) > EVIDENCE_MAX_AGE:
         return reports
-    servers = config.servers_of(pods)
-    after = {uid for uid, report in followers.items() if report.at >= min(led)}
-    others = {servers[uid].myid for uid in after if uid in servers}
-    here = {servers[pod.uid].myid for pod in pods if pod.uid in servers and _runs(pod)}
-    left = {server.myid for server in config.voters} - others - (_known(pods, config) - here)
-    found = [uid for uid in looking if uid in servers and left == {servers[uid].myid}]
-    if len(found) != 1:
+    servers = config.match_servers(pods)
+    recent_followers = {uid for uid, report in followers.items() if report.at >= min(sync_times)}
+    follower_ids = {servers[uid].myid for uid in recent_followers if uid in servers}
+    running_ids = {servers[pod.uid].myid for pod in pods if pod.uid in servers and _may_be_running(pod)}
+    remaining_ids = (
+        {server.myid for server in config.voters} - follower_ids - (_collect_known_ids(pods, config) - running_ids)
+    )
+    candidates = [uid for uid in looking if uid in servers and remaining_ids == {servers[uid].myid}]
+    if len(candidates) != 1:
         return reports
-    return {**reports, found[0]: replace(mine[found[0]], mode=Mode.LEADER, note=BY_EXCLUSION)}
+    return {
+        **reports,
+        candidates[0]: replace(member_reports[candidates[0]], mode=ServerMode.LEADER, note=INFERRED_LEADER_NOTE),
+    }
 
 
-def _known(pods: Sequence[Pod], config: EnsembleConfig) -> set[int]:
-    """Servers that have, or had, a pod of these owners: those that have none now don't run."""
+def _collect_known_ids(pods: Sequence[Pod], config: EnsembleConfig) -> set[int]:
+    """Return the ids of the servers that have or had a pod of these owners. Those without a pod are not running."""
     owners = {pod.owner.uid for pod in pods if pod.owner is not None}
-    servers = config.servers_of(pods)
-    return {myid for seat, myid in config.seats.items() if seat.owner in owners} | {s.myid for s in servers.values()}
+    servers = config.match_servers(pods)
+    return {myid for slot, myid in config.slot_ids.items() if slot.owner_uid in owners} | {
+        s.myid for s in servers.values()
+    }
 
 
-def _runs(pod: Pod) -> bool:
-    return bool(pod.node) and not pod.finished and pod.phase != "Pending"
+def _may_be_running(pod: Pod) -> bool:
+    return bool(pod.node) and not pod.is_finished and pod.phase != "Pending"

@@ -1,27 +1,27 @@
-"""Sessions that this program has opened itself: what servers tell of them says nothing of any client."""
+"""Tracks the ZooKeeper sessions that zktui opened, so that they are not mistaken for client sessions."""
 
 from __future__ import annotations
 
 _SESSIONS: set[int] = set()
-_WRITTEN: dict[int, set[str]] = {}
-"""In hexadecimal digits, by their count."""
-_UNSIGNED = 2**64 - 1
+_HEX_IDS: dict[int, set[str]] = {}
+"""The session ids in hexadecimal, grouped by their number of digits."""
+_UINT64_MASK = 2**64 - 1
 
 
-def opened(session: int) -> None:
-    """To be called from any thread, with the id that the server gave."""
-    _SESSIONS.add(session & _UNSIGNED)
-    digits = f"{session & _UNSIGNED:x}"
-    _WRITTEN.setdefault(len(digits), set()).add(digits)
+def register_session(session: int) -> None:
+    """Record a session id that a server assigned to zktui. Safe to call from any thread."""
+    _SESSIONS.add(session & _UINT64_MASK)
+    digits = f"{session & _UINT64_MASK:x}"
+    _HEX_IDS.setdefault(len(digits), set()).add(digits)
 
 
-def is_ours(session: int) -> bool:
-    return session & _UNSIGNED in _SESSIONS
+def is_own_session(session: int) -> bool:
+    return session & _UINT64_MASK in _SESSIONS
 
 
-def may_be_ours(text: str) -> bool:
-    """It begins with the hexadecimal digits of such an id."""
-    for length in tuple(_WRITTEN):  # noqa: SIM110  # a generator would take longer than the rest
-        if text[:length] in _WRITTEN[length]:
+def starts_with_own_session(text: str) -> bool:
+    """Return whether `text` starts with the hexadecimal id of one of zktui's sessions."""
+    for length in tuple(_HEX_IDS):  # noqa: SIM110  # a generator would take longer than the rest
+        if text[:length] in _HEX_IDS[length]:
             return True
     return False

@@ -1,4 +1,4 @@
-"""What `ps -ef` says of a container's processes: which of them is the server, and who stands above it."""
+"""Parses a container's `ps -ef` output to find the server process and its ancestors."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from pathlib import PurePosixPath
 
 from msgspec import Struct
 
-SERVERS = ("QuorumPeerMain", "ZooKeeperServerMain", "ZooKeeperStarter", "HQuorumPeer")
-"""Main classes: ZooKeeper's own, for an ensemble and for one server; of some releases of Pulsar; and HBase's."""
-INITS = ("tini", "dumb-init", "docker-init", "catatonit", "s6-svscan", "pause")
-"""Programs made to be process 1: they pass signals on, and take in what is orphaned."""
+SERVER_MAIN_CLASSES = ("QuorumPeerMain", "ZooKeeperServerMain", "ZooKeeperStarter", "HQuorumPeer")
+"""The main classes of ZooKeeper (ensemble and standalone), of some Pulsar releases, and of HBase."""
+INIT_PROGRAMS = ("tini", "dumb-init", "docker-init", "catatonit", "s6-svscan", "pause")
+"""Programs designed to run as PID 1, which forward signals and reap orphans."""
 
-LISTING = ("ps", "-efww")
-FROM_PROC = (
+PS_COMMAND = ("ps", "-efww")
+PROC_LISTING_COMMAND = (
     "sh",
     "-c",
     r"""for d in /proc/[0-9]*; do
@@ -23,9 +23,9 @@ FROM_PROC = (
   [ -z "$c" ] || echo "$u ${d#/proc/} ${s%% *} 0 - - - $c"
 done 2>/dev/null""",
 )
-"""The same columns, for the many images that have a shell and no `ps`."""
+"""Prints the same columns from /proc, for the many images that have a shell but no `ps`."""
 
-_LINE = re.compile(
+_PS_LINE_PATTERN = re.compile(
     r"^(?P<user>\S+)\s+(?P<pid>\d+)\s+(?P<parent>\d+)\s+\S+\s+(?P<start>\S+)\s+\S+\s+\S+\s+(?P<command>\S.*)$"
 )
 
@@ -42,36 +42,36 @@ class Process(Struct, frozen=True):
 
     @property
     def is_server(self) -> bool:
-        """The JVM itself, not a shell whose command line names its class."""
-        return self.program == "java" and any(word.endswith(SERVERS) for word in self.command.split())
+        """Whether this is the server's JVM, as opposed to a shell whose command line names the main class."""
+        return self.program == "java" and any(word.endswith(SERVER_MAIN_CLASSES) for word in self.command.split())
 
     @property
-    def operand(self) -> str:
-        """What its main class is given first: the configuration file. Empty where it is no server, or has none."""
-        words = self.command.split()
-        after = (words[n + 1] for n, word in enumerate(words[:-1]) if word.endswith(SERVERS))
-        return next(after, "") if self.is_server else ""
+    def config_file(self) -> str:
+        """The first argument of the main class, or "" if there is none or the process is not a server."""
+        argv = self.command.split()
+        arguments = (argv[i + 1] for i, word in enumerate(argv[:-1]) if word.endswith(SERVER_MAIN_CLASSES))
+        return next(arguments, "") if self.is_server else ""
 
-    def path(self, name: str) -> str:
-        """A file as the process sees it, which may have named it from the folder that it works in."""
+    def resolve_path(self, name: str) -> str:
+        """Return the path of a file as this process sees it. A relative name is resolved in its working directory."""
         return name if name.startswith("/") else f"/proc/{self.pid}/cwd/{name}"
 
 
-def processes_in(listing: str) -> tuple[Process, ...]:
-    """Of `ps -ef` (UID PID PPID C STIME TTY TIME CMD), without that very ps."""
-    found = [_LINE.match(line) for line in listing.splitlines()]
-    all_of = [Process(m["user"], int(m["pid"]), int(m["parent"]), m["command"]) for m in found if m is not None]
-    return tuple(p for p in all_of if p.program != "ps")
+def parse_processes(listing: str) -> tuple[Process, ...]:
+    """Parse `ps -ef` output (UID PID PPID C STIME TTY TIME CMD), omitting `ps` itself."""
+    matches = [_PS_LINE_PATTERN.match(line) for line in listing.splitlines()]
+    processes = [Process(m["user"], int(m["pid"]), int(m["parent"]), m["command"]) for m in matches if m is not None]
+    return tuple(p for p in processes if p.program != "ps")
 
 
-def servers_of(processes: Sequence[Process]) -> tuple[Process, ...]:
+def filter_server_processes(processes: Sequence[Process]) -> tuple[Process, ...]:
     return tuple(p for p in processes if p.is_server)
 
 
-def line_of(processes: Sequence[Process], process: Process) -> tuple[Process, ...]:
-    """The process and those above it, the uppermost first."""
+def list_ancestry(processes: Sequence[Process], process: Process) -> tuple[Process, ...]:
+    """Return the process and its ancestors, the topmost first."""
     by_pid = {p.pid: p for p in processes}
-    line = [process]
-    while (above := by_pid.get(line[0].parent)) is not None and above not in line:
-        line.insert(0, above)
-    return tuple(line)
+    ancestry = [process]
+    while (parent := by_pid.get(ancestry[0].parent)) is not None and parent not in ancestry:
+        ancestry.insert(0, parent)
+    return tuple(ancestry)

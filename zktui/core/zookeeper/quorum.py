@@ -1,4 +1,7 @@
-"""Whether an ensemble has its quorum, and who may go, by the members' own answers and as each of them counts."""
+"""The quorum rules: whether an ensemble has a quorum, and whether a member can be removed.
+
+Both are decided from the members' own replies, under the voter view of each member.
+"""
 
 from __future__ import annotations
 
@@ -9,342 +12,375 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.leader_inference import with_leader
-from zktui.core.zookeeper.quorum_verifier import fewest, in_words, left, majority, quorum
+from zktui.core.zookeeper.leader_inference import infer_leader
+from zktui.core.zookeeper.quorum_verifier import (
+    compute_margin,
+    format_voters,
+    is_quorum,
+    majority_size,
+    min_quorum_size,
+)
 from zktui.core.zookeeper.separate_data import describe_separate_servers
 from zktui.core.zookeeper.standalone import mark_standalone
-from zktui.core.zookeeper.types import Count, EnsembleConfig, Member, MemberReport, Mode, Server, Zxid
+from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Server, ServerMode, VoterView, Zxid
 from zktui.util.text import join_names
 
-_LEADS = (Mode.LEADER, Mode.STANDALONE)
+_LEADER_MODES = (ServerMode.LEADER, ServerMode.STANDALONE)
 
 
-class Health(enum.StrEnum):
-    """The ensemble in one word. Only QUORUM is safe; UNKNOWN is not."""
+class QuorumHealth(enum.StrEnum):
+    """The overall state of an ensemble's quorum. Only QUORUM is safe, and UNKNOWN is not."""
 
     QUORUM = "quorum"
     NO_QUORUM = "no quorum"
     UNKNOWN = "unknown"
 
 
-class Weighed(Struct, frozen=True):
-    """What groups and weights make of an ensemble."""
+class WeightedQuorum(Struct, frozen=True):
+    """The quorum figures of an ensemble that uses groups and weights."""
 
-    fewest: int
-    """The least number of voters that can be a quorum."""
+    min_size: int
+    """The smallest number of voters that can form a quorum."""
     margin: int
-    """How many of the voters that serve may be lost, whichever they are; below 0 where they are no quorum."""
-    may_go: tuple[int, ...] = ()
-    """Servers of which any one may go now."""
+    """How many serving voters can be lost in the worst case. Negative if the serving voters are not a quorum."""
+    removable_ids: tuple[int, ...] = ()
+    """The servers that can each be removed now, one at a time."""
 
 
-class Quorum(Struct, frozen=True):
-    """The state of quorum at one moment, and what it rests on.
+class QuorumStatus(Struct, frozen=True):
+    """The state of an ensemble's quorum at one moment.
 
-    `serving` counts voters whose own fresh answer says leader or follower. `voters` is 0 when the running
-    configuration is not known.
+    `serving` counts the voters that freshly report leader or follower. `voters` is 0 if the running configuration is
+    unknown.
     """
 
-    health: Health
+    health: QuorumHealth
     voters: int
     serving: int
     leader: str = ""
-    """Pod name of the one serving leader; empty when there is none or more than one."""
+    """The pod name of the serving leader, or "" if there is none or more than one."""
     epoch: int | None = None
-    why: str = ""
-    """What is wrong, in one phrase; empty when nothing is."""
-    least: int | None = None
-    """How many more may be lost by the count of every member that serves. None: they count as `voters` says."""
-    weighed: Weighed | None = None
-    """None: the voters are equal."""
+    reason: str = ""
+    """A phrase that describes the problem, or "" if there is none."""
+    min_margin: int | None = None
+    """The smallest margin under the voter view of any serving member. None if the margin follows from `voters`."""
+    weighted: WeightedQuorum | None = None
+    """None if all voters have equal weight."""
 
     @property
     def majority(self) -> int:
-        """The least number of voters that can be a quorum."""
-        return majority(self.voters) if self.weighed is None else self.weighed.fewest
+        """The smallest number of voters that can form a quorum."""
+        return majority_size(self.voters) if self.weighted is None else self.weighted.min_size
 
     @property
     def is_fully_serving(self) -> bool:
-        """Whether there is a quorum and every voter serves."""
-        return self.health is Health.QUORUM and self.serving == self.voters
+        """Whether there is a quorum and every voter is serving."""
+        return self.health is QuorumHealth.QUORUM and self.serving == self.voters
 
     @property
-    def enough(self) -> bool:
-        """Those who serve would be a quorum, if one of them leads."""
-        return self._plain >= 0
+    def has_enough_voters(self) -> bool:
+        """Whether the serving voters would form a quorum if one of them were the leader."""
+        return self._base_margin >= 0
 
     @property
-    def _plain(self) -> int:
-        return self.serving - self.majority if self.weighed is None else self.weighed.margin
+    def _base_margin(self) -> int:
+        return self.serving - self.majority if self.weighted is None else self.weighted.margin
 
     @property
     def margin(self) -> int:
-        """How many more voters may stop serving, whichever they are, before quorum is lost; below 0 when it is."""
-        plain = self._plain
-        if self.health is not Health.QUORUM:
-            # Followers may still say so for seconds after their leader froze: their number is no quorum then.
-            return min(-1, plain)
-        return plain if self.least is None else self.least
+        """How many more voters can stop serving, in the worst case, before quorum is lost. Negative if it is lost."""
+        base_margin = self._base_margin
+        if self.health is not QuorumHealth.QUORUM:
+            # Followers keep reporting their role for seconds after the leader freezes, so their number proves nothing.
+            return min(-1, base_margin)
+        return base_margin if self.min_margin is None else self.min_margin
 
     @property
-    def can_lose(self) -> int:
-        """How many more voters may stop serving before quorum is lost; 0 when there is none to lose."""
+    def failure_tolerance(self) -> int:
+        """How many more voters can stop serving before quorum is lost, or 0 if there is no quorum."""
         return max(0, self.margin)
 
-    def phrase(self) -> str:
-        """In one phrase, how many members the ensemble can still lose."""
-        if self.health is Health.UNKNOWN:
-            return f"not known: {self.why}" if self.why else "not known"
-        if self.health is Health.NO_QUORUM:
-            return f"quorum is lost: {self.why}" if self.why else "quorum is lost"
-        match self.can_lose:
+    def describe(self) -> str:
+        """Return a phrase that states how many more members the ensemble can lose."""
+        if self.health is QuorumHealth.UNKNOWN:
+            return f"not known: {self.reason}" if self.reason else "not known"
+        if self.health is QuorumHealth.NO_QUORUM:
+            return f"quorum is lost: {self.reason}" if self.reason else "quorum is lost"
+        match self.failure_tolerance:
             case 0:
-                return f"can lose none{self._one_by_one()}"
+                return f"can lose none{self._describe_removable()}"
             case 1:
                 return "can lose 1 more member"
             case count:
                 return f"can lose {count} more members"
 
-    def _one_by_one(self) -> str:
-        ids = [str(myid) for myid in self.weighed.may_go] if self.weighed is not None else []
+    def _describe_removable(self) -> str:
+        ids = [str(myid) for myid in self.weighted.removable_ids] if self.weighted is not None else []
         if not ids:
             return ""
         return f"; servers {join_names(ids)} may each go" if len(ids) > 1 else f"; server {ids[0]} may go"
 
 
-def count_of(member: Member, config: EnsembleConfig) -> Count:
-    """By which membership this member counts. Two sources that contradict each other are no answer."""
-    if config.counts is None:
-        told = Count(config.servers, config.source)
+def resolve_voter_view(member: Member, config: EnsembleConfig) -> VoterView:
+    """Return the voter view of a member, which is unknown if `mntr` contradicts the reported voter list."""
+    if config.voter_views is None:
+        view = VoterView(config.servers, config.source)
     else:
-        told = config.counts.get(member.pod.uid, Count(why="it was not asked"))
-    size = member.report.detail.quorum_size if member.report.detail is not None else None
-    if size is None:
-        return told
-    if told.servers:
-        if len(told.voters) == size:
-            return told
-        return Count(why=f"it counts {size} voters, and {told.source} names {len(told.voters)}")
-    if size == len(config.voters):
-        if config.hierarchical:
-            return Count(why=f"it counts {size} voters, and does not say by which weights")
-        return Count(config.servers, "mntr")
-    return Count(why=f"it counts {size} voters, and does not say which")
+        view = config.voter_views.get(member.pod.uid, VoterView(error="it was not asked"))
+    quorum_size = member.report.detail.quorum_size if member.report.detail is not None else None
+    if quorum_size is None:
+        return view
+    if view.servers:
+        if len(view.voters) == quorum_size:
+            return view
+        return VoterView(error=f"it counts {quorum_size} voters, and {view.source} names {len(view.voters)}")
+    if quorum_size == len(config.voters):
+        if config.is_hierarchical:
+            return VoterView(error=f"it counts {quorum_size} voters, and does not say by which weights")
+        return VoterView(config.servers, "mntr")
+    return VoterView(error=f"it counts {quorum_size} voters, and does not say which")
 
 
-class Parting(Struct, frozen=True):
-    """Whether a member may go, judged by those who stay."""
+class QuorumVerdict(Struct, frozen=True):
+    """Whether the remaining voters keep a quorum if a member is removed."""
 
     margin: int
-    """How many more of those who stay could be lost after it; below 0: it may not go."""
-    why: str = ""
-    """What is against it; empty when nothing is."""
-    untold: str = ""
-    """Pod name of a member that keeps the other from going only because it does not tell which voters it counts."""
+    """How many of the remaining voters could be lost afterwards. Negative if the member cannot be removed."""
+    reason: str = ""
+    """Why the member cannot be removed, or "" if it can."""
+    unreported_pod: str = ""
+    """The name of a pod that blocks the removal only because it does not report its voter view."""
 
     @property
     def ok(self) -> bool:
         return self.margin >= 0
 
 
-def may_go(
+def check_removal(
     members: Sequence[Member],
     config: EnsembleConfig | None,
-    uid: str,
+    pod_uid: str,
     now: float,
     leaving: Collection[str] = frozenset(),
-) -> Parting:
-    """Whether the pod with this UID may go, with `leaving` (UIDs) on their way out as well.
+) -> QuorumVerdict:
+    """Check whether a pod can be removed while the pods in `leaving` (UIDs) are being removed too.
 
-    Exactly one leader answers freshly, at least one voter stays and serves, and for each voter that does, those who do
-    are a quorum by its own count. What the one who goes counts does not matter. Of all ways in which members can have
-    been started with different memberships none opens this to an outage.
+    Exactly one member must freshly report that it leads, and at least one serving voter must remain. Servers can hold
+    different voter lists (after a scale-up without a restart), so the remaining voters must form a quorum under the
+    list of every one of them. The list of the removed member does not matter. This rule prevents an outage for any
+    combination of voter lists that the members were started with.
     """
     if config is None:
-        return Parting(-1, "the running configuration has not been read")
-    if doubled := config.doubled(m.pod for m in members):
-        return Parting(-1, doubled)
-    leaders = [m for m in members if m.report.mode is Mode.LEADER and m.report.serving(now)]
+        return QuorumVerdict(-1, "the running configuration has not been read")
+    if duplicates := config.find_duplicate_id_error(m.pod for m in members):
+        return QuorumVerdict(-1, duplicates)
+    leaders = [m for m in members if m.report.mode is ServerMode.LEADER and m.report.is_serving(now)]
     if len(leaders) != 1:
         names = ", ".join(sorted(m.pod.name for m in leaders))
-        return Parting(-1, f"{names} all say that they lead" if leaders else "no member leads")
-    stay = [m for m in members if m.pod.uid != uid and m.pod.uid not in leaving and _votes(m, config, now)]
-    return _staying(stay, config)
+        return QuorumVerdict(-1, f"{names} all say that they lead" if leaders else "no member leads")
+    remaining = [
+        m for m in members if m.pod.uid != pod_uid and m.pod.uid not in leaving and _is_serving_voter(m, config, now)
+    ]
+    return _check_remaining(remaining, config)
 
 
-def _votes(member: Member, config: EnsembleConfig, now: float) -> bool:
-    """It serves as a voter, and the membership names it: a server that was removed goes on saying that it follows."""
-    if not member.report.serving(now) or member.report.mode is Mode.OBSERVER or member.replaced:
+def _is_serving_voter(member: Member, config: EnsembleConfig, now: float) -> bool:
+    """Return whether the member is serving and listed as a voter. A removed server keeps reporting that it follows."""
+    if not member.report.is_serving(now) or member.report.mode is ServerMode.OBSERVER or member.replaced:
         return False
     return any(server.myid == member.myid for server in config.voters)
 
 
-def _staying(stay: Sequence[Member], config: EnsembleConfig) -> Parting:
-    if not stay:
-        return Parting(-1, "no other voter serves")
-    ids = {m.myid for m in stay if m.myid is not None}
-    found: list[Parting] = []
-    for member in stay:
-        count = count_of(member, config)
-        if not count.servers:
-            why = f"which voters {member.pod.name} counts is not known: {count.why}"
-            found.append(Parting(-1, why, member.pod.name))
+def _check_remaining(remaining: Sequence[Member], config: EnsembleConfig) -> QuorumVerdict:
+    if not remaining:
+        return QuorumVerdict(-1, "no other voter serves")
+    ids = {m.myid for m in remaining if m.myid is not None}
+    verdicts: list[QuorumVerdict] = []
+    for member in remaining:
+        view = resolve_voter_view(member, config)
+        if not view.servers:
+            reason = f"which voters {member.pod.name} counts is not known: {view.error}"
+            verdicts.append(QuorumVerdict(-1, reason, member.pod.name))
             continue
-        margin = left(count, ids)
-        total = len(count.voters)
-        why = f"{member.pod.name} counts {total} voters, of which {len(count.voters & ids)} would serve"
-        if count.grouped:
-            why += ", and they are no quorum by its groups and weights"
-        found.append(Parting(margin, why if margin < 0 else ""))
-    return min(found, key=lambda parting: parting.margin)
+        margin = compute_margin(view, ids)
+        total = len(view.voters)
+        reason = f"{member.pod.name} counts {total} voters, of which {len(view.voters & ids)} would serve"
+        if view.has_groups:
+            reason += ", and they are no quorum by its groups and weights"
+        verdicts.append(QuorumVerdict(margin, reason if margin < 0 else ""))
+    return min(verdicts, key=lambda verdict: verdict.margin)
 
 
-def needed(config: EnsembleConfig, myid: int | None) -> bool:
-    """Whether the ensemble could not spare this server even if every voter served. None: one that no line names, which
-    may be any of them."""
-    everyone = Count(config.servers)
-    who = everyone.voters if myid is None else everyone.voters & {myid}
-    return bool(who) and all(not quorum(everyone, everyone.voters - {each}) for each in who)
+def is_indispensable(config: EnsembleConfig, myid: int | None) -> bool:
+    """Return whether removing this server loses the quorum even if every other voter is serving.
+
+    A `myid` of None stands for a server that no server line names, which could be any voter.
+    """
+    view = VoterView(config.servers)
+    candidates = view.voters if myid is None else view.voters & {myid}
+    return bool(candidates) and all(not is_quorum(view, view.voters - {candidate}) for candidate in candidates)
 
 
-def most_spared(config: EnsembleConfig, myid: int | None) -> int:
-    """How many more could be lost without this server if all others served."""
-    everyone = Count(config.servers)
-    return max(0, left(everyone, everyone.voters - {myid}))
+def compute_max_margin_without(config: EnsembleConfig, myid: int | None) -> int:
+    """Return how many more voters could be lost without this server, if all the others were serving."""
+    view = VoterView(config.servers)
+    return max(0, compute_margin(view, view.voters - {myid}))
 
 
-def differences(members: Sequence[Member], config: EnsembleConfig | None) -> tuple[str, ...]:
-    """Who counts which voters, a phrase for each membership that is in use; empty where all that told agree."""
+def describe_voter_conflicts(members: Sequence[Member], config: EnsembleConfig | None) -> tuple[str, ...]:
+    """Return a phrase for each voter list in use and the members that hold it, or () if all reported lists agree."""
     if config is None or config.settling:
         return ()
     by_voters: dict[tuple[int, str], list[str]] = {}
     for member in members:
-        count = count_of(member, config)
-        if count.servers:
-            by_voters.setdefault((len(count.voters), in_words(count)), []).append(member.pod.name)
+        view = resolve_voter_view(member, config)
+        if view.servers:
+            by_voters.setdefault((len(view.voters), format_voters(view)), []).append(member.pod.name)
     if len(by_voters) < 2:
         return ()
     return tuple(
-        f"{', '.join(names)} count{'s' if len(names) == 1 else ''} {voters} voters ({who})"
-        for (voters, who), names in sorted(by_voters.items(), key=lambda item: (-len(item[1]), item[0]))
+        f"{', '.join(names)} count{'s' if len(names) == 1 else ''} {voters} voters ({voter_list})"
+        for (voters, voter_list), names in sorted(by_voters.items(), key=lambda item: (-len(item[1]), item[0]))
     )
 
 
-def odd_leader(members: Sequence[Member], config: EnsembleConfig | None, now: float) -> Member | None:
-    """The leader, if it keeps others from going: what it counts is not known, or leaves no quorum without one of them.
+def find_blocking_leader(members: Sequence[Member], config: EnsembleConfig | None, now: float) -> Member | None:
+    """Return the leader if it can be removed and no other voter can, and None otherwise.
 
-    It goes first then: its successor counts as the one that leads after it.
+    This happens if the leader's voter view is unknown, or has no quorum without any one of the others. The leader must
+    then be removed first, so that the voter view of the next leader applies.
     """
-    leader = next((m for m in members if m.report.mode is Mode.LEADER and m.report.serving(now)), None)
-    if config is None or leader is None or not may_go(members, config, leader.pod.uid, now).ok:
+    leader = next((m for m in members if m.report.mode is ServerMode.LEADER and m.report.is_serving(now)), None)
+    if config is None or leader is None or not check_removal(members, config, leader.pod.uid, now).ok:
         return None
-    others = [m for m in members if m.pod.uid != leader.pod.uid and _votes(m, config, now)]
-    blocked = [m for m in others if not may_go(members, config, m.pod.uid, now).ok]
+    others = [m for m in members if m.pod.uid != leader.pod.uid and _is_serving_voter(m, config, now)]
+    blocked = [m for m in others if not check_removal(members, config, m.pod.uid, now).ok]
     return leader if others and len(blocked) == len(others) else None
 
 
-def judge(members: Sequence[Member], config: EnsembleConfig | None, now: float) -> Quorum:
-    """Judge quorum from the members' own answers.
+def evaluate_quorum(members: Sequence[Member], config: EnsembleConfig | None, now: float) -> QuorumStatus:
+    """Return the quorum status according to the members' own replies.
 
-    A silent leader means no quorum, since followers go on saying `follower` for seconds after it froze; two leaders
-    are the seconds in which a frozen one thaws (both seen on ZooKeeper 3.9.4). A voter that has no pod, or whose
-    answer is older than `EVIDENCE_MAX_AGE`, counts as not serving.
+    An unresponsive leader means no quorum, because followers keep reporting `follower` for seconds after it freezes.
+    Two leaders appear for some seconds when a frozen leader resumes. Both were observed on ZooKeeper 3.9.4. A voter
+    counts as not serving if it has no pod, or if its reply is older than `EVIDENCE_MAX_AGE`.
     """
     if config is None:
-        return _without_config(members, now)
-    found = _judge(members, config, now)
-    return replace(found, weighed=_weighed(found, members, config, now)) if config.hierarchical else found
-
-
-def _weighed(found: Quorum, members: Sequence[Member], config: EnsembleConfig, now: float) -> Weighed:
-    serving = [m for m in members if _votes(m, config, now)]
-    by = _leading(next((m for m in serving if m.pod.name == found.leader), None), config)
-    free = [m.myid for m in serving if m.myid and _staying([o for o in serving if o is not m], config).ok]
-    ids = {m.myid for m in serving if m.myid is not None}
-    return Weighed(fewest(by), left(by, ids), tuple(sorted(free)) if found.health is Health.QUORUM else ())
-
-
-def _leading(leader: Member | None, config: EnsembleConfig) -> Count:
-    """A leader is one by its own count; where that is not known, by the whole membership."""
-    counted = count_of(leader, config) if leader is not None else Count()
-    return counted if counted.servers else Count(config.servers)
-
-
-def _judge(members: Sequence[Member], config: EnsembleConfig, now: float) -> Quorum:
-    voters = config.voters
-    ids = {server.myid for server in voters}
-    mine = [m for m in members if m.server is not None and m.server.myid in ids]
-    serving = [m for m in mine if m.report.serving(now) and m.report.mode is not Mode.OBSERVER]
-    leaders = [m for m in serving if m.report.mode in _LEADS]
-    serving = [m for m in serving if not m.replaced]
-    there = {m.server.myid for m in serving if m.server}
-    count = len(there)
-    led = any(m.report.led(now) for m in serving)
-    # With `leaderServes=no` a leader says what a server says without quorum; see `core.zookeeper.leader_inference`.
-    unknown = [m for m in mine if not heard(m.report, now) or (led and m.report.mode is Mode.LOOKING)]
-    doubled = config.doubled(m.pod for m in members)
-    if doubled and any(m.report.mode in _LEADS or not heard(m.report, now) for m in members):
-        return Quorum(Health.UNKNOWN, len(voters), count, why=doubled)
-    if len(leaders) > 1:
-        names = ", ".join(sorted(m.pod.name for m in leaders))
-        return Quorum(Health.UNKNOWN, len(voters), count, why=f"{names} all say that they lead")
-    leader = leaders[0] if leaders else None
-    strangers = [m.pod.name for m in members if m.server is None and m.report.mode is Mode.LEADER]
-    if leader is None and strangers:
-        told = all(m.pod.uid in config.ids for m in members if m.pod.name in strangers)
-        why = "no server line names it" if told else "which server it is is not known"
-        return Quorum(Health.UNKNOWN, len(voters), count, why=f"{', '.join(strangers)} leads, and {why}")
-    by = _leading(leader, config)
-    if leader is None or left(by, there) < 0:
-        name, epoch = (leader.pod.name, _epoch(leader.report.zxid)) if leader else ("", None)
-        if leader is None and unknown and led and left(by, there) >= 0:
-            # Its followers alone are a quorum, and one of them has asked it: what is slow is our way to it.
-            return Quorum(Health.QUORUM, len(voters), count, least=max(0, _staying(serving, config).margin))
-        if unknown and left(by, there | {m.server.myid for m in unknown if m.server}) >= 0:
-            names = ", ".join(m.pod.name for m in unknown)
-            told = next((f" ({m.report.error})" for m in unknown if m.report.error), "")
-            why = f"nothing new from {names}{told}"
-            if leader is None and led:
-                why = f"somebody leads, and which of {names} does is not reported{told}"
-            return Quorum(Health.UNKNOWN, len(voters), count, name, epoch, why)
-        # A leader's word alone is not a quorum to count on: without its followers it steps down within a tick.
-        lacking = ", too few by groups and weights" if by.grouped else ""
-        why = f"{count} of {len(by.voters)} voters serve{lacking}" if leader else "no member leads"
-        return Quorum(Health.NO_QUORUM, len(voters), count, name, epoch, why)
-    epoch = _epoch(leader.report.zxid)
-    least = max(0, _staying(serving, config).margin)
-    return Quorum(Health.QUORUM, len(voters), count, leader.pod.name, epoch, least=least)
-
-
-def _without_config(members: Sequence[Member], now: float) -> Quorum:
-    """Nobody told who votes. A lone server may be its own quorum; and where nobody can be serving, none is there.
-
-    Anyone who says that it follows may follow a server that is none of these.
-    """
-    standalone = [m for m in members if m.report.mode is Mode.STANDALONE and m.report.fresh(now)]
-    if len(members) == 1 and standalone:
-        return Quorum(Health.QUORUM, 1, 1, members[0].pod.name, _epoch(standalone[0].report.zxid))
-    if members and all(heard(m.report, now) and not m.report.mode.serving for m in members):
-        return Quorum(Health.NO_QUORUM, 0, 0, why="no member leads")
-    return Quorum(
-        Health.UNKNOWN, 0, 0, why=describe_separate_servers(members) or "the running configuration has not been read"
+        return _evaluate_without_config(members, now)
+    status = _evaluate_with_config(members, config, now)
+    return (
+        replace(status, weighted=_evaluate_weighted(status, members, config, now)) if config.is_hierarchical else status
     )
 
 
-def heard(report: MemberReport, now: float) -> bool:
-    """It was asked, and what came of that still holds: silence does not grow old."""
-    return report.mode is Mode.SILENT or (report.mode is not Mode.UNKNOWN and report.fresh(now))
+def _evaluate_weighted(
+    status: QuorumStatus, members: Sequence[Member], config: EnsembleConfig, now: float
+) -> WeightedQuorum:
+    serving = [m for m in members if _is_serving_voter(m, config, now)]
+    view = _resolve_leader_view(next((m for m in serving if m.pod.name == status.leader), None), config)
+    removable = [m.myid for m in serving if m.myid and _check_remaining([o for o in serving if o is not m], config).ok]
+    ids = {m.myid for m in serving if m.myid is not None}
+    return WeightedQuorum(
+        min_quorum_size(view),
+        compute_margin(view, ids),
+        tuple(sorted(removable)) if status.health is QuorumHealth.QUORUM else (),
+    )
 
 
-def _epoch(zxid: Zxid | None) -> int | None:
+def _resolve_leader_view(leader: Member | None, config: EnsembleConfig) -> VoterView:
+    """Return the leader's own voter view, which decides whether it leads, or the full membership if that is unknown."""
+    view = resolve_voter_view(leader, config) if leader is not None else VoterView()
+    return view if view.servers else VoterView(config.servers)
+
+
+def _evaluate_with_config(members: Sequence[Member], config: EnsembleConfig, now: float) -> QuorumStatus:
+    voters = config.voters
+    ids = {server.myid for server in voters}
+    voting_members = [m for m in members if m.server is not None and m.server.myid in ids]
+    serving = [m for m in voting_members if m.report.is_serving(now) and m.report.mode is not ServerMode.OBSERVER]
+    leaders = [m for m in serving if m.report.mode in _LEADER_MODES]
+    serving = [m for m in serving if not m.replaced]
+    serving_ids = {m.server.myid for m in serving if m.server}
+    count = len(serving_ids)
+    leader_reached = any(m.report.has_live_leader(now) for m in serving)
+    # With `leaderServes=no`, a leader replies like a server without quorum. See `core.zookeeper.leader_inference`.
+    unknown = [
+        m
+        for m in voting_members
+        if not is_conclusive(m.report, now) or (leader_reached and m.report.mode is ServerMode.LOOKING)
+    ]
+    duplicates = config.find_duplicate_id_error(m.pod for m in members)
+    if duplicates and any(m.report.mode in _LEADER_MODES or not is_conclusive(m.report, now) for m in members):
+        return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, reason=duplicates)
+    if len(leaders) > 1:
+        names = ", ".join(sorted(m.pod.name for m in leaders))
+        return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, reason=f"{names} all say that they lead")
+    leader = leaders[0] if leaders else None
+    unmatched_leaders = [m.pod.name for m in members if m.server is None and m.report.mode is ServerMode.LEADER]
+    if leader is None and unmatched_leaders:
+        error_suffix = all(m.pod.uid in config.server_ids for m in members if m.pod.name in unmatched_leaders)
+        reason = "no server line names it" if error_suffix else "which server it is is not known"
+        return QuorumStatus(
+            QuorumHealth.UNKNOWN, len(voters), count, reason=f"{', '.join(unmatched_leaders)} leads, and {reason}"
+        )
+    view = _resolve_leader_view(leader, config)
+    if leader is None or compute_margin(view, serving_ids) < 0:
+        name, epoch = (leader.pod.name, _get_epoch(leader.report.zxid)) if leader else ("", None)
+        if leader is None and unknown and leader_reached and compute_margin(view, serving_ids) >= 0:
+            # The followers alone form a quorum and one has reached the leader, so only zktui's connection is slow.
+            return QuorumStatus(
+                QuorumHealth.QUORUM, len(voters), count, min_margin=max(0, _check_remaining(serving, config).margin)
+            )
+        if unknown and compute_margin(view, serving_ids | {m.server.myid for m in unknown if m.server}) >= 0:
+            names = ", ".join(m.pod.name for m in unknown)
+            error_suffix = next((f" ({m.report.error})" for m in unknown if m.report.error), "")
+            reason = f"nothing new from {names}{error_suffix}"
+            if leader is None and leader_reached:
+                reason = f"somebody leads, and which of {names} does is not reported{error_suffix}"
+            return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, name, epoch, reason)
+        # A leader without its followers steps down within a tick, so its own reply does not prove a quorum.
+        weights_suffix = ", too few by groups and weights" if view.has_groups else ""
+        reason = f"{count} of {len(view.voters)} voters serve{weights_suffix}" if leader else "no member leads"
+        return QuorumStatus(QuorumHealth.NO_QUORUM, len(voters), count, name, epoch, reason)
+    epoch = _get_epoch(leader.report.zxid)
+    min_margin = max(0, _check_remaining(serving, config).margin)
+    return QuorumStatus(QuorumHealth.QUORUM, len(voters), count, leader.pod.name, epoch, min_margin=min_margin)
+
+
+def _evaluate_without_config(members: Sequence[Member], now: float) -> QuorumStatus:
+    """Return the quorum status when the voter list is unknown.
+
+    A single standalone server is its own quorum, and there is no quorum if no member can be serving. Any other case is
+    unknown, because a follower may follow a server that is not among these members.
+    """
+    standalone = [m for m in members if m.report.mode is ServerMode.STANDALONE and m.report.is_fresh(now)]
+    if len(members) == 1 and standalone:
+        return QuorumStatus(QuorumHealth.QUORUM, 1, 1, members[0].pod.name, _get_epoch(standalone[0].report.zxid))
+    if members and all(is_conclusive(m.report, now) and not m.report.mode.is_serving for m in members):
+        return QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no member leads")
+    return QuorumStatus(
+        QuorumHealth.UNKNOWN,
+        0,
+        0,
+        reason=describe_separate_servers(members) or "the running configuration has not been read",
+    )
+
+
+def is_conclusive(report: MemberReport, now: float) -> bool:
+    """Return whether the member was polled and the result is still valid. An unresponsive result does not expire."""
+    return report.mode is ServerMode.UNREACHABLE or (report.mode is not ServerMode.UNKNOWN and report.is_fresh(now))
+
+
+def _get_epoch(zxid: Zxid | None) -> int | None:
     return None if zxid is None else zxid.epoch
 
 
-def lag(member: MemberReport, leader: MemberReport | None) -> int | None:
-    """Transactions by which a member is behind; None across epochs, where zxids can't be compared.
+def compute_lag(member: MemberReport, leader: MemberReport | None) -> int | None:
+    """Return how many transactions a member is behind the leader, or None if the zxids cannot be compared.
 
-    On an idle ensemble after an election the leader shows the new epoch with counter 0 and a healthy follower the old
-    epoch for as long as nobody writes (seen on ZooKeeper 3.9.4).
+    Zxids of different epochs are not comparable, with one exception. After an election in an idle ensemble, the leader
+    shows the new epoch with counter 0, and a healthy follower shows the old epoch until the next write (observed on
+    ZooKeeper 3.9.4).
     """
     if leader is None or member.zxid is None or leader.zxid is None or not member.has_serving_role:
         return None
@@ -355,13 +391,14 @@ def lag(member: MemberReport, leader: MemberReport | None) -> int | None:
     return 0 if leader.zxid.counter == 0 and member.zxid.epoch < leader.zxid.epoch else None
 
 
-def caught_up(member: MemberReport, leader: MemberReport, *, synced_read: bool = False) -> bool:
-    """Whether a member that came back holds what the leader held when it was asked *before* the member.
+def is_caught_up(member: MemberReport, leader: MemberReport, *, synced_read: bool = False) -> bool:
+    """Return whether a member has every transaction that the leader had when it was polled, *before* the member.
 
-    True when the member follows or observes, and its zxid has reached the leader's within one epoch, or the leader's
-    counter in the current epoch is still 0, or a `sync` and a read through that very member succeeded.
+    The member must be a follower or an observer, and one of these must hold: its zxid has reached the leader's in the
+    same epoch, the leader's counter in the current epoch is still 0, or a `sync` and a read through this member
+    succeeded.
     """
-    if member.mode not in (Mode.FOLLOWER, Mode.OBSERVER):
+    if member.mode not in (ServerMode.FOLLOWER, ServerMode.OBSERVER):
         return False
     if synced_read:
         return True
@@ -372,29 +409,33 @@ def caught_up(member: MemberReport, leader: MemberReport, *, synced_read: bool =
     return member.zxid.epoch == leader.zxid.epoch and member.zxid >= leader.zxid
 
 
-def members_of(
+def assemble_members(
     pods: Sequence[Pod], reports: Mapping[str, MemberReport], config: EnsembleConfig | None
 ) -> tuple[Member, ...]:
-    """Join pods, answers and configuration into members, in the order of the pods."""
-    reports = with_leader(pods, mark_standalone(pods, reports, config), config)
-    found = {pod.uid: reports.get(pod.uid) or MemberReport(pod.key, float("-inf")) for pod in pods}
-    leader = next((r for r in found.values() if r.mode is Mode.LEADER), None)
-    servers = config.servers_of(pods) if config is not None else {}
-    coming = {servers[pod.uid].myid for pod in pods if pod.uid in servers and not (pod.terminating or pod.finished)}
+    """Combine pods, reports and the configuration into members, in the order of the pods."""
+    reports = infer_leader(pods, mark_standalone(pods, reports, config), config)
+    pod_reports = {pod.uid: reports.get(pod.uid) or MemberReport(pod.key, float("-inf")) for pod in pods}
+    leader = next((r for r in pod_reports.values() if r.mode is ServerMode.LEADER), None)
+    servers = config.match_servers(pods) if config is not None else {}
+    active_ids = {
+        servers[pod.uid].myid for pod in pods if pod.uid in servers and not (pod.is_terminating or pod.is_finished)
+    }
 
-    def member(pod: Pod) -> Member:
-        report, server = found[pod.uid], servers.get(pod.uid)
-        replaced = pod.terminating and server is not None and server.myid in coming
-        return Member(pod, report, server, lag(report, leader), replaced)
+    def build_member(pod: Pod) -> Member:
+        report, server = pod_reports[pod.uid], servers.get(pod.uid)
+        replaced = pod.is_terminating and server is not None and server.myid in active_ids
+        return Member(pod, report, server, compute_lag(report, leader), replaced)
 
-    return tuple(member(pod) for pod in pods)
+    return tuple(build_member(pod) for pod in pods)
 
 
-def without_pod(members: Sequence[Member], config: EnsembleConfig | None) -> tuple[Server, ...]:
-    """Voters that no pod runs. None while pods that nobody can match with a server may be all of them."""
-    here = {member.myid for member in members}
-    absent = tuple(server for server in (config.voters if config is not None else ()) if server.myid not in here)
+def find_voters_without_pod(members: Sequence[Member], config: EnsembleConfig | None) -> tuple[Server, ...]:
+    """Return the voters that run in no pod, or () if pods with an unknown server id could account for them all."""
+    present_ids = {member.myid for member in members}
+    absent = tuple(server for server in (config.voters if config is not None else ()) if server.myid not in present_ids)
     if config is None or not absent:
         return ()
-    unmatched = sum(1 for m in members if m.server is None and m.pod.uid not in config.ids and not m.pod.finished)
+    unmatched = sum(
+        1 for m in members if m.server is None and m.pod.uid not in config.server_ids and not m.pod.is_finished
+    )
     return absent if len(absent) > unmatched else ()

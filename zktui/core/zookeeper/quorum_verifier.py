@@ -1,8 +1,8 @@
-"""Which servers are a quorum by one server's count, as ZooKeeper's verifiers judge it (QuorumMaj, QuorumHierarchical).
+"""Decides whether servers form a quorum under one voter view, like ZooKeeper's QuorumMaj and QuorumHierarchical.
 
-Without groups more than half of the voters. With them more than half of the groups that have weight, each with more
-than half of its own weight. Weights alone decide nothing: ZooKeeper 3.4 reads them only beside groups, and later
-versions do not start.
+Without groups, a quorum is more than half of the voters. With groups, it is more than half of the groups that have
+weight, each with more than half of its own weight. Weights without groups have no effect: ZooKeeper 3.4 ignores them,
+and later versions fail to start.
 """
 
 from __future__ import annotations
@@ -11,101 +11,101 @@ from collections.abc import Collection, Iterable, Iterator
 
 from msgspec import Struct
 
-from zktui.core.zookeeper.types import Count, Server, ServerRole
+from zktui.core.zookeeper.types import Server, ServerRole, VoterView
 
 
-def majority(voters: int) -> int:
-    """The least number of equal voters that is a quorum."""
+def majority_size(voters: int) -> int:
+    """Return the smallest quorum among this many voters of equal weight."""
     return voters // 2 + 1
 
 
-def quorum(count: Count, ids: Collection[int]) -> bool:
-    """Whether these servers are a quorum by this count."""
-    return left(count, ids) >= 0
+def is_quorum(view: VoterView, ids: Collection[int]) -> bool:
+    """Return whether the servers in `ids` form a quorum under the voter view."""
+    return compute_margin(view, ids) >= 0
 
 
-def left(count: Count, ids: Collection[int]) -> int:
-    """How many of these may be lost, whichever they are, before the rest is no quorum by this count.
+def compute_margin(view: VoterView, ids: Collection[int]) -> int:
+    """Return how many of the servers in `ids` can be lost, in the worst case, while the rest still form a quorum.
 
-    Below 0 they are none themselves, and it takes at least so many more.
+    A negative result means that they are not a quorum, and that at least that many more servers are needed.
     """
-    groups = tuple(_groups(count, ids))
-    needed = majority(len(groups))
-    held = sorted(group.losses for group in groups if group.holds)
-    if len(held) < needed:
-        lacking = sorted(group.lacks for group in groups if not group.holds)
-        return -max(1, sum(lacking[: needed - len(held)]))
-    return sum(held[: len(held) - needed + 1]) - 1
+    groups = tuple(_build_groups(view, ids))
+    needed = majority_size(len(groups))
+    loss_counts = sorted(group.losses_to_fail for group in groups if group.has_majority)
+    if len(loss_counts) < needed:
+        shortfalls = sorted(group.shortfall for group in groups if not group.has_majority)
+        return -max(1, sum(shortfalls[: needed - len(loss_counts)]))
+    return sum(loss_counts[: len(loss_counts) - needed + 1]) - 1
 
 
-def fewest(count: Count) -> int:
-    """The least number of voters that can be a quorum."""
-    return -left(count, ())
+def min_quorum_size(view: VoterView) -> int:
+    """Return the smallest number of voters that can form a quorum."""
+    return -compute_margin(view, ())
 
 
-class _Group(Struct, frozen=True):
-    """Voters that decide together. Weights are the heaviest first."""
+class _VoterGroup(Struct, frozen=True):
+    """The weights of one group's present and absent voters, each in descending order."""
 
-    here: tuple[int, ...]
-    away: tuple[int, ...]
-    total: int
-
-    @property
-    def holds(self) -> bool:
-        return 2 * sum(self.here) > self.total
+    present: tuple[int, ...]
+    absent: tuple[int, ...]
+    total_weight: int
 
     @property
-    def losses(self) -> int:
-        """The fewest whose loss ends its majority."""
-        return _heaviest(self.here, sum(self.here) - self.total // 2)
+    def has_majority(self) -> bool:
+        return 2 * sum(self.present) > self.total_weight
 
     @property
-    def lacks(self) -> int:
-        """The fewest with which it would have one."""
-        return _heaviest(self.away, self.total // 2 + 1 - sum(self.here))
+    def losses_to_fail(self) -> int:
+        """The smallest number of voters whose loss ends the group's majority."""
+        return _count_to_reach(self.present, sum(self.present) - self.total_weight // 2)
+
+    @property
+    def shortfall(self) -> int:
+        """The smallest number of additional voters that gives the group a majority."""
+        return _count_to_reach(self.absent, self.total_weight // 2 + 1 - sum(self.present))
 
 
-def _groups(count: Count, ids: Collection[int]) -> Iterator[_Group]:
-    """Those that have weight. Without any group all voters are one, and equal.
+def _build_groups(view: VoterView, ids: Collection[int]) -> Iterator[_VoterGroup]:
+    """Yield the groups that have weight. Without groups, all voters form one group with equal weights.
 
-    No server starts with a voter that is in no group while others are: it shows only where members count differently,
-    and is a group of its own then.
+    A server does not start if only some voters are in groups. That mix appears only when members hold different voter
+    views, and the ungrouped voters then form a group of their own.
     """
-    grouped = count.grouped
+    grouped = view.has_groups
     members: dict[int | None, list[Server]] = {}
-    for server in count.servers:
-        # An observer's weight belongs to its group's, and it never adds it.
+    for server in view.servers:
+        # An observer's weight counts toward its group's total, but never toward a majority.
         if server.group is not None or server.role is ServerRole.PARTICIPANT:
             members.setdefault(server.group, []).append(server)
     for group in members.values():
         weights = {server.myid: server.weight if grouped else 1 for server in group}
-        voters = count.voters & weights.keys()
+        voters = view.voters & weights.keys()
         if total := sum(weights.values()):
-            here = (weights[myid] for myid in voters if myid in ids)
-            away = (weights[myid] for myid in voters if myid not in ids)
-            yield _Group(tuple(sorted(here, reverse=True)), tuple(sorted(away, reverse=True)), total)
+            present = (weights[myid] for myid in voters if myid in ids)
+            absent = (weights[myid] for myid in voters if myid not in ids)
+            yield _VoterGroup(tuple(sorted(present, reverse=True)), tuple(sorted(absent, reverse=True)), total)
 
 
-def _heaviest(weights: Iterable[int], enough: int) -> int:
-    """How many of the heaviest weigh so much together; one more than there are if all of them do not."""
+def _count_to_reach(weights: Iterable[int], target: int) -> int:
+    """Return how many of the descending `weights` add up to `target`, or their number plus one if they fall short."""
     number = 0
     for weight in weights:
-        if enough <= 0:
+        if target <= 0:
             return number
-        enough -= weight
+        target -= weight
         number += 1
-    return number + (enough > 0)
+    return number + (target > 0)
 
 
-def in_words(count: Count) -> str:
-    """Its voters by id, with their groups and weights where those decide: `1 (weight 10), 2, 3`."""
-    voters = sorted((s for s in count.servers if s.role is ServerRole.PARTICIPANT), key=lambda s: s.myid)
+def format_voters(view: VoterView) -> str:
+    """Format the voter ids, with their groups and weights if those apply: `1 (weight 10), 2, 3`."""
+    voters = sorted((s for s in view.servers if s.role is ServerRole.PARTICIPANT), key=lambda s: s.myid)
     groups = sorted({server.group for server in voters if server.group is not None})
     if not groups:
         return ", ".join(str(server.myid) for server in voters)
-    told: list[str] = []
+    parts: list[str] = []
     for group in groups:
-        mine = (server for server in voters if server.group == group)
-        names = (f"{s.myid} (weight {s.weight})" if s.weight != 1 else str(s.myid) for s in mine)
-        told.append((f"group {group}: " if len(groups) > 1 else "") + ", ".join(names))
-    return "; ".join(told)
+        group_voters = (server for server in voters if server.group == group)
+        names = (f"{s.myid} (weight {s.weight})" if s.weight != 1 else str(s.myid) for s in group_voters)
+        parts.append((f"group {group}: " if len(groups) > 1 else "") + ", ".join(names))
+    return "; ".join(parts)

@@ -1,4 +1,4 @@
-"""What the address in a server line says of a pod."""
+"""Normalizes the host of a server line, and matches it against pods."""
 
 from __future__ import annotations
 
@@ -8,30 +8,32 @@ from functools import lru_cache
 from zktui.core.kube.objects import Pod
 
 
-def names_pod(host: str, pod: Pod) -> bool:
-    """By the pod's address, however it is written, or by the pod's name as the first label."""
-    return _names(host, pod.ip, pod.name, pod.namespace)
+def host_matches_pod(host: str, pod: Pod) -> bool:
+    """Return whether `host` is the pod's IP address in any notation, or has the pod's name as its first label."""
+    return _host_matches(host, pod.ip, pod.name, pod.namespace)
 
 
-@lru_cache(maxsize=4096)  # every view asks this of each member and line again
-def _names(host: str, ip: str, name: str, namespace: str) -> bool:
-    if ip and (host == ip or _address(host) == _address(ip) is not None):
+@lru_cache(maxsize=4096)  # every view repeats this for each member and server line
+def _host_matches(host: str, ip: str, name: str, namespace: str) -> bool:
+    if ip and (host == ip or _parse_ip(host) == _parse_ip(ip) is not None):
         return True
     labels = host.split(".")
     return labels[0] == name and (len(labels) < 3 or labels[2] == namespace)
 
 
-def names_nobody(host: str) -> bool:
-    """0.0.0.0 or ::, by which many manifests give a server its own line."""
-    address = _address(host)
+def is_wildcard_host(host: str) -> bool:
+    """Return whether `host` is 0.0.0.0 or ::, which many manifests use in a server's own line."""
+    address = _parse_ip(host)
     return address is not None and address.is_unspecified
 
 
 @lru_cache(maxsize=4096)  # as above
-def full_name(host: str, namespace: str) -> str:
-    """The same for each way to write one address: a relative name is completed by the namespace of the pod that told
-    it, and the cluster's own domain is left out."""
-    if (address := _address(host)) is not None:
+def normalize_host(host: str, namespace: str) -> str:
+    """Return one canonical form for all spellings of a host.
+
+    A relative name is qualified with `namespace`, that of the pod that reported it. The cluster domain is removed.
+    """
+    if (address := _parse_ip(host)) is not None:
         return str(address)
     labels = host.rstrip(".").lower().split(".")
     if "svc" in labels[2:]:
@@ -39,7 +41,7 @@ def full_name(host: str, namespace: str) -> str:
     return ".".join(labels) if len(labels) > 2 else ".".join((*labels, namespace))
 
 
-def _address(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+def _parse_ip(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
     if not host[:1].isdigit() and ":" not in host:
         return None
     try:

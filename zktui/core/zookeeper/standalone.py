@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Mode
+from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, ServerMode
 
 
 def find_standalone_members(members: Iterable[Member]) -> tuple[Member, ...]:
@@ -27,12 +27,12 @@ def mark_standalone(
     Without a configuration, any other pod counts as another voter. The exception is several standalone servers: nothing
     shows that they are meant to be an ensemble.
     """
-    standalone = {pod.uid for pod in pods if pod.uid in reports and reports[pod.uid].mode is Mode.STANDALONE}
+    standalone = {pod.uid for pod in pods if pod.uid in reports and reports[pod.uid].mode is ServerMode.STANDALONE}
     if not standalone:
         return reports
     if config is not None:
         separate = len(config.voters) > 1
     else:
-        active = {pod.uid for pod in pods if not (pod.terminating or pod.finished)}
+        active = {pod.uid for pod in pods if not (pod.is_terminating or pod.is_finished)}
         separate = len(active) > 1 and len(active & standalone) == 1
     return {**reports, **{uid: replace(reports[uid], separate=separate) for uid in standalone}}

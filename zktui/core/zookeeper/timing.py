@@ -1,7 +1,7 @@
-"""ZooKeeper's own clock: how long a tick is, and how many of them a member may take.
+"""ZooKeeper's timing settings: the length of a tick, and the limits that are measured in ticks.
 
-tickTime is 3000 ms where nobody sets it (ZooKeeperServer.DEFAULT_TICK_TIME); initLimit and syncLimit have to be set for
-an ensemble, and what stands here are those of ZooKeeper's sample configuration.
+tickTime defaults to 3000 ms (ZooKeeperServer.DEFAULT_TICK_TIME). An ensemble must set initLimit and syncLimit, so their
+defaults here come from ZooKeeper's sample configuration.
 """
 
 from __future__ import annotations
@@ -12,82 +12,92 @@ from collections.abc import Iterable
 from msgspec import Struct
 from msgspec.structs import replace
 
-TICK_TIME, INIT_LIMIT, SYNC_LIMIT = 3000, 10, 5
+DEFAULT_TICK_TIME, DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT = 3000, 10, 5
 
-_KEYS = {
+_FIELDS_BY_SUFFIX = {
     "ticktime": "tick_time",
     "initlimit": "init_limit",
     "synclimit": "sync_limit",
     "minsessiontimeout": "min_session_timeout",
 }
-_SETTING = re.compile(
+_SETTING_PATTERN = re.compile(
     r"(?P<key>tick_?time|init_?limit|sync_?limit|min_?session_?timeout)['\"]?\s*[=:]\s*['\"]?(?P<value>\d+)\b",
     re.IGNORECASE,
 )
-_SPACED_FLAG = re.compile(r"(--\w+)\s+(?=['\"]?\d)")
+_SPACED_FLAG_PATTERN = re.compile(r"(--\w+)\s+(?=['\"]?\d)")
 """A flag whose number follows after a space, as in `--tick_time 2000`."""
-_COMMENT = re.compile(r"^\s*#.*$", re.MULTILINE)
+_COMMENT_PATTERN = re.compile(r"^\s*#.*$", re.MULTILINE)
 
 
-class Timing(Struct, frozen=True):
-    """None is what nobody has told."""
+class ServerTiming(Struct, frozen=True):
+    """A server's timing settings. A field is None if it was not reported."""
 
     tick_time: int | None = None
-    """Milliseconds."""
+    """The length of a tick in milliseconds."""
     init_limit: int | None = None
-    """Ticks, as is the next."""
+    """This limit and `sync_limit` are in ticks."""
     sync_limit: int | None = None
     min_session_timeout: int | None = None
-    """Milliseconds."""
+    """The minSessionTimeout in milliseconds."""
 
-    def whole(self) -> Timing:
-        """Of a whole zoo.cfg: what it does not set is at its default."""
-        return replace(self, tick_time=self.tick_time or TICK_TIME)
+    def with_defaults(self) -> ServerTiming:
+        """Return a copy with the default tickTime if none is set. Use it for settings from a complete zoo.cfg."""
+        return replace(self, tick_time=self.tick_time or DEFAULT_TICK_TIME)
 
     @property
-    def tells_dwell(self) -> bool:
+    def has_stabilization_period(self) -> bool:
         return self.tick_time is not None and self.sync_limit is not None
 
     @property
-    def dwell(self) -> float:
-        """Seconds of syncLimit ticks."""
-        return (self.sync_limit or SYNC_LIMIT) * (self.tick_time or TICK_TIME) / 1000
+    def stabilization_period(self) -> float:
+        """The duration of syncLimit ticks, in seconds."""
+        return (self.sync_limit or DEFAULT_SYNC_LIMIT) * (self.tick_time or DEFAULT_TICK_TIME) / 1000
 
 
-UNTOLD = Timing()
+UNKNOWN_TIMING = ServerTiming()
 
 
-def timing_in(text: str) -> Timing:
-    """Of a zoo.cfg, a reply to `conf`, AdminServer's `configuration`, or a script that writes a zoo.cfg.
+def parse_timing(text: str) -> ServerTiming:
+    """Parse a zoo.cfg, a `conf` reply, the AdminServer's `configuration`, or a script that writes a zoo.cfg.
 
-    The last word of each counts, as for a file of properties. A limit of 0 or less is none.
+    The last value of each setting wins, as in a properties file. A value of 0 or less is ignored.
     """
-    return _timing((m["key"], m["value"]) for m in _SETTING.finditer(_COMMENT.sub("", text)))
+    return _build_timing((m["key"], m["value"]) for m in _SETTING_PATTERN.finditer(_COMMENT_PATTERN.sub("", text)))
 
 
-def declared(command: Iterable[str], env: Iterable[tuple[str, str]]) -> Timing:
-    """What a container's manifest asks for: by its command, by a variable that holds lines of a zoo.cfg, or by one that
-    is named after the setting, whatever an image's own prefix and spelling is (ZOO_TICK_TIME, PULSAR_PREFIX_tickTime).
+def infer_timing(command: Iterable[str], env: Iterable[tuple[str, str]]) -> ServerTiming:
+    """Return the timing that a container's manifest declares.
+
+    It can come from the command, from a variable that holds zoo.cfg lines, or from a variable that is named after the
+    setting with any prefix and spelling (ZOO_TICK_TIME, PULSAR_PREFIX_tickTime).
     """
     variables = tuple(env)
-    named = ((name, value) for name, value in variables if value.strip().isdecimal())
+    numeric = ((name, value) for name, value in variables if value.strip().isdecimal())
     lines = "\n".join(value for _, value in variables if "=" in value)
-    found: dict[str, int] = {}
-    for told in (_timing(named), timing_in(lines), timing_in(_SPACED_FLAG.sub(r"\1=", "\n".join(command)))):
-        found.update((key, value) for key in _KEYS.values() if (value := getattr(told, key)) is not None)
-    return Timing(**found)
+    fields: dict[str, int] = {}
+    for timing in (
+        _build_timing(numeric),
+        parse_timing(lines),
+        parse_timing(_SPACED_FLAG_PATTERN.sub(r"\1=", "\n".join(command))),
+    ):
+        fields.update((key, value) for key in _FIELDS_BY_SUFFIX.values() if (value := getattr(timing, key)) is not None)
+    return ServerTiming(**fields)
 
 
-def slowest(told: Iterable[Timing]) -> Timing | None:
-    """The one by which a member may take longest; None where nobody has told."""
-    return max((each for each in told if each != UNTOLD), key=lambda each: each.dwell, default=None)
+def find_slowest_timing(timings: Iterable[ServerTiming]) -> ServerTiming | None:
+    """Return the timing with the longest stabilization period, or None if none was reported."""
+    return max(
+        (timing for timing in timings if timing != UNKNOWN_TIMING),
+        key=lambda timing: timing.stabilization_period,
+        default=None,
+    )
 
 
-def _timing(settings: Iterable[tuple[str, str]]) -> Timing:
-    found: dict[str, int] = {}
+def _build_timing(settings: Iterable[tuple[str, str]]) -> ServerTiming:
+    fields: dict[str, int] = {}
     for key, value in settings:
-        plain = key.replace("_", "").replace(".", "").lower()
-        setting = next((name for end, name in _KEYS.items() if plain.endswith(end)), None)
+        normalized = key.replace("_", "").replace(".", "").lower()
+        setting = next((name for suffix, name in _FIELDS_BY_SUFFIX.items() if normalized.endswith(suffix)), None)
         if setting is not None and int(value) > 0:
-            found[setting] = int(value)
-    return Timing(**found)
+            fields[setting] = int(value)
+    return ServerTiming(**fields)

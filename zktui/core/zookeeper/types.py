@@ -1,7 +1,7 @@
-"""What zktui knows of a ZooKeeper ensemble and its members.
+"""The types that describe a ZooKeeper ensemble and its members.
 
-Times named `at` are monotonic seconds of the program's clock, taken when the question was *sent*: evidence is as old
-as its question, not as its answer.
+Fields named `at` are monotonic seconds on the program's clock. They are taken when the request was *sent*, so the age
+of evidence includes the time that the reply took.
 """
 
 from __future__ import annotations
@@ -13,20 +13,20 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.kube.objects import Owner, Pod, PodKey, StatefulSet
-from zktui.core.kube.owners import made_by
-from zktui.core.zookeeper.server_address import names_pod
-from zktui.core.zookeeper.timing import INIT_LIMIT, SYNC_LIMIT, TICK_TIME, Timing
+from zktui.core.kube.objects import OwnerReference, Pod, PodKey, StatefulSet
+from zktui.core.kube.owners import owns_pod
+from zktui.core.zookeeper.server_address import host_matches_pod
+from zktui.core.zookeeper.timing import DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT, DEFAULT_TICK_TIME, ServerTiming
 from zktui.util.text import join_names
 
 EVIDENCE_MAX_AGE = 2.0
-"""Seconds after which evidence about a member is unknown, and unknown is no (docs/maintenance.md)."""
+"""Evidence about a member is unknown after this many seconds, and unknown is unsafe (docs/maintenance.md)."""
 
 DEFAULT_CLIENT_PORT = 2181
 
 
-class Mode(enum.StrEnum):
-    """What a member says of itself when asked `srvr`; the last four are what zktui makes of anything else."""
+class ServerMode(enum.StrEnum):
+    """The mode that a member reports in `srvr`. The last three values stand for any other outcome of a poll."""
 
     LEADER = "leader"
     FOLLOWER = "follower"
@@ -34,16 +34,18 @@ class Mode(enum.StrEnum):
     STANDALONE = "standalone"
     READ_ONLY = "read-only"
     LOOKING = "looking"
-    """Up, but "This ZooKeeper instance is not currently serving requests"."""
-    SILENT = "silent"
-    """No answer: refused, timed out, or cut."""
+    """The server is up, but replies "This ZooKeeper instance is not currently serving requests"."""
+    UNREACHABLE = "silent"
+    """There was no reply: the connection was refused, timed out or broke."""
     UNKNOWN = "unknown"
-    """Never asked yet, or answered in words that this version does not know."""
+    """The member has not been polled yet, or its reply was not recognized."""
 
     @property
-    def serving(self) -> bool:
-        """`Mode: read-only` is not serving: it answers reads from a past without a quorum."""
-        return self in (Mode.LEADER, Mode.FOLLOWER, Mode.OBSERVER, Mode.STANDALONE)
+    def is_serving(self) -> bool:
+        """Whether the mode serves the ensemble. A read-only server does not: it has no quorum and returns stale
+        data.
+        """
+        return self in (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER, ServerMode.STANDALONE)
 
 
 class Zxid(int):
@@ -62,80 +64,84 @@ class Zxid(int):
 
 
 class MemberDetail(Struct, frozen=True):
-    """What `mntr` or the AdminServer adds when they are open. None means not told."""
+    """Extra metrics from `mntr` or the AdminServer, if enabled. A field is None if it was not reported."""
 
     synced_followers: int | None = None
     watches: int | None = None
     ephemerals: int | None = None
     data_bytes: int | None = None
     min_session_timeout: int | None = None
-    """Milliseconds."""
+    """The minSessionTimeout in milliseconds."""
     quorum_size: int | None = None
-    """How many voters this server counts."""
+    """The number of voters in this server's voter view."""
     znodes: int | None = None
     """The number of znodes, counted together with `ephemerals`."""
 
 
 class MemberReport(Struct, frozen=True):
-    """One answer, or the lack of one, of one pod's ZooKeeper server."""
+    """The result of polling one pod's ZooKeeper server, whether or not it replied."""
 
     pod: PodKey
     at: float
-    mode: Mode = Mode.UNKNOWN
+    mode: ServerMode = ServerMode.UNKNOWN
     zxid: Zxid | None = None
     version: str = ""
     connections: int | None = None
-    """Without this program's own."""
+    """The number of client connections, excluding zktui's own."""
     latency: tuple[float, float, float] | None = None
-    """Minimum, average, maximum of request latency in milliseconds, since the server's start."""
+    """The minimum, average and maximum request latency in milliseconds since the server started."""
     outstanding: int | None = None
     znodes: int | None = None
     source: str = ""
-    """Where the facts come from: srvr, mntr or admin."""
+    """The source of the data: srvr, mntr or admin."""
     error: str = ""
-    """Why there is no answer, in one line for people."""
+    """A one-line message that explains why there is no reply."""
     note: str = ""
-    """What is unusual about how it serves clients, in one line for people."""
+    """A one-line message about anything unusual in how the server serves clients."""
     tls_only: bool = False
-    """Clients without TLS are not served."""
-    took: float = 0.0
-    """Seconds from question to answer."""
+    """Whether the server accepts only TLS clients."""
+    duration: float = 0.0
+    """The seconds from the request to the reply."""
     detail: MemberDetail | None = None
-    figures_age: float = 0.0
-    """Seconds by which its figures can be older than its role, for which alone a quiet member is asked each time."""
-    leader_at: float | None = None
-    """When a `sync` left through this follower that its leader answered; asked only while no leader is heard itself."""
+    metrics_age: float = 0.0
+    """How many seconds older than `mode` the metrics can be. Most polls of an idle member ask only for its role."""
+    leader_synced_at: float | None = None
+    """When a successful `sync` was sent through this follower. It is sent only while no leader replies directly."""
     separate: bool = False
-    """The server runs standalone although its ensemble has other voters. `quorum.members_of` sets this."""
+    """The server runs standalone although its ensemble has other voters. `quorum.assemble_members` sets this."""
 
     @property
     def has_serving_role(self) -> bool:
         """Whether the server served its ensemble when it answered, however long ago that was."""
-        return self.mode.serving and not self.separate
+        return self.mode.is_serving and not self.separate
 
     def age(self, now: float) -> float:
         return max(0.0, now - self.at)
 
-    def fresh(self, now: float) -> bool:
+    def is_fresh(self, now: float) -> bool:
         return self.age(now) <= EVIDENCE_MAX_AGE
 
-    def led(self, now: float) -> bool:
-        """It follows a leader that lives."""
-        return self.serving(now) and self.leader_at is not None and now - self.leader_at <= EVIDENCE_MAX_AGE
+    def has_live_leader(self, now: float) -> bool:
+        """Return whether the server is serving and has recently reached its leader."""
+        return (
+            self.is_serving(now)
+            and self.leader_synced_at is not None
+            and now - self.leader_synced_at <= EVIDENCE_MAX_AGE
+        )
 
-    def serving(self, now: float) -> bool:
-        return self.has_serving_role and self.fresh(now)
+    def is_serving(self, now: float) -> bool:
+        return self.has_serving_role and self.is_fresh(now)
 
 
 class MemberSessions(Struct, frozen=True):
-    """What a member tells of its clients' sessions where `conf`, `cons` and `dump` are open. None means not told."""
+    """A member's client sessions according to `conf`, `cons` and `dump`. A field is None if it was not reported."""
 
     min_timeout: int | None = None
     """minSessionTimeout in milliseconds."""
-    shortest: int | None = None
-    """The shortest timeout of a session that is open through this member, in milliseconds."""
+    shortest_timeout: int | None = None
+    """The shortest timeout of any session on this member, in milliseconds."""
     ephemerals: int | None = None
-    """Ephemeral znodes of the sessions through this member."""
+    """The number of ephemeral znodes that the sessions on this member own."""
 
 
 class DataDirs(Struct, frozen=True):
@@ -159,70 +165,72 @@ class Server(Struct, frozen=True):
     client_port: int | None = None
     group: int | None = None
     weight: int = 1
-    """Counts only beside groups."""
-    more_hosts: tuple[str, ...] = ()
-    """Where its line has several addresses: the others."""
+    """The weight applies only if groups are configured."""
+    extra_hosts: tuple[str, ...] = ()
+    """The other addresses, if the line has several."""
 
-    def names(self, pod: Pod) -> bool:
-        return names_pod(self.host, pod) or any(names_pod(host, pod) for host in self.more_hosts)
+    def matches_pod(self, pod: Pod) -> bool:
+        return host_matches_pod(self.host, pod) or any(host_matches_pod(host, pod) for host in self.extra_hosts)
 
 
-class Count(Struct, frozen=True):
-    """The membership by which one server counts a quorum. Another member may count by another one: each has it from
-    the file that it was started with, or from the leader that it followed first."""
+class VoterView(Struct, frozen=True):
+    """The membership that one server uses to decide quorum.
+
+    Members can hold different views, because each takes its own from its startup configuration or from the first leader
+    that it followed.
+    """
 
     servers: tuple[Server, ...] = ()
-    """Empty: it has not told."""
+    """Empty if the server has not reported its view."""
     source: str = ""
-    """What told it: conf, AdminServer, /zookeeper/config, zoo.cfg, mntr."""
-    why: str = ""
-    """Why it is not known."""
+    """The source of the view: conf, AdminServer, /zookeeper/config, zoo.cfg or mntr."""
+    error: str = ""
+    """Why the view is unknown."""
     pending: bool = False
-    """It was asked for the first time, and may still answer."""
+    """Whether the first query is still in progress."""
 
     @property
     def voters(self) -> frozenset[int]:
         return frozenset(server.myid for server in self.servers if server.role is ServerRole.PARTICIPANT)
 
     @property
-    def grouped(self) -> bool:
-        """Groups are in use, and with them weights: quorum is no plain majority (`core.zookeeper.quorum_verifier`)."""
+    def has_groups(self) -> bool:
+        """Whether groups and weights apply instead of a simple majority (see `core.zookeeper.quorum_verifier`)."""
         return any(server.group is not None for server in self.servers)
 
 
-class Seat(NamedTuple):
-    """What a pod has in common with the one that its controller makes in its place under the same name."""
+class MemberSlot(NamedTuple):
+    """The identity that a pod shares with the successor that its controller creates under the same name."""
 
     namespace: str
     pod: str
-    owner: str
-    """UID."""
+    owner_uid: str
 
     @classmethod
-    def of(cls, pod: Pod) -> Seat:
+    def from_pod(cls, pod: Pod) -> MemberSlot:
         return cls(pod.namespace, pod.name, pod.owner.uid if pod.owner is not None else "")
 
 
 class EnsembleConfig(Struct, frozen=True):
-    """The ensemble's configuration as its members run it, never the replica count.
+    """The configuration that the members are running. It is never derived from the replica count.
 
-    `servers` are all that any member counts.
+    `servers` is the union of all members' voter views.
     """
 
     servers: tuple[Server, ...]
     version: str = ""
     source: str = ""
     at: float = 0.0
-    counts: Mapping[str, Count] | None = None
-    """By pod UID, which of them that member counts; who is missing was not asked. None: each counts all of them."""
+    voter_views: Mapping[str, VoterView] | None = None
+    """Each member's voter view by pod UID. A missing member was not queried. None means that all use `servers`."""
     settling: bool = False
-    """Members differ, as they do for a moment while they are reconfigured: not yet a disagreement."""
-    ids: Mapping[str, int] = {}
-    """By pod UID, which server runs there by its own answer."""
-    seats: Mapping[Seat, int] = {}
-    """Which server the last pod of each seat was by its own answer."""
-    timing: Timing | None = None
-    """Where several members have told, that of the slowest."""
+    """Whether the members' views differ only briefly, as during a reconfiguration. That is not yet a conflict."""
+    server_ids: Mapping[str, int] = {}
+    """The server id that each pod reported, by pod UID."""
+    slot_ids: Mapping[MemberSlot, int] = {}
+    """The server id that the most recent pod in each slot reported."""
+    timing: ServerTiming | None = None
+    """The timing of the slowest member that reported one."""
 
     @property
     def version_number(self) -> int:
@@ -237,63 +245,67 @@ class EnsembleConfig(Struct, frozen=True):
         return tuple(server for server in self.servers if server.role is ServerRole.PARTICIPANT)
 
     @property
-    def incomplete(self) -> bool:
-        """A member is still being asked for what it counts."""
-        return any(count.pending for count in (self.counts or {}).values())
+    def has_pending_views(self) -> bool:
+        """Whether a query for a member's voter view is still in progress."""
+        return any(view.pending for view in (self.voter_views or {}).values())
 
     @property
-    def hierarchical(self) -> bool:
-        """Groups are in use, and with them weights, in what any member counts."""
-        return Count(self.servers).grouped
+    def is_hierarchical(self) -> bool:
+        """Whether any member's voter view uses groups and weights."""
+        return VoterView(self.servers).has_groups
 
-    def servers_of(self, pods: Iterable[Pod]) -> dict[str, Server]:
-        """By pod UID, which server runs there, where these are all pods of the ensemble.
+    def match_servers(self, pods: Iterable[Pod]) -> dict[str, Server]:
+        """Return the server that runs in each pod, by pod UID. `pods` must be all pods of the ensemble.
 
-        Its own word decides. Where it has not told, its name is evidence: the line that names it, and which server the
-        pod before it was. None where these disagree, or where another pod is that server as well; one that ends while
-        its successor starts is no other.
+        The id that a pod reported decides. Without one, the evidence is the server line that names the pod, and the id
+        of the previous pod in its slot. A pod is omitted if that evidence conflicts, or if another pod claims the same
+        server. A terminating pod does not conflict with its successor.
         """
-        there = {pod.uid: pod for pod in pods}
-        claims = {uid: self._claims(pod) for uid, pod in there.items()}
-        staying = [uid for uid, pod in there.items() if _stays(pod)]
-        found: dict[str, Server] = {}
-        for uid, mine in claims.items():
-            server = next((server for server in self.servers if mine == frozenset((server.myid,))), None)
-            rivals = (other for other in staying if other != uid and (other in self.ids or uid not in self.ids))
-            if server is None or (uid in staying and any(server.myid in claims[other] for other in rivals)):
+        pods_by_uid = {pod.uid: pod for pod in pods}
+        candidates = {uid: self._find_candidate_ids(pod) for uid, pod in pods_by_uid.items()}
+        active = [uid for uid, pod in pods_by_uid.items() if _is_active(pod)]
+        matched: dict[str, Server] = {}
+        for uid, ids in candidates.items():
+            server = next((server for server in self.servers if ids == frozenset((server.myid,))), None)
+            rivals = (
+                other for other in active if other != uid and (other in self.server_ids or uid not in self.server_ids)
+            )
+            if server is None or (uid in active and any(server.myid in candidates[other] for other in rivals)):
                 continue
-            found[uid] = server
-        return found
+            matched[uid] = server
+        return matched
 
-    def server_of(self, pod: Pod, pods: Iterable[Pod] = ()) -> Server | None:
-        """Which server runs in this pod, where `pods` are all of the ensemble."""
-        return self.servers_of((pod, *pods)).get(pod.uid)
+    def find_server(self, pod: Pod, pods: Iterable[Pod] = ()) -> Server | None:
+        """Return the server that runs in `pod`, or None if it is unknown. `pods` must be all pods of the ensemble."""
+        return self.match_servers((pod, *pods)).get(pod.uid)
 
-    def doubled(self, pods: Iterable[Pod]) -> str:
-        """Who of these say that they are one server, in one phrase; empty where each is its own."""
+    def find_duplicate_id_error(self, pods: Iterable[Pod]) -> str:
+        """Return a phrase that names the pods that report the same server id, or "" if all ids are distinct."""
         names: dict[int, list[str]] = {}
         for pod in pods:
-            if pod.uid in self.ids and _stays(pod):
-                names.setdefault(self.ids[pod.uid], []).append(pod.name)
-        found = (
-            f"{join_names(sorted(same))} each say that they are server {n}" for n, same in names.items() if same[1:]
+            if pod.uid in self.server_ids and _is_active(pod):
+                names.setdefault(self.server_ids[pod.uid], []).append(pod.name)
+        phrases = (
+            f"{join_names(sorted(pod_names))} each say that they are server {myid}"
+            for myid, pod_names in names.items()
+            if pod_names[1:]
         )
-        return "; ".join(found)
+        return "; ".join(phrases)
 
-    def named(self, pod: Pod) -> frozenset[int]:
-        """Servers whose lines name this pod."""
-        return frozenset(server.myid for server in self.servers if server.names(pod))
+    def find_ids_naming(self, pod: Pod) -> frozenset[int]:
+        """Return the ids of the servers whose lines name this pod."""
+        return frozenset(server.myid for server in self.servers if server.matches_pod(pod))
 
-    def _claims(self, pod: Pod) -> frozenset[int]:
-        """What it says that it is; else all that its name speaks for."""
-        if pod.uid in self.ids:
-            return frozenset((self.ids[pod.uid],))
-        seat = self.seats.get(Seat.of(pod))
-        return self.named(pod) if seat is None else self.named(pod) | {seat}
+    def _find_candidate_ids(self, pod: Pod) -> frozenset[int]:
+        """Return the id that the pod reported, or else every id that its name and its slot suggest."""
+        if pod.uid in self.server_ids:
+            return frozenset((self.server_ids[pod.uid],))
+        slot_id = self.slot_ids.get(MemberSlot.from_pod(pod))
+        return self.find_ids_naming(pod) if slot_id is None else self.find_ids_naming(pod) | {slot_id}
 
 
-def _stays(pod: Pod) -> bool:
-    return not (pod.terminating or pod.finished)
+def _is_active(pod: Pod) -> bool:
+    return not (pod.is_terminating or pod.is_finished)
 
 
 class EnsembleKey(NamedTuple):
@@ -303,54 +315,58 @@ class EnsembleKey(NamedTuple):
 
 
 class Ensemble(Struct, frozen=True):
-    """ZooKeeper servers that are one ensemble, whatever makes their pods.
+    """The ZooKeeper servers of one ensemble, whichever controllers create their pods.
 
-    What one owner makes is a crew. Where there are several, `crews` has them, and the other fields tell of all of them
-    together as far as that is known.
+    The pods of one owner form an owner group, which is also represented as an `Ensemble`. If there are several,
+    `owner_groups` lists them, and the other fields describe them together as far as possible.
     """
 
     statefulset: StatefulSet
-    """What makes its pods; a stand-in made from them where that is not one StatefulSet alone (`is_statefulset`)."""
+    """The owning StatefulSet, or a placeholder that is built from the pods if `is_statefulset` is false."""
     container: str
     client_port: int = DEFAULT_CLIENT_PORT
     evidence: tuple[str, ...] = ()
-    """Why zktui takes it for a ZooKeeper ensemble, in words."""
-    tick_time: int = TICK_TIME
-    """Milliseconds. This and the next: as a server tells, else as the manifest says (see `timed`)."""
-    init_limit: int = INIT_LIMIT
-    sync_limit: int = SYNC_LIMIT
+    """The reasons, for display, why zktui detected this as a ZooKeeper ensemble."""
+    tick_time: int = DEFAULT_TICK_TIME
+    """In milliseconds. The timing fields come from a server, or else from the manifest (see `with_timing`)."""
+    init_limit: int = DEFAULT_INIT_LIMIT
+    sync_limit: int = DEFAULT_SYNC_LIMIT
     min_session_timeout: int | None = None
-    """Milliseconds, as far as it is told."""
-    maker: Owner | None = None
-    """Who makes the pods of a crew, where that is no StatefulSet (see `core.kube.owners`)."""
-    crews: tuple[Ensemble, ...] = ()
+    """The minSessionTimeout in milliseconds, or None if it is unknown."""
+    controller: OwnerReference | None = None
+    """The owner of an owner group's pods, or None if that is a StatefulSet (see `core.kube.owners`)."""
+    owner_groups: tuple[Ensemble, ...] = ()
 
     @property
     def is_statefulset(self) -> bool:
-        """One StatefulSet makes all its pods: what is done to a StatefulSet can be done to it."""
-        return self.maker is None and not self.crews
+        """Whether a single StatefulSet owns all pods, so that StatefulSet operations apply to the ensemble."""
+        return self.controller is None and not self.owner_groups
 
     @property
     def parts(self) -> tuple[Ensemble, ...]:
-        """Its crews, or itself, if it is one."""
-        return self.crews or (self,)
+        """The owner groups, or the ensemble itself if it is a single group."""
+        return self.owner_groups or (self,)
 
     @property
-    def owners(self) -> tuple[str, ...]:
-        """Who makes its pods, as kubectl names them: `statefulset/zk`, `deployment/zoo1`."""
-        makers = ((c.maker or Owner("StatefulSet", c.statefulset.name, c.statefulset.uid)) for c in self.parts)
-        return tuple(f"{maker.kind.lower()}/{maker.name}" for maker in makers)
+    def owner_names(self) -> tuple[str, ...]:
+        """The pods' owners in kubectl notation: `statefulset/zk`, `deployment/zoo1`."""
+        owners = (
+            (c.controller or OwnerReference("StatefulSet", c.statefulset.name, c.statefulset.uid)) for c in self.parts
+        )
+        return tuple(f"{owner.kind.lower()}/{owner.name}" for owner in owners)
 
     @property
     def names(self) -> tuple[str, ...]:
-        """By which a person may call it: its own, the one that a person has given it, and those of its pods' owners."""
-        said = self.statefulset.override.ensemble
-        given = (said.value,) if said is not None else ()
-        return tuple(dict.fromkeys((self.name, *given, *(owner.partition("/")[2] for owner in self.owners))))
+        """The names that select this ensemble: its own, the one from an override, and those of its pods' owners."""
+        override = self.statefulset.override.ensemble
+        override_names = (override.value,) if override is not None else ()
+        return tuple(
+            dict.fromkeys((self.name, *override_names, *(owner.partition("/")[2] for owner in self.owner_names)))
+        )
 
-    def crew_of(self, pod: Pod) -> Ensemble:
-        """What makes this pod: its settings and its port are those of its crew."""
-        return next((crew for crew in self.crews if crew.owns(pod)), self)
+    def get_owner_group(self, pod: Pod) -> Ensemble:
+        """Return the owner group of a pod, which has the pod's settings and client port. Defaults to the ensemble."""
+        return next((group for group in self.owner_groups if group.owns(pod)), self)
 
     @property
     def key(self) -> EnsembleKey:
@@ -365,34 +381,34 @@ class Ensemble(Struct, frozen=True):
         return self.statefulset.name
 
     @property
-    def dwell(self) -> float:
-        """Seconds for which a member that came back must keep serving before the next may go: syncLimit ticks."""
+    def stabilization_period(self) -> float:
+        """The seconds (syncLimit ticks) that a rejoined member must keep serving before the next can be removed."""
         return self.sync_limit * self.tick_time / 1000
 
-    def timed(self, config: EnsembleConfig | None) -> Ensemble:
-        """With its servers' own settings, as far as they have told them."""
-        told = config.timing if config is not None else None
-        if told is None:
+    def with_timing(self, config: EnsembleConfig | None) -> Ensemble:
+        """Return a copy with the timing settings that the servers reported."""
+        timing = config.timing if config is not None else None
+        if timing is None:
             return self
         return replace(
             self,
-            tick_time=told.tick_time or self.tick_time,
-            init_limit=told.init_limit or self.init_limit,
-            sync_limit=told.sync_limit or self.sync_limit,
-            min_session_timeout=told.min_session_timeout or self.min_session_timeout,
+            tick_time=timing.tick_time or self.tick_time,
+            init_limit=timing.init_limit or self.init_limit,
+            sync_limit=timing.sync_limit or self.sync_limit,
+            min_session_timeout=timing.min_session_timeout or self.min_session_timeout,
         )
 
     def owns(self, pod: Pod) -> bool:
-        if self.crews:
-            return any(crew.owns(pod) for crew in self.crews)
-        if self.maker is not None:
-            # What was evicted by the kubelet stays beside its successor there, as a pod that has failed.
-            return pod.namespace == self.namespace and not pod.finished and made_by(self.maker, pod)
+        if self.owner_groups:
+            return any(group.owns(pod) for group in self.owner_groups)
+        if self.controller is not None:
+            # A pod that the kubelet evicted remains as a Failed pod next to its successor.
+            return pod.namespace == self.namespace and not pod.is_finished and owns_pod(self.controller, pod)
         return pod.owner is not None and pod.owner.uid == self.statefulset.uid
 
 
 class Stat(NamedTuple):
-    """A znode's stat structure. Times are milliseconds since the epoch, as ZooKeeper gives them."""
+    """A znode's stat structure. Times are milliseconds since the epoch, as in ZooKeeper."""
 
     czxid: int = 0
     mzxid: int = 0
@@ -403,41 +419,41 @@ class Stat(NamedTuple):
     aversion: int = 0
     ephemeral_owner: int = 0
     data_length: int = 0
-    children: int = 0
+    num_children: int = 0
     pzxid: int = 0
 
 
-class Children(Struct, frozen=True):
-    """Names of a znode's children, sorted, with the parent's stat at the same moment."""
+class ZnodeChildren(Struct, frozen=True):
+    """The sorted names of a znode's children, with the parent's stat from the same moment."""
 
     path: str
     names: tuple[str, ...]
     stat: Stat
 
 
-def ordinal(pod_name: str) -> int:
-    """A StatefulSet pod's ordinal; -1 for a name that has none."""
+def parse_ordinal(pod_name: str) -> int:
+    """Return the ordinal in a StatefulSet pod's name, or -1 if it has none."""
     _, _, tail = pod_name.rpartition("-")
     return int(tail) if tail.isdecimal() else -1
 
 
 Reports = Mapping[str, MemberReport]
-"""Pod UID to that pod's newest report."""
+"""The latest report of each pod, by pod UID."""
 
 
 class Member(Struct, frozen=True):
-    """A pod of an ensemble with what is known of its server."""
+    """A pod of an ensemble, with the latest report and the configuration of its server."""
 
     pod: Pod
     report: MemberReport
     server: Server | None = None
     lag: int | None = None
-    """Transactions behind the leader; None when they are of different epochs or one of the two is unknown."""
+    """The number of transactions behind the leader. None if the epochs differ or either zxid is unknown."""
     replaced: bool = False
-    """It ends, and its successor is there: the server is on its way, whatever this one still answers."""
+    """Whether the pod is terminating and its successor exists. It then counts as down, even if it still replies."""
 
     @property
-    def role(self) -> Mode:
+    def role(self) -> ServerMode:
         return self.report.mode
 
     @property

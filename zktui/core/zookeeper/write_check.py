@@ -1,6 +1,7 @@
-"""What a round through an ensemble has shown: a write through each member, read back through every other.
+"""The results of a write check, which writes through each member and reads the write back through every other.
 
-The tutorial's sanity test (`create /hello world` on one member, `get /hello` on the next) for all members at once.
+It is the tutorial's sanity test (`create /hello world` on one member, `get /hello` on the next) for all members at
+once.
 """
 
 from __future__ import annotations
@@ -10,62 +11,62 @@ from msgspec import Struct
 from zktui.core.zookeeper.types import Zxid
 
 
-class Trouble(Struct, frozen=True):
-    """Why a step of a round has failed."""
+class StepFailure(Struct, frozen=True):
+    """The reason why one step of a write check failed."""
 
-    why: str
-    """One line for people."""
-    told: bool = True
-    """The member itself is the reason. False where it could not be asked: the way to it was refused, or an ACL is in
-    the way; that says nothing of the member."""
+    reason: str
+    """A one-line message for the user."""
+    member_at_fault: bool = True
+    """False if the member could not be queried, because the connection was refused or an ACL denied the request.
+
+    Such a failure is no evidence about the member.
+    """
 
 
-class Write(Struct, frozen=True):
-    """One znode that was to be created through one member."""
+class WriteResult(Struct, frozen=True):
+    """The result of creating one znode through one member."""
 
     member: str
-    """Pod name."""
+    """The member's pod name."""
     path: str
     seconds: float = 0.0
-    """From the request to the acknowledgement, which a majority has given."""
+    """The time from the request until a majority acknowledged it."""
     zxid: Zxid | None = None
-    """czxid of the znode."""
-    trouble: Trouble | None = None
+    """The znode's czxid."""
+    failure: StepFailure | None = None
 
 
-class Read(Struct, frozen=True):
-    """One member's look, after a `sync`, at what was written through another."""
+class ReadResult(Struct, frozen=True):
+    """The result of reading, after a `sync`, a znode that was written through another member."""
 
     member: str
-    """Pod name of the member that was read from."""
+    """The pod name of the member that served the read."""
     writer: str
-    """Pod name of the member that it was written through."""
-    synced: float = 0.0
-    """Seconds for the `sync`."""
+    """The pod name of the member that served the write."""
+    sync_seconds: float = 0.0
     seconds: float = 0.0
-    """Seconds for the read behind it."""
+    """The duration of the read after the `sync`."""
     zxid: Zxid | None = None
-    """czxid, as this member has it."""
-    same: bool = False
-    """Data and czxid are those that were written."""
-    trouble: Trouble | None = None
+    """The czxid that this member returned."""
+    matches: bool = False
+    """Whether the data and the czxid equal those that were written."""
+    failure: StepFailure | None = None
 
 
-class Round(Struct, frozen=True):
-    """Everything of one round, in the order of the members."""
+class WriteCheckResult(Struct, frozen=True):
+    """All writes and reads of one write check, in the order of the members."""
 
-    writes: tuple[Write, ...] = ()
-    reads: tuple[Read, ...] = ()
-    left: tuple[str, ...] = ()
-    """Znodes whose deletion was not confirmed. They are ephemeral: each goes with its session, at the latest when
-    that expires."""
-    expires: float = 0.0
-    """Seconds until such a session expires, once nothing is heard of it."""
+    writes: tuple[WriteResult, ...] = ()
+    reads: tuple[ReadResult, ...] = ()
+    leftover_paths: tuple[str, ...] = ()
+    """The znodes whose deletion was not confirmed. They are ephemeral, so they disappear when their sessions expire."""
+    session_timeout: float = 0.0
+    """The seconds of inactivity after which those sessions expire."""
 
 
-class Found(Struct, frozen=True):
-    """A znode as one member has it, after a `sync` with its leader."""
+class SyncedZnode(Struct, frozen=True):
+    """A znode as read through one member after a `sync` with the leader."""
 
     data: bytes
     zxid: Zxid
-    """czxid: the transaction that has made it."""
+    """The czxid, which identifies the transaction that created the znode."""

@@ -10,7 +10,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.interfaces import Answer, LogSource, Objects, Past, Refused
+from zktui.core.interfaces import DynamicClient, LogRange, LogSource, Rejection, Success
 from zktui.core.kube.unstructured import Document
 from zktui.core.log_buffer import LogLine
 from zktui.logs.history import History
@@ -37,7 +37,7 @@ class Sources(Struct, frozen=True):
     """Who is asked."""
 
     logs: LogSource
-    objects: Objects | None
+    objects: DynamicClient | None
     state: Path
     """The folder in which maintenances leave their journals."""
     server: str
@@ -70,15 +70,17 @@ async def gather(sources: Sources, view: EnsembleView, since: float, until: floa
 
 async def _read_logs(sources: Sources, view: EnsembleView, since: float, evidence: Evidence) -> None:
     pods = [member.pod for member in view.members if has_log(member.pod)]
-    containers = [(pod, view.ensemble.crew_of(pod).container) for pod in pods]
-    restarted = [(pod, name) for pod, name in containers if pod.restarts and (pod.started(name) or since) >= since]
+    containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods]
+    restarted = [
+        (pod, name) for pod, name in containers if pod.restarts and (pod.get_start_time(name) or since) >= since
+    ]
     reader = LogReader()
     previous, current = History(sources.logs), History(sources.logs)
-    async for lines in previous.read(restarted, Past(since=stamp(since), previous=True)):
+    async for lines in previous.read(restarted, LogRange(since=stamp(since), previous=True)):
         await _scan_lines(reader, lines)
     # During CrashLoopBackOff, the kubelet serves the same container's log as the previous and the current one.
-    scanned = {uid: sort_key(cursor.stamp) for uid, cursor in previous.cursors.items() if cursor.seen}
-    async for lines in current.read(containers, Past(since=stamp(since))):
+    scanned = {uid: sort_key(cursor.stamp) for uid, cursor in previous.cursors.items() if cursor.skip}
+    async for lines in current.read(containers, LogRange(since=stamp(since))):
         await _scan_lines(reader, [line for line in lines if sort_key(line.stamp) > scanned.get(line.uid, "")])
     evidence.denied = evidence.denied or previous.denied or current.denied
     evidence.missing += [f"the log of {name}: {reason}" for name, reason in current.failed.items()]
@@ -105,12 +107,12 @@ async def _read_events(sources: Sources, view: EnsembleView, since: float, until
     documents: list[Document] = []
     for namespace in dict.fromkeys((view.ensemble.namespace, HOME)):
         reply = await sources.objects.list(EVENTS, namespace)
-        if isinstance(reply, Answer):
+        if isinstance(reply, Success):
             documents += reply.value
             continue
-        why = reply.message if isinstance(reply, Refused) else reply.why
+        why = reply.message if isinstance(reply, Rejection) else reply.error
         evidence.missing.append(f"Kubernetes' Events in {namespace}: {why}")
-        evidence.denied = evidence.denied or (isinstance(reply, Refused) and reply.forbidden)
+        evidence.denied = evidence.denied or (isinstance(reply, Rejection) and reply.is_forbidden)
     pods = {member.pod.name for member in view.members}
     nodes = {member.pod.node for member in view.members}
     evidence.found += from_events(documents, pods, nodes, since, until)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from zktui.core.interfaces import Where
-from zktui.core.kube.unstructured import Document, find_timestamp, number, text
+from zktui.core.interfaces import ApiResource
+from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
 from zktui.logs.incident.model import Happening
 
-EVENTS = Where("/api/v1", "events")
+EVENTS = ApiResource("/api/v1", "events")
 HOME = "default"
 """Namespace of the Events about nodes."""
 _USUAL = frozenset({"Pulling", "Pulled", "Created", "SuccessfulCreate", "SuccessfulAttachVolume", "RegisteredNode"})
@@ -36,19 +36,19 @@ def from_events(
     """Those about these pods and nodes, by name, that were told in this time."""
     found: list[Happening] = []
     for each in documents:
-        kind, name = text(each, "involvedObject", "kind"), text(each, "involvedObject", "name")
+        kind, name = get_text(each, "involvedObject", "kind"), get_text(each, "involvedObject", "name")
         if name not in (pods if kind == "Pod" else nodes if kind == "Node" else ()):
             continue
-        reason = text(each, "reason")
+        reason = get_text(each, "reason")
         last = find_timestamp(each, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",))
         first = find_timestamp(each, ("firstTimestamp",), ("eventTime",)) or last
         if reason in _USUAL or last is None or first is None or last < since or first > until:
             continue
         words = _WORDS.get(reason, reason)
-        message = " ".join(text(each, "message").split())
+        message = " ".join(get_text(each, "message").split())
         told = f"{words}: {message}" if message else words
-        count = number(each, "series", "count") or number(each, "count") or 1
-        warning = text(each, "type") == "Warning" or reason == "Killing"
+        count = get_int(each, "series", "count") or get_int(each, "count") or 1
+        warning = get_text(each, "type") == "Warning" or reason == "Killing"
         about = name if kind == "Pod" else ""
         sentence = told if kind == "Pod" else f"{name}: {told}"
         found.append(Happening(max(first, since), last, reason, about, sentence, warning, count, (), "event"))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks, take_watermark
-from zktui.core.zookeeper.types import Ensemble, Mode
+from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.finish import fail
 from zktui.maintenance.gates.data_loss import is_loss_accepted, is_only_copy
 from zktui.maintenance.model.run import PodRun, PodStep
@@ -41,7 +41,7 @@ def _compare(turn: Turn, ensemble: Ensemble, pod: PodRun, before: Watermark) -> 
         after = take_watermark(report) if report is not None else None
         if report is None or after is None:
             continue
-        if report.mode is Mode.FOLLOWER:  # It has the data of another voter.
+        if report.mode is ServerMode.FOLLOWER:  # It has the data of another voter.
             return True
         result, name = compare_watermarks(before, after), replacement.name
         planned = turn.state.planned(pod, turn.node.name)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core.diagnosis.absences import Absence, Explained
+from zktui.core.diagnosis.absences import Absence, AbsenceCause
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
 from zktui.maintenance.state.run_state import Reason, Turn
 
 
-def quote_causes(turn: Turn, causes: Sequence[Explained]) -> None:
+def quote_causes(turn: Turn, causes: Sequence[AbsenceCause]) -> None:
     """Add each cause to the note that `observe` has just written, and record it in the journal once."""
     node = turn.run.node
     if node is None:

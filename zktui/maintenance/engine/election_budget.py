@@ -5,8 +5,8 @@ A run may wait for long before it comes to a node. Whoever said yes to "no elect
 
 from __future__ import annotations
 
-from zktui.core.interfaces import Answer, Reply
-from zktui.core.zookeeper.types import Mode
+from zktui.core.interfaces import Reply, Success
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.planner.node_order import elections_of
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.run_state import Reason, Turn
@@ -40,7 +40,7 @@ def broken(turn: Turn) -> Reason | None:
 
 def reckon(turn: Turn, change: EvictPod, reply: Reply[object]) -> None:
     """Count the election that a granted eviction costs, by what was read right before it."""
-    if isinstance(reply, Answer):
+    if isinstance(reply, Success):
         cost = elections_of(turn.facts, turn.state.ensembles, (change.pod.uid,))
         turn.set(elections=turn.state.elections + cost)
 
@@ -56,4 +56,4 @@ def _ahead(turn: Turn) -> list[str]:
 
 def _leads(turn: Turn, uid: str) -> bool:
     report = turn.facts.reports.get(uid)
-    return report is not None and report.mode is Mode.LEADER
+    return report is not None and report.mode is ServerMode.LEADER

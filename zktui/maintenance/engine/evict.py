@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Evicted, Reply
+from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.pdb import Allowance, budgets_of, judge_eviction
-from zktui.core.zookeeper.types import Mode, ServerRole
+from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
+from zktui.core.zookeeper.types import ServerMode, ServerRole
 from zktui.maintenance.engine import lease_renewal, unknown_servers
 from zktui.maintenance.engine.finish import fail
 from zktui.maintenance.gates.evaluate import Asked, Moved, judge
@@ -82,7 +82,7 @@ def in_order(turn: Turn, members: list[PodRun]) -> list[PodRun]:
         server = next((m.server for m in members if m.pod.uid == pod.pod.uid), None)
         voter = server is None or server.role is ServerRole.PARTICIPANT
         waits = planned is not None and planned.landing.waits
-        return (waits, report is not None and report.mode is Mode.LEADER, voter, pod.pod.name)
+        return (waits, report is not None and report.mode is ServerMode.LEADER, voter, pod.pod.name)
 
     return sorted((p for p in members if p.step.open), key=goes)
 
@@ -173,7 +173,7 @@ def _next_member(turn: Turn, members: list[PodRun]) -> None:
 
 
 def _budget_version(turn: Turn, pod: Pod) -> str:
-    mine = budgets_of(pod, turn.facts.budgets_in(pod.namespace).value or ())
+    mine = find_pod_budgets(pod, turn.facts.budgets_in(pod.namespace).value or ())
     return mine[0].resource_version if mine else ""
 
 
@@ -224,11 +224,11 @@ def _other_gate(turn: Turn, pod: Pod) -> Gate | None:
     listed = turn.facts.budgets_in(pod.namespace)
     if not listed.fresh(turn.now):
         return None
-    verdict = judge_eviction(pod, listed.value or ())
-    if verdict.allowance is Allowance.YES:
+    verdict = predict_eviction(pod, listed.value or ())
+    if verdict.allowance is EvictionAllowance.YES:
         return None
-    standing = Standing.BLOCKED if verdict.allowance is Allowance.REFUSED else Standing.WAITING
-    return Gate(GateName.BUDGET, standing, verdict.why, listed.at, since=turn.now)
+    standing = Standing.BLOCKED if verdict.allowance is EvictionAllowance.MULTIPLE_BUDGETS else Standing.WAITING
+    return Gate(GateName.BUDGET, standing, verdict.reason, listed.at, since=turn.now)
 
 
 def _evict(turn: Turn, pod: PodRun) -> None:
@@ -243,7 +243,7 @@ def _grace(turn: Turn, pod: PodRun) -> int | None:
     return grace_of(turn.run.plan.options, server=pod.member or pod.lineage is not None)
 
 
-def on_reply(turn: Turn, change: EvictPod, reply: Reply[Evicted]) -> None:
+def on_reply(turn: Turn, change: EvictPod, reply: Reply[EvictionReceipt]) -> None:
     """The table of replies. Nothing is sent here: the next reading comes first."""
     pod = next((p for p in turn.node.pods if p.pod == change.pod), None)
     if pod is None:
@@ -303,7 +303,7 @@ def _find_out(turn: Turn, pod: PodRun) -> None:
     listed = turn.facts.budgets_in(pod.pod.namespace)
     if not listed.fresh(turn.now):
         return
-    granted = [b for b in budgets_of(seen, listed.value or ()) if seen.name in b.disrupted]
+    granted = [b for b in find_pod_budgets(seen, listed.value or ()) if seen.name in b.disrupted_pods]
     if granted:
         turn.set_pod(pod.pod.uid, note=f"{granted[0].name} counts it as being disrupted: the deletion may still come")
         return
@@ -315,7 +315,7 @@ def _find_out(turn: Turn, pod: PodRun) -> None:
 def _watch_leaving(turn: Turn, pod: PodRun) -> None:
     seen = pod_seen(turn.facts, pod.pod.uid, turn.node.name)
     grace = _grace(turn, pod)
-    allowed = (grace if grace is not None else (seen.spec.grace if seen is not None else 30)) + GRACE_MARGIN
+    allowed = (grace if grace is not None else (seen.spec.grace_period if seen is not None else 30)) + GRACE_MARGIN
     waited = turn.waited(pod.pod.uid)
     turn.tell(f"{pod.pod.name} terminates")
     late = overdue(seen, turn.run.plan.options, turn.wall) if seen is not None and not pod.member else None
@@ -330,7 +330,7 @@ def _watch_leaving(turn: Turn, pod: PodRun) -> None:
         why = f"{pod.pod.name} terminates for {waited:.0f} s, and had {allowed - GRACE_MARGIN:.0f} s: {alive}"
         since = next((gate.since for gate in pod.gates), None) or turn.now
         action = out_of_service_offer(turn.node.name) if dead else None
-        look = command_hints.kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
+        look = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
         unblock = action.text if action else f"{look}: zktui never deletes by force"
         gate = Gate(GateName.RETURN, Standing.BLOCKED, why, turn.facts.at, unblock=unblock, action=action, since=since)
         turn.set_pod(pod.pod.uid, gates=(gate,), note=why)

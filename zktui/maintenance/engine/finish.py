@@ -6,7 +6,7 @@ import json
 
 from msgspec.structs import replace
 
-from zktui.core.interfaces import Answer, Refused, Reply
+from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.run import STATE_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import Scope
@@ -100,7 +100,7 @@ def on_released(turn: Turn, change: UpdateLease, reply: Reply[Lease]) -> None:
     """Whatever is not an answer is found out by reading, unless it is not permitted."""
     namespace = change.lease.namespace
     turn.set(leases={n: lease for n, lease in turn.state.leases.items() if n != namespace})
-    if not isinstance(reply, Answer) and not (isinstance(reply, Refused) and reply.forbidden):
+    if not isinstance(reply, Success) and not (isinstance(reply, Rejection) and reply.is_forbidden):
         turn.set(adrift=turn.state.adrift | {namespace})
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.core.interfaces import Notice
+from zktui.core.interfaces import EventSpec
 from zktui.maintenance.model.run import NodeRun, NodeStep
 from zktui.maintenance.state.run_state import State, node_seen
 
@@ -18,7 +18,7 @@ EMPTY = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.LEFT_CORDONED)
 """Steps of a node that has been drained; a single step of the run may pass the first of them."""
 
 
-def notices(before: State, after: State) -> tuple[Notice, ...]:
+def notices(before: State, after: State) -> tuple[EventSpec, ...]:
     """What has become known from one state of a run to the next."""
     old = {node.name: node for node in before.run.nodes}
     told = _Told(before, after)
@@ -36,7 +36,7 @@ class _Told:
         self._after = after
         self._run = f"run {after.run.id}"
 
-    def of_node(self, old: NodeRun, new: NodeRun) -> Iterator[Notice]:
+    def of_node(self, old: NodeRun, new: NodeRun) -> Iterator[EventSpec]:
         members = [pod for pod in new.pods if pod.member]
         names = ", ".join(pod.pod.name for pod in members)
         if _ours(self._after, new) and not _ours(self._before, old):
@@ -64,13 +64,13 @@ def _ours(state: State, node: NodeRun) -> bool:
     return node.cordoned_by_us and node.name not in state.doubt
 
 
-def _on_node(node: NodeRun, reason: str, message: str, *, warning: bool = False) -> Notice:
-    return Notice("v1", "Node", "", node.name, node.uid, reason, message, warning)
+def _on_node(node: NodeRun, reason: str, message: str, *, warning: bool = False) -> EventSpec:
+    return EventSpec("v1", "Node", "", node.name, node.uid, reason, message, warning)
 
 
-def _on_sets(state: State, node: NodeRun, reason: str, message: str) -> Iterator[Notice]:
+def _on_sets(state: State, node: NodeRun, reason: str, message: str) -> Iterator[EventSpec]:
     """On each StatefulSet that had a member there."""
     keys = dict.fromkeys(pod.ensemble for pod in node.pods if pod.member and pod.ensemble is not None)
     for ensemble in (found for key in keys if (found := state.ensemble(key)) is not None):
-        for owner in (crew.statefulset for crew in ensemble.parts if crew.maker is None):
-            yield Notice("apps/v1", "StatefulSet", owner.namespace, owner.name, owner.uid, reason, message)
+        for owner in (crew.statefulset for crew in ensemble.parts if crew.controller is None):
+            yield EventSpec("apps/v1", "StatefulSet", owner.namespace, owner.name, owner.uid, reason, message)

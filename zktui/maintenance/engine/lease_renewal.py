@@ -10,7 +10,7 @@ import json
 
 from msgspec.structs import replace
 
-from zktui.core.interfaces import Answer, Refused, Reply
+from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.finish import fail
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
@@ -178,7 +178,7 @@ def on_reply(turn: Turn, change: CreateLease | UpdateLease, reply: Reply[Lease])
     """A lease whose fate is not known is forgotten: the next reading says whose it is."""
     namespace = change.lease.namespace
     leases = {n: lease for n, lease in turn.state.leases.items() if n != namespace}
-    if isinstance(reply, Answer) and reply.value.holder == turn.state.holder:
+    if isinstance(reply, Success) and reply.value.holder == turn.state.holder:
         turn.set(
             leases={**leases, namespace: reply.value},
             renewed={**turn.state.renewed, namespace: reply.at},
@@ -194,6 +194,6 @@ def on_reply(turn: Turn, change: CreateLease | UpdateLease, reply: Reply[Lease])
         lease_at=turn.now + RETRY_AFTER,
         adrift=turn.state.adrift | {namespace},
     )
-    if isinstance(reply, Refused) and reply.forbidden:
+    if isinstance(reply, Rejection) and reply.is_forbidden:
         verb = "create" if isinstance(change, CreateLease) else "update"
         fail(turn, f"not permitted to {verb} leases.coordination.k8s.io in {namespace}: {reply.message}")

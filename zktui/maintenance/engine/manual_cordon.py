@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import TypeVar
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Answer, Clock, Cluster, Refused, Reply
+from zktui.core.interfaces import Clock, KubeClient, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.errors import CannotBegin
 from zktui.maintenance.model.run import LEASE_NAME, Event
@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 async def set_cordon(
-    cluster: Cluster, clock: Clock, journal: Journal, node: Node, namespaces: Iterable[str], *, closed: bool
+    cluster: KubeClient, clock: Clock, journal: Journal, node: Node, namespaces: Iterable[str], *, closed: bool
 ) -> str:
     """What was done, in one sentence. Raises CannotBegin when it was not.
 
@@ -27,20 +27,20 @@ async def set_cordon(
     """
     if closed:
         await _nobody_is_at_it(cluster, namespaces)
-    found = _value(await cluster.node(node.name), f"{node.name} could not be read")
+    found = _value(await cluster.get_node(node.name), f"{node.name} could not be read")
     if found.uid != node.uid:
         raise CannotBegin(f"{node.name} is another node of the same name now. Nothing was changed.")
     if found.unschedulable is closed:
         return f"{node.name} is {'cordoned' if closed else 'open'} already."
     words = f"{'cordon' if closed else 'uncordon'} {node.name}"
     data = {"node": found.name, "uid": found.uid, "unschedulable": closed}
-    journal.append(Event(0, clock.wall(), words.partition(" ")[0], words, found.name, data=data))
+    journal.append(Event(0, clock.timestamp(), words.partition(" ")[0], words, found.name, data=data))
     reply = await cluster.cordon(found, closed, None if closed else on_uncordon(found))
-    told = "done" if isinstance(reply, Answer) else reply.message if isinstance(reply, Refused) else reply.why
-    journal.append(Event(0, clock.wall(), "reply", f"{words}: {told}", found.name))
-    if isinstance(reply, Refused):
+    told = "done" if isinstance(reply, Success) else reply.message if isinstance(reply, Rejection) else reply.error
+    journal.append(Event(0, clock.timestamp(), "reply", f"{words}: {told}", found.name))
+    if isinstance(reply, Rejection):
         raise CannotBegin(f"{words}: {told}. Nothing was changed.", "Read the node again before you repeat it.")
-    if not isinstance(reply, Answer):
+    if not isinstance(reply, Success):
         raise CannotBegin(f"{words}: no answer ({told}). Whether it was done is not known.", "Read the node again.")
     if closed:
         return f"{node.name} is cordoned: no new pod goes there, and those that run there stay."
@@ -48,20 +48,20 @@ async def set_cordon(
     return f"{node.name} is open again{f', which maintenance {whose} had cordoned' if whose else ''}."
 
 
-async def _nobody_is_at_it(cluster: Cluster, namespaces: Iterable[str]) -> None:
+async def _nobody_is_at_it(cluster: KubeClient, namespaces: Iterable[str]) -> None:
     for namespace in sorted(set(namespaces)):
-        reply = await cluster.lease(namespace, LEASE_NAME)
-        if isinstance(reply, Refused) and reply.code == 404:
+        reply = await cluster.get_lease(namespace, LEASE_NAME)
+        if isinstance(reply, Rejection) and reply.code == 404:
             continue
         lease = _value(reply, f"Whether a maintenance is under way in {namespace} is not known")
         if busy := holds(lease):
             raise CannotBegin(
-                f"{busy}. Nothing was changed.", f"Wait for its end, or look: {command_hints.zktui('where')}"
+                f"{busy}. Nothing was changed.", f"Wait for its end, or look: {command_hints.format_zktui('where')}"
             )
 
 
 def _value(reply: Reply[T], what: str) -> T:
-    if isinstance(reply, Answer):
+    if isinstance(reply, Success):
         return reply.value
-    why = reply.message if isinstance(reply, Refused) else reply.why
+    why = reply.message if isinstance(reply, Rejection) else reply.error
     raise CannotBegin(f"{what}: {why}. Nothing was changed.", "Try again.")

@@ -12,7 +12,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from zktui.core.diagnosis.absences import CauseFinder, CauseMonitor, find_absences
-from zktui.core.interfaces import Clock, Cluster, LogSource, Members, Objects
+from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.evaluate import Asked, Moved, judge_move
@@ -34,7 +34,12 @@ class MemberMonitor:
     """Keeps the latest survey of an ensemble, and since when each member has been serving."""
 
     def __init__(
-        self, cluster: Cluster, members: Members, clock: Clock, ensemble: Ensemble, finder: CauseFinder | None = None
+        self,
+        cluster: KubeClient,
+        members: MemberClient,
+        clock: Clock,
+        ensemble: Ensemble,
+        finder: CauseFinder | None = None,
     ) -> None:
         self._cluster = cluster
         self._members = members
@@ -48,7 +53,7 @@ class MemberMonitor:
         self._unproven: frozenset[str] = frozenset()
         self.ensemble = ensemble
         """The ensemble, with its StatefulSet and its servers' timing as they were last read."""
-        self.facts = Facts(clock.now(), clock.wall())
+        self.facts = Facts(clock.now(), clock.timestamp())
 
     async def poll(self, *, decide: bool = True) -> Facts:
         """Survey the ensemble. Never raises.
@@ -66,12 +71,12 @@ class MemberMonitor:
         self.facts = facts = facts if decide else replace(facts, configs={**self.facts.configs, **facts.configs})
         statefulset = facts.statefulset(self.ensemble).value if self.ensemble.is_statefulset else None
         ensemble = replace(self.ensemble, statefulset=statefulset or self.ensemble.statefulset)
-        self.ensemble = ensemble = ensemble.timed(facts.config(ensemble))
+        self.ensemble = ensemble = ensemble.with_timing(facts.config(ensemble))
         now, leader = self._clock.now(), facts.leader(ensemble)
         self._tracked = track_members(facts, (ensemble,), self._tracked, now)
         # A sync opens a session, so it is only tried once comparing zxids with the known leader has proved nothing.
         compared = leader is not None and leader.pod.uid in self._leaders
-        serving = {m.pod.uid for m in facts.members(ensemble) if m.report.serving(now) and not m.pod.terminating}
+        serving = {m.pod.uid for m in facts.members(ensemble) if m.report.is_serving(now) and not m.pod.is_terminating}
         self._unproven = frozenset(serving - self._tracked.keys()) if compared else frozenset()
         if leader is not None:
             self._leaders = frozenset({leader.pod.uid})
@@ -179,7 +184,7 @@ class MemberMonitor:
             if renewed and not closed:
                 return gates
             awaited = [f"{gate.name}: {gate.evidence}" for gate in closed] or ["the lease to be renewed"]
-            timeout = GATE_TIMEOUT + self.ensemble.dwell
+            timeout = GATE_TIMEOUT + self.ensemble.stabilization_period
             if self._clock.now() - started >= timeout:
                 hint = next((gate.unblock for gate in closed), "")
                 raise CannotBegin(f"Waited {timeout:.0f} s in vain for {awaited[0]}.", hint)
@@ -193,11 +198,11 @@ class MonitorPorts(Protocol):
     """The ports that a monitor reads through. Those of rollouts and of drills both provide them."""
 
     @property
-    def cluster(self) -> Cluster: ...
+    def cluster(self) -> KubeClient: ...
     @property
-    def members(self) -> Members: ...
+    def members(self) -> MemberClient: ...
     @property
-    def objects(self) -> Objects: ...
+    def objects(self) -> DynamicClient: ...
     @property
     def clock(self) -> Clock: ...
     @property

@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from zktui.core.interfaces import Answer, Refused, Reply, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import cordon, election_budget, evict, lease_renewal, node_heartbeat, unknown_servers
 from zktui.maintenance.engine.finish import fail
 from zktui.maintenance.engine.pod_list import Listing, list_pods
@@ -176,7 +176,7 @@ def _leader_last(turn: Turn) -> bool:
 
 def _leads(turn: Turn, uid: str) -> bool:
     report = turn.facts.reports.get(uid)
-    return report is not None and report.mode is Mode.LEADER and report.fresh(turn.now)
+    return report is not None and report.mode is ServerMode.LEADER and report.is_fresh(turn.now)
 
 
 def _cordon(turn: Turn) -> None:
@@ -197,7 +197,7 @@ def on_cordoned(turn: Turn, change: CordonNode, reply: Reply[Node]) -> None:
     ours = turn.run.node is not None and turn.node.name == node
     ahead = change.unschedulable and not ours
     match reply:
-        case Answer():
+        case Success():
             turn.say("reply", f"{verb} {node}: done")
             turn.set(doubt=turn.state.doubt - {node}, foreign=turn.state.foreign - {node})
             if ahead:
@@ -213,9 +213,9 @@ def on_cordoned(turn: Turn, change: CordonNode, reply: Reply[Node]) -> None:
                 turn.set_node(cordoned_by_us=False)
                 _after_uncordon(turn)
             return
-        case Unanswered(why=why):
+        case NoResponse(error=why):
             turn.say("reply", f"{verb} {node}: no answer ({why}); reading what came of it")
-        case Refused(code=code, message=message):
+        case Rejection(code=code, message=message):
             turn.say("reply", f"{verb} {node}: {code}, {message}")
             if code not in (404, 409, 429) and code < 500:
                 fail(turn, f"{node} could not be {verb}ed: {message}")
@@ -239,11 +239,11 @@ def on_annotated(turn: Turn, change: AnnotateNode, reply: Reply[Node]) -> None:
     """Our annotations were asked to go from a node that is not ours to uncordon: tried once, and told."""
     node = change.node.name
     match reply:
-        case Answer():
+        case Success():
             words = "done"
-        case Refused(code=code, message=message):
+        case Rejection(code=code, message=message):
             words = f"{code}, {message}"
-        case Unanswered(why=why):
+        case NoResponse(error=why):
             words = f"no answer ({why})"
     turn.say("reply", f"annotations of {node}: {words}")
     if turn.run.node is not None and turn.node.name == node:

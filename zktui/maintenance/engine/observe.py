@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.pdb import budgets_of
+from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import unknown_servers
 from zktui.maintenance.engine.cordon import watch_ahead
@@ -38,7 +38,7 @@ def observe(turn: Turn) -> None:
 
 def dwell_of(turn: Turn, ensemble: Ensemble) -> float:
     chosen = turn.run.plan.options.dwell
-    return chosen if chosen is not None else ensemble.dwell
+    return chosen if chosen is not None else ensemble.stabilization_period
 
 
 def behind(turn: Turn) -> frozenset[str]:
@@ -51,7 +51,7 @@ def behind(turn: Turn) -> frozenset[str]:
             if pod.successor is None or ensemble is None or pod.successor.uid in turn.state.good:
                 continue
             report = facts.reports.get(pod.successor.uid)
-            if pod.step is PodStep.PLACED and report is not None and report.serving(turn.now):
+            if pod.step is PodStep.PLACED and report is not None and report.is_serving(turn.now):
                 found.add(pod.successor.uid)
     return frozenset(found)
 
@@ -75,14 +75,14 @@ def _note_budgets(turn: Turn) -> None:
     for ensemble in turn.state.ensembles:
         namespaces = sorted({part.namespace for part in ensemble.parts})
         listed = [budget for namespace in namespaces for budget in turn.facts.budgets_in(namespace).value or ()]
-        covering = {b.uid: b for pod in turn.facts.members_pods(ensemble) for b in budgets_of(pod, listed)}
+        covering = {b.uid: b for pod in turn.facts.members_pods(ensemble) for b in find_pod_budgets(pod, listed)}
         for uid, budget in covering.items():
-            now = (budget.allowed, budget.current, budget.desired, budget.expected)
+            now = (budget.disruptions_allowed, budget.current_healthy, budget.desired_healthy, budget.expected_pods)
             if figures.get(uid) != now:
                 figures[uid] = now
-                text = f"{budget.name} allows {budget.allowed}: {budget.current} healthy, {budget.desired} needed"
+                text = f"{budget.name} allows {budget.disruptions_allowed}: {budget.current_healthy} healthy, {budget.desired_healthy} needed"
                 data = dict(zip(("allowed", "current", "desired", "expected"), now, strict=True))
-                turn.say("budget", f"{text}, {budget.expected} expected", data={**data, "budget": budget.name})
+                turn.say("budget", f"{text}, {budget.expected_pods} expected", data={**data, "budget": budget.name})
     turn.set(figures=figures)
 
 
@@ -114,7 +114,7 @@ def _follow(turn: Turn, pod: PodRun) -> None:
     # Both lists: a pod whose labels were changed leaves the ensemble's list and still runs on the node.
     known = here is not None and here.value is not None and (not pod.member or (mine is not None and bool(mine.value)))
     seen = pod_seen(turn.facts, pod.pod.uid, node)
-    if pod.line is not None and seen is not None and not seen.terminating and mine is not None and mine.value:
+    if pod.line is not None and seen is not None and not seen.is_terminating and mine is not None and mine.value:
         pod = turn.set_pod(pod.pod.uid, line=learned(pod.line, pod.pod, mine.value))
     if pod.step in (PodStep.PENDING, PodStep.GATE, PodStep.EVICT, PodStep.LEAVING):
         if seen is None and known:
@@ -122,7 +122,7 @@ def _follow(turn: Turn, pod: PodRun) -> None:
             text = f"{pod.pod.name} is gone" if by_us else f"{pod.pod.name} is gone, though not by an eviction of ours"
             turn.say("gone", text, pod.pod)
             pod = turn.set_pod(pod.pod.uid, step=PodStep.GONE, gone_at=turn.now, gates=(), note="")
-        elif seen is not None and seen.terminating and pod.step is not PodStep.LEAVING:
+        elif seen is not None and seen.is_terminating and pod.step is not PodStep.LEAVING:
             turn.say("note", f"{pod.pod.name} is terminating: no eviction is needed", pod.pod)
             turn.set_pod(pod.pod.uid, step=PodStep.LEAVING, gates=(), note="terminating")
     if pod.member and pod.step.left and pod.step is not PodStep.REJOINED:
@@ -136,7 +136,9 @@ def _follow_successor(turn: Turn, pod: PodRun) -> None:
         return
     found = successors(pod.pod, pod.line, turn.facts.members_pods(ensemble))
     # The one that was found stays the one, as long as it is there.
-    found.sort(key=lambda p: (pod.successor is None or p.uid != pod.successor.uid, p.terminating, p.created_at or 0.0))
+    found.sort(
+        key=lambda p: (pod.successor is None or p.uid != pod.successor.uid, p.is_terminating, p.created_at or 0.0)
+    )
     if not found:
         note = "not recreated yet"
         turn.set_pod(pod.pod.uid, step=PodStep.GONE, successor=None, successor_node="", note=note)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from zktui.core.diagnosis.late_replies import describe_late_members, list_late_members
-from zktui.core.zookeeper.quorum import Health, Quorum, judge, members_of
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.state.run_state import Seen, Turn
@@ -31,20 +31,20 @@ def watch_quorum(turn: Turn) -> None:
     turn.set_run(spare=_spare([quorum for _, quorum in quorums]), exposed_since=since if exposed else None)
 
 
-def _quorum(turn: Turn, ensemble: Ensemble) -> Quorum:
+def _quorum(turn: Turn, ensemble: Ensemble) -> QuorumStatus:
     """As just read, by the newest configuration that was: it is not asked for while nothing is decided."""
     listed = turn.facts.pods.get(ensemble.key)
     config = turn.state.configs.get(ensemble.key)
     if listed is None or listed.value is None:
         voters = len(config.voters) if config is not None else 0
-        return Quorum(Health.UNKNOWN, voters, 0, why=listed.why if listed is not None else "not read")
+        return QuorumStatus(QuorumHealth.UNKNOWN, voters, 0, reason=listed.why if listed is not None else "not read")
     pods = turn.facts.members_pods(ensemble)
-    return judge(members_of(pods, turn.facts.reports, config), config, turn.now)
+    return evaluate_quorum(assemble_members(pods, turn.facts.reports, config), config, turn.now)
 
 
-def _spare(quorums: list[Quorum]) -> int | None:
+def _spare(quorums: list[QuorumStatus]) -> int | None:
     """Of the ensemble that can spare the fewest; below 0 when there is no quorum; None when one is not known."""
-    if not quorums or any(quorum.health is Health.UNKNOWN for quorum in quorums):
+    if not quorums or any(quorum.health is QuorumHealth.UNKNOWN for quorum in quorums):
         return None
     return min(quorum.margin for quorum in quorums)
 
@@ -55,17 +55,17 @@ def _away(turn: Turn, ensemble: Ensemble) -> bool:
     return any(pod.step.maybe_away for pod in pods)
 
 
-def _tell(turn: Turn, ensemble: Ensemble, quorum: Quorum) -> None:
+def _tell(turn: Turn, ensemble: Ensemble, quorum: QuorumStatus) -> None:
     old = turn.state.seen.get(ensemble.key)
     reading = (turn.facts.at, turn.now)
     late: list[str] = []
-    if quorum.health is Health.NO_QUORUM:
+    if quorum.health is QuorumHealth.NO_QUORUM:
         config = turn.state.configs.get(ensemble.key)
-        members = members_of(turn.facts.members_pods(ensemble), turn.facts.reports, config)
+        members = assemble_members(turn.facts.members_pods(ensemble), turn.facts.reports, config)
         late = list_late_members(members, config, turn.now)
     new = Seen(quorum.health.value, quorum.serving, quorum.leader, reading, bool(late), turn.now)
     if old is not None and replace(old, reading=reading, journaled_at=turn.now) == new:
-        if quorum.health is not Health.QUORUM and turn.now - old.journaled_at >= JOURNAL_POLL_EVERY:
+        if quorum.health is not QuorumHealth.QUORUM and turn.now - old.journaled_at >= JOURNAL_POLL_EVERY:
             turn.say("poll", f"{ensemble.name}: no change since the last poll", data={"polled": [*reading]})
         else:
             new = replace(new, journaled_at=old.journaled_at)
@@ -77,7 +77,7 @@ def _tell(turn: Turn, ensemble: Ensemble, quorum: Quorum) -> None:
         "health": new.health,
         "serving": quorum.serving,
         "voters": quorum.voters,
-        "enough": quorum.enough,
+        "enough": quorum.has_enough_voters,
         "late": new.late,
         "leader": quorum.leader,
         "epoch": quorum.epoch,
@@ -88,11 +88,11 @@ def _tell(turn: Turn, ensemble: Ensemble, quorum: Quorum) -> None:
     turn.say("quorum", f"{ensemble.name}: {text}", data=data)
 
 
-def who_serves(quorum: Quorum) -> str:
+def who_serves(quorum: QuorumStatus) -> str:
     """What was counted is told only where it is an answer: of voters that were not heard, nobody knows."""
-    if quorum.health is Health.UNKNOWN:
-        return f"who serves is not known: {quorum.why}"
+    if quorum.health is QuorumHealth.UNKNOWN:
+        return f"who serves is not known: {quorum.reason}"
     counted = f"{quorum.serving} of {quorum.voters} voters serve" if quorum.voters else "voter count unknown"
-    if quorum.health is Health.NO_QUORUM:
-        return f"{counted}, no quorum: {quorum.why}"
+    if quorum.health is QuorumHealth.NO_QUORUM:
+        return f"{counted}, no quorum: {quorum.reason}"
     return f"{counted}, {quorum.leader} leads" if quorum.leader else f"{counted}, and a leader that answers late"

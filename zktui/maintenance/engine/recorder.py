@@ -13,7 +13,7 @@ from typing import cast
 
 from msgspec import to_builtins
 
-from zktui.core.interfaces import Announcer, Answer, Clock, Notice, Probe, ProbeSummary, Refused
+from zktui.core.interfaces import ClientProbe, Clock, EventRecorder, EventSpec, ProbeSummary, Rejection, Success
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.kube_events import notices
 from zktui.maintenance.model.run import Event, JsonValue
@@ -32,8 +32,8 @@ class Proof:
         self,
         clock: Clock,
         append: Callable[[Event], object],
-        witness: Probe | None = None,
-        announcer: Announcer | None = None,
+        witness: ClientProbe | None = None,
+        announcer: EventRecorder | None = None,
     ) -> None:
         self._clock = clock
         self._append = append
@@ -52,7 +52,7 @@ class Proof:
 
     @property
     def felt(self) -> ProbeSummary | None:
-        return self._witness.summary() if self._witness is not None else None
+        return self._witness.summarize() if self._witness is not None else None
 
     def read(self, facts: Facts, ensembles: Iterable[Ensemble]) -> None:
         """A reading has come: tell the probe the pods as they are now; a list that could not be read stays."""
@@ -66,7 +66,7 @@ class Proof:
             listed = facts.pods.get(ensemble.key)
             if listed is not None and listed.value is not None:
                 self._witness.start(ensemble, facts.members_pods(ensemble))
-        if not self._probe_off and (reason := self._witness.summary().off):
+        if not self._probe_off and (reason := self._witness.summarize().off):
             self._probe_off = reason
             self._append(Event(0, 0.0, "note", reason))
 
@@ -81,16 +81,16 @@ class Proof:
             self._writing.add(task)
             task.add_done_callback(self._writing.discard)
 
-    async def _announce(self, announcer: Announcer, notice: Notice) -> None:
+    async def _announce(self, announcer: EventRecorder, notice: EventSpec) -> None:
         try:
-            reply = await announcer.announce(notice)
+            reply = await announcer.record(notice)
         except Exception as error:  # noqa: BLE001 - nothing of this may stop a run, or fall silent
             self._tell(f"{type(error).__name__}: {error}", notice)
             return
-        if not isinstance(reply, Answer):
-            self._tell(reply.message if isinstance(reply, Refused) else reply.why, notice)
+        if not isinstance(reply, Success):
+            self._tell(reply.message if isinstance(reply, Rejection) else reply.error, notice)
 
-    def _tell(self, why: str, notice: Notice) -> None:
+    def _tell(self, why: str, notice: EventSpec) -> None:
         if why not in self._told:
             self._told.add(why)
             where = f"{notice.kind} {notice.name}"

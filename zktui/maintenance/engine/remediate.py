@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from zktui.core.interfaces import Answer, Clock, Cluster, Members, Refused, Reply, Unanswered
+from zktui.core.interfaces import Clock, KubeClient, MemberClient, NoResponse, Rejection, Reply, Success
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import lease_renewal as claim
 from zktui.maintenance.engine.monitor import MemberMonitor
@@ -41,7 +41,7 @@ def wants(state: State) -> bool:
     return state.asked is not None or bool(state.acting)
 
 
-async def send(cluster: Cluster, change: Mend) -> Reply[object]:
+async def send(cluster: KubeClient, change: Mend) -> Reply[object]:
     """One request."""
     match change:
         case TaintNode(node, taint, present, annotations):
@@ -145,17 +145,17 @@ def on_reply(turn: Turn, change: Mend, reply: Reply[object]) -> None:
 def outcome(reply: Reply[object]) -> tuple[str, bool]:
     """In words, and whether the way is free for what comes next: what is gone already is as good as deleted."""
     match reply:
-        case Answer():
+        case Success():
             return "done", True
-        case Refused(code=code, message=message):
+        case Rejection(code=code, message=message):
             return f"{code}, {message}", code == 404
-        case Unanswered(why=why):
+        case NoResponse(error=why):
             return f"no answer ({why})", False
 
 
 async def act(
-    cluster: Cluster,
-    members: Members,
+    cluster: KubeClient,
+    members: MemberClient,
     clock: Clock,
     journal: Journal,
     ensembles: Sequence[Ensemble],
@@ -170,7 +170,7 @@ async def act(
     """
     scope = Scope(tuple(ensembles), decide=True, counts=needs_quorum(action))
     facts = await survey(cluster, members, clock, scope)
-    mine = signed(who, Work.REPAIR, new_number(clock.wall()))
+    mine = signed(who, Work.REPAIR, new_number(clock.timestamp()))
     leases = {namespace: Holder(cluster, clock, namespace, mine) for namespace in moved_in(action, facts, ensembles)}
     try:
         for lease in leases.values():
@@ -215,12 +215,12 @@ def moved_in(action: Action, facts: Facts, ensembles: Sequence[Ensemble]) -> tup
             return ()
 
 
-async def _carry_out(cluster: Cluster, clock: Clock, journal: Journal, changes: Sequence[Mend]) -> str:
+async def _carry_out(cluster: KubeClient, clock: Clock, journal: Journal, changes: Sequence[Mend]) -> str:
     done: list[str] = []
     for change in changes:
-        journal.append(Event(0, clock.wall(), "act", words(change)))
+        journal.append(Event(0, clock.timestamp(), "act", words(change)))
         told, worked = outcome(await send(cluster, change))
-        journal.append(Event(0, clock.wall(), "reply", f"{words(change)}: {told}"))
+        journal.append(Event(0, clock.timestamp(), "reply", f"{words(change)}: {told}"))
         if not worked:
             before = f" Done before: {'; '.join(done)}." if done else ""
             raise CannotBegin(f"{words(change)}: {told}.{before}", "Look again before you repeat it.")

@@ -15,9 +15,19 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.cache.view import View
-from zktui.core.diagnosis.absences import CauseFinder, CauseMonitor, Explained, find_absences
-from zktui.core.interfaces import Announcer, Clock, Cluster, Evicted, Members, Probe, ProbeSummary, Reply, Unanswered
+from zktui.core.cache.view import ClusterView
+from zktui.core.diagnosis.absences import AbsenceCause, CauseFinder, CauseMonitor, find_absences
+from zktui.core.interfaces import (
+    ClientProbe,
+    Clock,
+    EventRecorder,
+    EvictionReceipt,
+    KubeClient,
+    MemberClient,
+    NoResponse,
+    ProbeSummary,
+    Reply,
+)
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.maintenance.engine.finish import words_left_behind
@@ -57,7 +67,7 @@ class Watched(Struct, frozen=True):
 
     changes: Callable[[], AbstractAsyncContextManager[asyncio.Event]]
     """An event that is set after each change of the view; anyone who waits for it clears it."""
-    view: Callable[[], View]
+    view: Callable[[], ClusterView]
 
 
 async def listen(watched: Watched, ensembles: Collection[EnsembleKey], stir: Callable[[], None]) -> None:
@@ -73,15 +83,19 @@ async def listen(watched: Watched, ensembles: Collection[EnsembleKey], stir: Cal
                 stir()
 
 
-def _gist(view: View, ensembles: Collection[EnsembleKey]) -> Hashable:
+def _gist(view: ClusterView, ensembles: Collection[EnsembleKey]) -> Hashable:
     """Of the ensembles' pods where and how they are, what their members say they are, and what budgets allow."""
     mine = [each for each in view.ensembles if each.ensemble.key in ensembles]
     members = [
-        (m.pod.uid, m.pod.node, m.pod.phase, m.pod.ready, m.pod.terminating, m.pod.reason, m.report.mode)
+        (m.pod.uid, m.pod.node, m.pod.phase, m.pod.ready, m.pod.is_terminating, m.pod.reason, m.report.mode)
         for each in mine
         for m in each.members
     ]
-    budgets = [(b.uid, b.allowed, b.current, b.desired, b.expected) for each in mine for b in each.budgets]
+    budgets = [
+        (b.uid, b.disruptions_allowed, b.current_healthy, b.desired_healthy, b.expected_pods)
+        for each in mine
+        for b in each.budgets
+    ]
     return tuple(members), tuple(budgets)
 
 
@@ -95,13 +109,13 @@ class Engine:
     def __init__(
         self,
         state: State,
-        cluster: Cluster,
-        members: Members,
+        cluster: KubeClient,
+        members: MemberClient,
         clock: Clock,
         journal: Journal,
         *,
-        witness: Probe | None = None,
-        announcer: Announcer | None = None,
+        witness: ClientProbe | None = None,
+        announcer: EventRecorder | None = None,
         watched: Watched | None = None,
         causes: CauseFinder | None = None,
     ) -> None:
@@ -268,7 +282,7 @@ class Engine:
 
     def _append(self, event: Event) -> str:
         try:
-            self._journal.append(replace(event, wall=self._clock.wall()))
+            self._journal.append(replace(event, wall=self._clock.timestamp()))
         except JournalError as error:
             return str(error)
         return ""
@@ -304,7 +318,7 @@ class Engine:
         self._proof.read(facts, ensembles)
         self._feed(Surveyed(facts, self._update_causes(facts)))
 
-    def _update_causes(self, facts: Facts) -> tuple[Explained, ...]:
+    def _update_causes(self, facts: Facts) -> tuple[AbsenceCause, ...]:
         """Return the causes that are known by now. Lookups run in the background, so no survey waits for them."""
         if self._causes is None:
             return ()
@@ -313,14 +327,14 @@ class Engine:
 
     async def _change(self, change: Change) -> None:
         sent_at = self._clock.now()
-        reply: Reply[Evicted] | Reply[Node] | Reply[Lease] | Reply[object]
+        reply: Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]
         try:
             reply = await self._send(change)
         except Exception as error:  # noqa: BLE001 - whatever went wrong, it may have been carried out: unknown
-            reply = Unanswered(f"{type(error).__name__}: {error}", sent_at)
+            reply = NoResponse(f"{type(error).__name__}: {error}", sent_at)
         self._feed(Replied(change, reply))
 
-    async def _send(self, change: Change) -> Reply[Evicted] | Reply[Node] | Reply[Lease] | Reply[object]:
+    async def _send(self, change: Change) -> Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]:
         match change:
             case EvictPod(pod, grace):
                 return await self._cluster.evict(pod, grace)

@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
-from zktui.core.interfaces import Answer, Evicted, Reply
+from zktui.core.interfaces import EvictionReceipt, Reply, Success
 from zktui.core.kube.objects import Lease, Node, Pod
-from zktui.core.zookeeper.quorum import Health
-from zktui.core.zookeeper.types import Ensemble, Mode
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine import election_budget, evict, lease_renewal, node_steps, remediate, unknown_servers
 from zktui.maintenance.engine.commands import obey, pass_over
 from zktui.maintenance.engine.data_check import check_data
@@ -150,7 +150,7 @@ def _hurry(turn: Turn) -> bool:
 def _only_said(turn: Turn, event: Input) -> bool:
     """The Lease says now that a node is held, and nothing else has changed since the last reading: a key that gives the
     node back is not to find another one under way."""
-    kept = isinstance(event, Replied) and isinstance(event.change, UpdateLease) and isinstance(event.reply, Answer)
+    kept = isinstance(event, Replied) and isinstance(event.change, UpdateLease) and isinstance(event.reply, Success)
     return kept and _holding(turn) and turn.run.status is RunStatus.RUNNING and not _hurry(turn)
 
 
@@ -241,7 +241,7 @@ def _finish(turn: Turn) -> None:
     unseen = [
         e.name
         for e in turn.state.ensembles
-        if (seen := turn.state.seen.get(e.key)) is None or seen.health != Health.QUORUM
+        if (seen := turn.state.seen.get(e.key)) is None or seen.health != QuorumHealth.QUORUM
     ]
     if unseen and turn.waited(_AT_THE_END) < LAST_WORD:
         turn.tell(f"every node is done; who serves in {', '.join(unseen)} is looked at once more")
@@ -257,7 +257,7 @@ def _finish(turn: Turn) -> None:
 def _looks(turn: Turn, pod: Pod) -> bool:
     """It runs, and is no part of its ensemble yet: an outage ends for one member after another."""
     report = turn.facts.reports.get(pod.uid)
-    return report is not None and report.mode is Mode.LOOKING and not pod.terminating
+    return report is not None and report.mode is ServerMode.LOOKING and not pod.is_terminating
 
 
 def _stranger(turn: Turn) -> bool:
@@ -286,7 +286,7 @@ def _work_on(turn: Turn, replied: Replied) -> None:
     Never to an eviction: budget, pod and members are read between its Lease and itself.
     """
     state, run = turn.state, turn.run
-    if not _may_go_on(turn) or not isinstance(replied.reply, Answer):
+    if not _may_go_on(turn) or not isinstance(replied.reply, Success):
         return
     if state.uncordon_also:
         if isinstance(replied.change, UpdateLease) and _all_ours(turn):
@@ -352,7 +352,7 @@ def _settle(turn: Turn, replied: Replied) -> None:
     match change:
         case EvictPod():
             election_budget.reckon(turn, change, replied.reply)
-            evict.on_reply(turn, change, cast(Reply[Evicted], replied.reply))
+            evict.on_reply(turn, change, cast(Reply[EvictionReceipt], replied.reply))
         case CordonNode():
             node_steps.on_cordoned(turn, change, cast(Reply[Node], replied.reply))
         case CreateLease() | UpdateLease():

@@ -11,9 +11,9 @@ from collections.abc import Iterator
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.discovery.workloads import as_ensemble
+from zktui.core.discovery.workloads import build_pod_ensemble
 from zktui.core.kube.objects import Pod, StatefulSet
-from zktui.core.zookeeper.types import Ensemble, Mode
+from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, NodeRun, PodRun, PodStep, Standing
 from zktui.maintenance.model.unknown_servers import Lineage, related
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, Pods, Reading
@@ -28,7 +28,7 @@ LONGEST_GAP = 5.0
 """Seconds between two readings after which "without a break" can't be said any more."""
 _AWAY = (PodStep.EVICT, PodStep.LEAVING, PodStep.GONE, PodStep.SKIPPED)
 _WENT = (*_AWAY, PodStep.REJOINED)
-_UNASKED = (Mode.SILENT, Mode.UNKNOWN)
+_UNASKED = (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
 
 Server = tuple[NodeRun, PodRun, Lineage]
 
@@ -74,7 +74,7 @@ def widened(state: State, scope: Scope) -> Scope:
         kin = _kin(state.facts, pod, lineage) if state.facts is not None else ()
         for each in kin:
             if each.owner is not None:
-                wanted.setdefault((namespace, each.owner.uid), as_ensemble(each))
+                wanted.setdefault((namespace, each.owner.uid), build_pod_ensemble(each))
     return replace(scope, ensembles=(*scope.ensembles, *wanted.values())) if wanted else scope
 
 
@@ -116,7 +116,7 @@ def _note_steady(turn: Turn) -> None:
         listed = _listed(turn.facts, namespace)
         if listed.value is None:
             continue
-        ready = {pod.uid for pod in listed.value if pod.ready and not pod.terminating}
+        ready = {pod.uid for pod in listed.value if pod.ready and not pod.is_terminating}
         for uid in ready | (kin - {pod.uid for pod in listed.value}):
             since, last = turn.state.steady.get(uid, (listed.at, listed.at))
             steady[uid] = (since if listed.at - last <= LONGEST_GAP else listed.at, listed.at)
@@ -126,7 +126,7 @@ def _note_steady(turn: Turn) -> None:
 def _learned(turn: Turn, pod: PodRun, lineage: Lineage) -> Lineage:
     """Who there is of its kind, and who is still to be recreated: others may have deleted one a moment ago."""
     listed = _kin(turn.facts, pod, lineage)
-    kin = [p for p in listed if not p.terminating]
+    kin = [p for p in listed if not p.is_terminating]
     there = {p.uid for p in kin}
     if pod.pod.uid not in there:
         return lineage
@@ -151,7 +151,7 @@ def _look_for_successor(turn: Turn, node: NodeRun, pod: PodRun, lineage: Lineage
     new = [p for p in _kin(turn.facts, pod, lineage) if p.uid not in lineage.kin and p.uid != pod.pod.uid]
     who = f"{new[0].name} on {new[0].node}" if new else "its successor"
     asked = [turn.facts.reports[p.uid] for p in new if p.uid in turn.facts.reports]
-    told = any(report.mode.serving for report in asked)
+    told = any(report.mode.is_serving for report in asked)
     how = "is Ready and serves" if told else f"is Ready for {DWELL:.0f} s; whether it serves can't be asked"
     turn.say("note", f"{pod.pod.name} is replaced: {who} {how}", pod.pod)
     key = new[0].key if new else None
@@ -189,7 +189,7 @@ def _missing(turn: Turn, pod: PodRun, lineage: Lineage) -> _Lacking | None:
 
 def _lacks(turn: Turn, pod: Pod, lineage: Lineage, dwell: float) -> str:
     """What this one lacks to serve, in words; empty when it does."""
-    if pod.terminating:
+    if pod.is_terminating:
         return "terminates"
     if not pod.node:
         return f"has no node yet{f': {pod.message}' if pod.message else ''}"
@@ -197,7 +197,7 @@ def _lacks(turn: Turn, pod: Pod, lineage: Lineage, dwell: float) -> str:
         return "is not Ready"
     report = turn.facts.reports.get(pod.uid)
     if report is not None and report.mode not in _UNASKED:
-        return "" if report.serving(turn.now) else f"is Ready, and says that it does not serve ({report.mode})"
+        return "" if report.is_serving(turn.now) else f"is Ready, and says that it does not serve ({report.mode})"
     if lineage.answers:
         return f"is Ready, and does not answer srvr{f': {report.error}' if report is not None else ' yet'}"
     since, _ = turn.state.steady.get(pod.uid, (turn.now, turn.now))

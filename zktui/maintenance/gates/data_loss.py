@@ -11,7 +11,7 @@ from collections.abc import Collection
 from zktui.core.discovery.data_volumes import VolatileDir, VolumeKind, find_volatile_dirs, resolve_data_dirs
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.standalone import find_standalone_members
-from zktui.core.zookeeper.types import Ensemble, Member, Mode, ServerRole
+from zktui.core.zookeeper.types import Ensemble, Member, ServerMode, ServerRole
 from zktui.maintenance.model.run import Finding, Level, Needs, Options, PlannedMember
 from zktui.maintenance.model.unknown_servers import DATA_LOSS
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
@@ -23,7 +23,7 @@ def format_data_loss_code(pod: Pod | PodKey) -> str:
 
 def find_volatile_data(facts: Facts, ensemble: Ensemble, pod: Pod, *, leaves_node: bool) -> tuple[VolatileDir, ...]:
     """Return the member's data directories that do not follow its pod."""
-    container = ensemble.crew_of(pod).container
+    container = ensemble.get_owner_group(pod).container
     return find_volatile_dirs(pod, container, facts.data_dirs.get(pod.uid), leaves_node=leaves_node)
 
 
@@ -41,14 +41,14 @@ def is_only_copy(facts: Facts, ensemble: Ensemble, pod: Pod) -> bool:
 def _is_voter(member: Member) -> bool:
     if member.server is not None:
         return member.server.role is ServerRole.PARTICIPANT
-    return member.role is not Mode.OBSERVER
+    return member.role is not ServerMode.OBSERVER
 
 
 def _holds_data(facts: Facts, ensemble: Ensemble, voter: Member) -> bool:
     """A voter that is down still holds its data if that is on a persistent volume."""
-    if voter.role is Mode.STANDALONE:
+    if voter.role is ServerMode.STANDALONE:
         return False
-    if voter.role.serving and not voter.pod.terminating:
+    if voter.role.is_serving and not voter.pod.is_terminating:
         return True
     return not find_volatile_data(facts, ensemble, voter.pod, leaves_node=False)
 
@@ -109,7 +109,11 @@ def is_emptydir_deletion_accepted(
 
     It does not for a StatefulSet's member. Those normally have volumes, so the flag may be meant for other pods.
     """
-    return options.delete_emptydir_data and ensemble.crew_of(pod).maker is not None and is_on_scratch_volume(volatile)
+    return (
+        options.delete_emptydir_data
+        and ensemble.get_owner_group(pod).controller is not None
+        and is_on_scratch_volume(volatile)
+    )
 
 
 def is_loss_accepted(
@@ -129,7 +133,7 @@ def _is_separate(facts: Facts, ensemble: Ensemble, pod: Pod) -> bool:
 
 def check_data_dirs_known(facts: Facts, ensemble: Ensemble, pod: Pod) -> Finding | None:
     """Warn if this member holds the only copy of the data and its data directories are unknown."""
-    dirs = resolve_data_dirs(pod, ensemble.crew_of(pod).container, facts.data_dirs.get(pod.uid))
+    dirs = resolve_data_dirs(pod, ensemble.get_owner_group(pod).container, facts.data_dirs.get(pod.uid))
     if (dirs.data and dirs.log) or not is_only_copy(facts, ensemble, pod):
         return None
     text = f"{pod.name} holds the only copy of the data, and its dataDir or dataLogDir could not be read"

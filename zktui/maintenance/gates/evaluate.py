@@ -12,11 +12,17 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Lease, Pod, PodKey
-from zktui.core.kube.pdb import Allowance, judge_eviction
-from zktui.core.zookeeper.quorum import Health, may_go, most_spared, needed, without_pod
-from zktui.core.zookeeper.quorum_verifier import left, majority
+from zktui.core.kube.pdb import EvictionAllowance, predict_eviction
+from zktui.core.zookeeper.quorum import (
+    QuorumHealth,
+    check_removal,
+    compute_max_margin_without,
+    find_voters_without_pod,
+    is_indispensable,
+)
+from zktui.core.zookeeper.quorum_verifier import compute_margin, majority_size
 from zktui.core.zookeeper.separate_data import describe_separate_servers
-from zktui.core.zookeeper.types import Count, Ensemble, EnsembleConfig, Member, Mode
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, ServerMode, VoterView
 from zktui.maintenance.gates.foreign_disruptions import strangers
 from zktui.maintenance.gates.recovery import landing_gate, return_gate
 from zktui.maintenance.gates.rejoin import lacks
@@ -144,7 +150,7 @@ def _unknown(name: GateName, reading: Reading[object], what: str, now: float) ->
 def uncordon_for(facts: Facts, ensemble: Ensemble, besides: str) -> Action | None:
     """The one uncordon that would let a member schedule that has nowhere to go; `besides` is the node at work."""
     for pod in facts.members_pods(ensemble):
-        if pod.phase == "Pending" and not pod.node and not pod.terminating:
+        if pod.phase == "Pending" and not pod.node and not pod.is_terminating:
             for node in openings(pod, facts):
                 if node != besides:
                     return Action(ActionKind.UNCORDON, node, f"uncordon {node} so that {pod.name} can schedule")
@@ -161,26 +167,26 @@ def budget_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
     listed = facts.budgets_in(pod.namespace)
     if not listed.fresh(now):
         return _unknown(name, listed, "budgets", now)
-    verdict = judge_eviction(pod, listed.value or ())
-    at, why = listed.at, verdict.why
+    verdict = predict_eviction(pod, listed.value or ())
+    at, why = listed.at, verdict.reason
     words, version = asked.refused
     if words and verdict.budget is not None and verdict.budget.resource_version == version:
         why = f"{why}; the server said: {words}"
-    if verdict.allowance is Allowance.YES:
+    if verdict.allowance is EvictionAllowance.YES:
         return Gate(name, Standing.OK, why, at)
-    if verdict.allowance is Allowance.REFUSED:
+    if verdict.allowance is EvictionAllowance.MULTIPLE_BUDGETS:
         return Gate(name, Standing.BLOCKED, why, at, unblock="let one budget cover this pod")
-    if verdict.allowance is Allowance.STALE:
+    if verdict.allowance is EvictionAllowance.STALE:
         return Gate(name, Standing.WAITING, why, at, unblock="the disruption controller sees the change")
     budget = verdict.budget
     if budget is not None and budget.error:
         return Gate(name, Standing.BLOCKED, why, at, unblock=f"{budget.name} gets minAvailable as a number")
-    if budget is not None and pod.name in budget.disrupted and pod.uid not in asked.evicted:
-        held = budget.disrupted[pod.name] + 120 - facts.wall
+    if budget is not None and pod.name in budget.disrupted_pods and pod.uid not in asked.evicted:
+        held = budget.disrupted_pods[pod.name] + 120 - facts.wall
         if held > 0:
             why = f"{why}; held by our refused eviction for up to {held:.0f} s more"
             return Gate(name, Standing.WAITING, why, at)
-    if budget is not None and budget.expected and budget.desired >= budget.expected:
+    if budget is not None and budget.expected_pods and budget.desired_healthy >= budget.expected_pods:
         return Gate(name, Standing.BLOCKED, why, at, unblock=f"{budget.name} never allows a disruption: change it")
     action = uncordon_for(facts, asked.ensemble, asked.node)
     if action is not None:
@@ -191,12 +197,12 @@ def budget_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
 def _staying(facts: Facts, ensemble: Ensemble, pod: Pod) -> tuple[Member, ...]:
     """Members other than this one that are not on their way out."""
     budgets = (budget for part in ensemble.parts for budget in facts.budgets_in(part.namespace).value or ())
-    leaving = {(budget.namespace, name): at for budget in budgets for name, at in budget.disrupted.items()}
+    leaving = {(budget.namespace, name): at for budget in budgets for name, at in budget.disrupted_pods.items()}
 
     def goes(member: Member) -> bool:
         # An eviction that was granted and whose deletion is still to come; a later pod of that name is not meant.
         granted = leaving.get((member.pod.namespace, member.pod.name))
-        return member.pod.terminating or (granted is not None and (member.pod.created_at or 0.0) <= granted)
+        return member.pod.is_terminating or (granted is not None and (member.pod.created_at or 0.0) <= granted)
 
     return tuple(m for m in facts.members(ensemble) if m.pod.uid != pod.uid and not goes(m))
 
@@ -221,17 +227,19 @@ def quorum_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
     config = facts.config(ensemble)
     me = next((m for m in members if m.pod.uid == pod.uid), None)
     myid = me.myid if me is not None else None
-    if alone or (config is not None and needed(config, myid)):
+    if alone or (config is not None and is_indispensable(config, myid)):
         return _outage(asked, pod, config, at)
     assert config is not None, "a single pod without one is judged above"
     ids = {server.myid for server in config.voters}
     stay = _staying(facts, ensemble, pod)
-    serving = {m.myid for m in stay if m.myid in ids and m.report.serving(now) and m.report.mode is not Mode.OBSERVER}
-    parting = may_go(members, config, pod.uid, now, {m.pod.uid for m in members} - {m.pod.uid for m in stay})
+    serving = {
+        m.myid for m in stay if m.myid in ids and m.report.is_serving(now) and m.report.mode is not ServerMode.OBSERVER
+    }
+    parting = check_removal(members, config, pod.uid, now, {m.pod.uid for m in members} - {m.pod.uid for m in stay})
     voters, remain = len(ids), len(serving)
     costs = me is not None and myid in ids and _may_serve(me)
-    spare = min(_spare(asked.options, voters), most_spared(config, myid)) if costs else 0
-    margin = left(Count(config.servers), serving)
+    spare = min(_spare(asked.options, voters), compute_max_margin_without(config, myid)) if costs else 0
+    margin = compute_margin(VoterView(config.servers), serving)
     figures = f"{remain} of {voters} serve without {pod.name}, {_measure(config, margin, spare)}"
     if parting.margin >= spare:
         veto = _unsynced(facts, ensemble, ids, now)
@@ -239,15 +247,15 @@ def quorum_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
             return Gate(name, Standing.WAITING, f"{figures}, but {veto}", at)
         return Gate(name, Standing.OK, figures, at)
     quorum = facts.quorum(ensemble, now)
-    why = f"{figures}, but {parting.why}" if margin >= spare else figures
-    if quorum.health is Health.UNKNOWN:
-        why = f"quorum is unknown: {quorum.why}"
+    why = f"{figures}, but {parting.reason}" if margin >= spare else figures
+    if quorum.health is QuorumHealth.UNKNOWN:
+        why = f"quorum is unknown: {quorum.reason}"
     action = uncordon_for(facts, ensemble, asked.node)
     if action is not None:
         return Gate(name, Standing.BLOCKED, why, at, unblock=action.text, action=action)
-    if parting.untold:
-        return Gate(name, Standing.BLOCKED, why, at, unblock=_telling(parting.untold, facts, ensemble))
-    standing = Standing.WAITING if quorum.health is not Health.QUORUM else Standing.BLOCKED
+    if parting.unreported_pod:
+        return Gate(name, Standing.BLOCKED, why, at, unblock=_telling(parting.unreported_pod, facts, ensemble))
+    standing = Standing.WAITING if quorum.health is not QuorumHealth.QUORUM else Standing.BLOCKED
     if _coming(facts, ensemble, pod, now):
         standing = Standing.WAITING
     more = max(1, spare - (parting.margin if parting.margin >= 0 else margin))
@@ -259,8 +267,8 @@ def quorum_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
 
 def _measure(config: EnsembleConfig, margin: int, spare: int) -> str:
     """What those who stay are measured by, in words."""
-    if not config.hierarchical:
-        return f"majority is {majority(len(config.voters))}" + (f" and {spare} to spare" if spare else "")
+    if not config.is_hierarchical:
+        return f"majority is {majority_size(len(config.voters))}" + (f" and {spare} to spare" if spare else "")
     if margin < 0:
         return "no quorum by groups and weights"
     return "a quorum by groups and weights" + (f", {margin} to spare, {spare} wanted" if spare else "")
@@ -269,11 +277,11 @@ def _measure(config: EnsembleConfig, margin: int, spare: int) -> str:
 def _outage(asked: Asked, pod: Pod, config: EnsembleConfig | None, at: float) -> Gate:
     """No order and no patience spares this member: its move is an outage, and someone has to want it."""
     name, everyone = GateName.QUORUM, format_count(len(config.voters) if config is not None else 1, "voter")
-    if config is not None and config.hierarchical:
+    if config is not None and config.is_hierarchical:
         everyone += f", and no quorum without {pod.name} by groups and weights"
     if asked.options.accept_outage:
         return Gate(name, Standing.OK, f"{everyone}: the outage until it is back is accepted", at)
-    which = "its" if config is not None and config.hierarchical else "any"
+    which = "its" if config is not None and config.is_hierarchical else "any"
     why = f"{everyone}: {which} eviction is an outage until the member is back (5 to 40 s as a rule)"
     if not asked.has_options:
         return Gate(name, Standing.BLOCKED, why, at)
@@ -299,14 +307,14 @@ def _unsynced(facts: Facts, ensemble: Ensemble, voters: set[int], now: float) ->
     if leader is None or synced is None or synced < 0:
         return ""
     mine = [m for m in facts.members(ensemble) if m.myid in voters and m.pod.uid != leader.pod.uid]
-    follow = sum(1 for m in mine if m.report.mode is Mode.FOLLOWER and m.report.serving(now))
+    follow = sum(1 for m in mine if m.report.mode is ServerMode.FOLLOWER and m.report.is_serving(now))
     return f"{leader.pod.name} counts {synced} of {follow} followers as synced" if synced < follow else ""
 
 
 def _may_serve(member: Member) -> bool:
     """It says so; or we can't hear it, and its kubelet can: the others may well hear it, too."""
     mode = member.report.mode
-    return member.report.has_serving_role or (mode in (Mode.SILENT, Mode.UNKNOWN) and member.pod.ready)
+    return member.report.has_serving_role or (mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN) and member.pod.ready)
 
 
 def _spare(options: Options, voters: int) -> int:
@@ -322,9 +330,9 @@ def _missing(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> str:
             continue
         if member.pod.uid not in stay:
             out.append(f"{member.pod.name} is leaving")
-        elif not member.report.serving(now):
-            out.append(f"{member.pod.name} {member.report.mode if member.report.fresh(now) else 'silent for 2 s'}")
-    absent = without_pod(facts.members(ensemble), facts.config(ensemble))
+        elif not member.report.is_serving(now):
+            out.append(f"{member.pod.name} {member.report.mode if member.report.is_fresh(now) else 'silent for 2 s'}")
+    absent = find_voters_without_pod(facts.members(ensemble), facts.config(ensemble))
     out += [f"{server.host} has no pod here" for server in absent]
     return f": {', '.join(out)}" if out else ""
 
@@ -333,7 +341,7 @@ def _coming(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> bool:
     """Whether a member is on its way: it starts on a node, makes room for its successor, or is yet to be made."""
     others = [m for m in facts.members(ensemble) if m.pod.uid != pod.uid]
     leaving = len(others) > len(_staying(facts, ensemble, pod))
-    starting = any(not m.report.serving(now) and not m.report.separate and m.pod.node for m in others)
+    starting = any(not m.report.is_serving(now) and not m.report.separate and m.pod.node for m in others)
     return leaving or starting or len(others) < ensemble.statefulset.replicas - 1
 
 
@@ -344,7 +352,7 @@ def settled_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
     themselves are waited for in the same way, unless the member to be moved is already down.
     """
     name = GateName.SETTLED
-    dwell = asked.options.dwell if asked.options.dwell is not None else asked.ensemble.dwell
+    dwell = asked.options.dwell if asked.options.dwell is not None else asked.ensemble.stabilization_period
     for moved in asked.moved:
         if moved.ensemble == asked.ensemble.key.uid and moved.step is not PodStep.REJOINED:
             return _unsettled(facts, asked, moved, dwell, now)
@@ -413,7 +421,7 @@ def alone_gate(facts: Facts, asked: Asked, now: float) -> Gate:
 def _held(lease: Lease, wall: float, at: float) -> Gate:
     ago = f"{wall - lease.renewed_at:.0f} s ago" if lease.renewed_at is not None else "at an unknown time"
     where = f"{lease.namespace}/{lease.name}"
-    if lease.expired(wall):
+    if lease.is_expired(wall):
         why = f"{lease.holder} held {where} and renewed it last {ago}: it has expired and is being taken"
         return Gate(GateName.ALONE, Standing.WAITING, why, at, final=True)
     why = f"{lease.holder} holds {where}, renewed {ago}"

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core import command_hints
-from zktui.core.kube.availability import awaited
+from zktui.core.kube.availability import describe_not_yet_available
 from zktui.core.kube.objects import Pod, StatefulSet
-from zktui.core.zookeeper.quorum import without_pod
-from zktui.core.zookeeper.types import Ensemble, ordinal
+from zktui.core.zookeeper.quorum import find_voters_without_pod
+from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.maintenance.gates import data_loss
 from zktui.maintenance.gates.remediations import out_of_service_offer
 from zktui.maintenance.gates.rollout_in_progress import driver, held_update, under_way
@@ -35,17 +35,17 @@ def return_gate(facts: Facts, ensemble: Ensemble, pod: Pod, now: float, *, recov
     for each in ensemble.parts:
         if closed := _unrest(facts, ensemble, each, [p for p in everybody if each.owns(p)], pod, now):
             return closed
-    crew = ensemble.crew_of(pod)
+    crew = ensemble.get_owner_group(pod)
     pods = [p for p in everybody if crew.owns(p)]
     read = facts.statefulset(crew)
-    if crew.maker is not None or read.value is None:
+    if crew.controller is not None or read.value is None:
         return made_again(crew, pod, facts.at)
     owner = read.value
     missing = missing_before(owner, pods, pod)
     if missing:
         standing = Standing.WAITING if recovering else Standing.BLOCKED
         return Gate(name, standing, missing, read.at, unblock="the lower ordinals become Ready")
-    if sum(1 for p in pods if not p.terminating) > owner.replicas:
+    if sum(1 for p in pods if not p.is_terminating) > owner.replicas:
         why = f"{owner.name} is being scaled to {owner.replicas}: it may not be recreated"
         return Gate(name, Standing.WAITING, why, read.at)
     revision = next_revision(owner, pod)
@@ -59,7 +59,7 @@ def return_gate(facts: Facts, ensemble: Ensemble, pod: Pod, now: float, *, recov
 def _unrest(facts: Facts, ensemble: Ensemble, crew: Ensemble, pods: Sequence[Pod], pod: Pod, now: float) -> Gate | None:
     """Closed while an update replaces pods of this crew, or one of them is not available yet."""
     name = GateName.RETURN
-    if crew.maker is not None:
+    if crew.controller is not None:
         why = updating(crew, pods)
         look = status_of(crew)
         return Gate(name, Standing.WAITING, why, facts.at, unblock=look, command=look) if why else None
@@ -70,9 +70,9 @@ def _unrest(facts: Facts, ensemble: Ensemble, crew: Ensemble, pods: Sequence[Pod
         return Gate(name, standing, why, read.at)
     owner = read.value
     if why := under_way(owner, pods) or (held_update(owner, pods) and driver(facts, ensemble)):
-        look = command_hints.kubectl("rollout", "status", f"sts/{owner.name}", namespace=owner.namespace)
+        look = command_hints.format_kubectl("rollout", "status", f"sts/{owner.name}", namespace=owner.namespace)
         return Gate(name, Standing.WAITING, why, read.at, unblock=look, command=look)
-    if why := awaited(owner, pods, pod.uid):
+    if why := describe_not_yet_available(owner, pods, pod.uid):
         return Gate(name, Standing.WAITING, why, read.at, unblock="the controller calls it available")
     return None
 
@@ -96,8 +96,8 @@ def missing_before(owner: StatefulSet, pods: Sequence[Pod], pod: Pod) -> str:
     """Under OrderedReady: which lower ordinals are not Ready, in words; empty when the pod would be recreated."""
     if owner.pod_management != "OrderedReady":
         return ""
-    mine = ordinal(pod.name)
-    lower = {ordinal(p.name): p for p in pods if ordinal(p.name) < mine}
+    mine = parse_ordinal(pod.name)
+    lower = {parse_ordinal(p.name): p for p in pods if parse_ordinal(p.name) < mine}
     missing = (n for n in range(owner.first_ordinal, mine) if n not in lower or not _up(lower[n]))
     unready = [f"{owner.name}-{n}" for n in missing]
     if not unready:
@@ -106,12 +106,12 @@ def missing_before(owner: StatefulSet, pods: Sequence[Pod], pod: Pod) -> str:
 
 
 def _up(pod: Pod) -> bool:
-    return pod.ready and not pod.terminating
+    return pod.ready and not pod.is_terminating
 
 
 def next_revision(owner: StatefulSet, pod: Pod) -> str:
     """The revision that the controller gives to the pod's successor: below a partition the current one."""
-    if owner.update_strategy == "RollingUpdate" and ordinal(pod.name) < owner.first_ordinal + owner.partition:
+    if owner.update_strategy == "RollingUpdate" and parse_ordinal(pod.name) < owner.first_ordinal + owner.partition:
         return owner.current_revision
     return owner.update_revision
 
@@ -196,8 +196,8 @@ def data_gate(
         return None
     why = f"{data_loss.describe_dirs(volatile)}: its data is lost with the pod, and comes back from the leader"
     members = facts.members(ensemble)
-    down = [member.pod.name for member in members if member.pod.uid != pod.uid and not member.report.serving(now)]
-    down += [server.host for server in without_pod(members, facts.config(ensemble))]
+    down = [member.pod.name for member in members if member.pod.uid != pod.uid and not member.report.is_serving(now)]
+    down += [server.host for server in find_voters_without_pod(members, facts.config(ensemble))]
     if down:
         unblock = f"{', '.join(down)} serve: only while all others do"
         return Gate(name, Standing.BLOCKED, why, at, unblock=unblock, final=True)

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.quorum import caught_up
-from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, Ensemble, Member, MemberReport, Mode
+from zktui.core.zookeeper.quorum import is_caught_up
+from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, Ensemble, Member, MemberReport, ServerMode
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.state.run_state import Good
@@ -42,24 +42,26 @@ def _track(
     An answer that timed out proves nothing, so the previous one counts for as long as it is fresh.
     """
     pod, report = member.pod, member.report
-    if pod.terminating:
+    if pod.is_terminating:
         return None
     if not report.has_serving_role:
-        timed_out = report.mode in (Mode.SILENT, Mode.UNKNOWN) and report.took >= POLL_TIMEOUT
+        timed_out = report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN) and report.duration >= POLL_TIMEOUT
         return before if timed_out and before is not None and now - before.last <= EVIDENCE_MAX_AGE else None
     if before is not None and report.at - before.last <= LONGEST_GAP and (pod.ready or not before.ready):
         # A member that has caught up stays so, because the leader drops a follower that falls behind.
         return Good(before.since, report.at, pod.ready)
-    if leader is None or not report.fresh(now):
+    if leader is None or not report.is_fresh(now):
         return None
-    in_sync = leader.pod.uid == pod.uid or caught_up(report, leader, synced_read=synced)
+    in_sync = leader.pod.uid == pod.uid or is_caught_up(report, leader, synced_read=synced)
     return Good(now, report.at, pod.ready) if in_sync else None
 
 
 def is_back(facts: Facts, tracked: Mapping[str, Good], uid: str, dwell: float, now: float) -> bool:
     """Whether this pod is Ready, serves now, and has been caught up for `dwell` seconds without a break."""
     good, report = tracked.get(uid), facts.reports.get(uid)
-    return good is not None and good.ready and report is not None and report.serving(now) and now - good.since >= dwell
+    return (
+        good is not None and good.ready and report is not None and report.is_serving(now) and now - good.since >= dwell
+    )
 
 
 def lacks(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> str:
@@ -71,7 +73,7 @@ def lacks(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> str:
         return "runs in standalone mode, outside the ensemble"
     if not pod.ready:
         return f"not Ready ({pod.status})"
-    if report is None or not report.serving(now):
+    if report is None or not report.is_serving(now):
         return f"does not serve ({report.mode if report else 'not asked'})"
     leader = facts.leader(ensemble)
     return f"not caught up (zxid {report.zxid}, leader {leader.zxid if leader else 'unknown'})"

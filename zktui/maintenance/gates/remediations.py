@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core.kube.objects import Budget, Claim, Node, Pod
-from zktui.core.kube.pdb import budgets_of
-from zktui.core.zookeeper.quorum import without_pod
+from zktui.core.kube.objects import DisruptionBudget, Node, Pod, VolumeClaim
+from zktui.core.kube.pdb import find_pod_budgets
+from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import POWERED_OFF, Action, ActionKind
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
@@ -83,13 +83,13 @@ def out_of_service_offer(name: str) -> Action:
     return Action(ActionKind.OUT_OF_SERVICE, name, text, POWERED_OFF)
 
 
-def stranded(pod: Pod, facts: Facts) -> tuple[Claim, ...]:
+def stranded(pod: Pod, facts: Facts) -> tuple[VolumeClaim, ...]:
     """Claims of a pod that waits whose volumes fit no node that there is; empty also when that is not known."""
     listed = facts.claims.get(pod.namespace)
-    if pod.node or pod.terminating or not facts.nodes.value or listed is None or facts.volumes.value is None:
+    if pod.node or pod.is_terminating or not facts.nodes.value or listed is None or facts.volumes.value is None:
         return ()
     volumes = {volume.name: volume for volume in facts.volumes.value}
-    found: list[Claim] = []
+    found: list[VolumeClaim] = []
     for claim in listed.value or ():
         volume = volumes.get(claim.volume)
         if volume is None or claim.name not in pod.spec.claims:
@@ -131,8 +131,8 @@ def _discard(target: str, facts: Facts, ensembles: Sequence[Ensemble], now: floa
 def _others_serve(pod: Pod, facts: Facts, ensemble: Ensemble, now: float) -> None:
     """Require more than the quorum gate does: a copy of the data is deleted only while every other copy is up."""
     others = [m for m in facts.members(ensemble) if m.pod.uid != pod.uid]
-    down = [m.pod.name for m in others if m.pod.terminating or not m.report.serving(now)]
-    down += [server.host for server in without_pod(facts.members(ensemble), facts.config(ensemble))]
+    down = [m.pod.name for m in others if m.pod.is_terminating or not m.report.is_serving(now)]
+    down += [server.host for server in find_voters_without_pod(facts.members(ensemble), facts.config(ensemble))]
     if down:
         raise NotNow(f"{', '.join(down)}: not serving, and {pod.name}'s data is deleted only while all others serve")
     if not others:
@@ -146,7 +146,7 @@ def _budget(target: str, facts: Facts, ensembles: Sequence[Ensemble]) -> tuple[M
     listed = facts.budgets_in(ensemble.namespace)
     if listed.value is None:
         raise NotNow(listed.why)
-    covering = {b.name for pod in facts.members_pods(ensemble) for b in budgets_of(pod, listed.value)}
+    covering = {b.name for pod in facts.members_pods(ensemble) for b in find_pod_budgets(pod, listed.value)}
     if covering:
         raise NotNow(f"{', '.join(sorted(covering))} covers it already")
     selector = ensemble.statefulset.selector
@@ -158,7 +158,7 @@ def _budget(target: str, facts: Facts, ensembles: Sequence[Ensemble]) -> tuple[M
         raise NotNow(f"{strange[0]} has all labels that its members have in common, and is none of them")
     least = _least_available(ensemble)
     most = "" if least else "1"
-    budget = Budget(
+    budget = DisruptionBudget(
         ensemble.namespace, f"{ensemble.name}-pdb", "", selector=selector, min_available=least, max_unavailable=most
     )
     return (CreateBudget(budget),)
@@ -167,7 +167,7 @@ def _budget(target: str, facts: Facts, ensembles: Sequence[Ensemble]) -> tuple[M
 def _least_available(ensemble: Ensemble) -> str:
     """minAvailable as a number, which counts pods: a limit on those that are unavailable needs owners with a scale.
     Empty where they have one."""
-    scaled = all(crew.maker is None or crew.maker.kind in SCALED for crew in ensemble.parts)
+    scaled = all(crew.controller is None or crew.controller.kind in SCALED for crew in ensemble.parts)
     return "" if scaled else str(max(1, ensemble.statefulset.replicas - 1))
 
 
@@ -192,7 +192,7 @@ def words(change: Mend) -> str:
             return f"delete pod {pod.namespace}/{pod.name} (uid {pod.uid[:8]}), so that it comes back with a new claim"
 
 
-def _limit(budget: Budget) -> str:
+def _limit(budget: DisruptionBudget) -> str:
     return (
         f"minAvailable {budget.min_available}" if budget.min_available else f"maxUnavailable {budget.max_unavailable}"
     )

@@ -8,7 +8,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from zktui.core.interfaces import Answer, Evicted, Refused, Reply
+from zktui.core.interfaces import EvictionReceipt, Rejection, Reply, Success
 
 _DENIED = re.compile(r"""admission webhook "([^"]+)" denied|ValidatingAdmissionPolicy '([^']+)' .*denied request""")
 """Whatever the code: a webhook chooses its own (400 to 599), and a policy's is 422, 403, 413 or 401."""
@@ -19,9 +19,9 @@ HINT = 10.0
 def perhaps_done(reply: Reply[Any]) -> bool:
     """It may have been carried out: nobody answered, or a gateway did that may have passed it on (5xx)."""
     match reply:
-        case Answer():
+        case Success():
             return False
-        case Refused(code=code):
+        case Rejection(code=code):
             return code >= 500
         case _:
             return reply.sent
@@ -56,20 +56,20 @@ class Judged(Struct, frozen=True):
     """Seconds before the next try, unless the budget changes first."""
 
 
-def judge_reply(reply: Reply[Evicted], tries: int) -> Judged:
+def judge_reply(reply: Reply[EvictionReceipt], tries: int) -> Judged:
     """`tries` counts this one; the wait after a refusal doubles with it, from 1 s up to the server's hint."""
     backoff = min(HINT, 2.0 ** min(tries - 1, 5))
     match reply:
-        case Answer(value=value, code=code):
+        case Success(value=value, code=code):
             return Judged(Outcome.GRANTED, f"{code}{': ' + value.message if value.message else ''}")
-        case Refused():
+        case Rejection():
             return _judge_refusal(reply, backoff)
         case _:
             outcome = Outcome.UNKNOWN if reply.sent else Outcome.NOT_SENT
-            return Judged(outcome, f"no answer: {reply.why}", 2.0 if reply.sent else backoff)
+            return Judged(outcome, f"no answer: {reply.error}", 2.0 if reply.sent else backoff)
 
 
-def _judge_refusal(reply: Refused, backoff: float) -> Judged:
+def _judge_refusal(reply: Rejection, backoff: float) -> Judged:
     causes = "; ".join(f"{cause.message or cause.reason}" for cause in reply.causes)
     words = f"{reply.code}, {reply.message}{' ' + causes if causes and causes not in reply.message else ''}"
     denied = _DENIED.search(reply.message)
@@ -86,7 +86,7 @@ def _judge_refusal(reply: Refused, backoff: float) -> Judged:
             return Judged(Outcome.GONE, words, 2.0)
         case 409:
             return Judged(Outcome.REPLAN, words, backoff)
-        case 429 if reply.caused_by("DisruptionBudget"):
+        case 429 if reply.has_cause("DisruptionBudget"):
             return Judged(Outcome.CLOSED, words, max(backoff, reply.retry_after or 0.0))
         case 429:
             return Judged(Outcome.THROTTLED, words, reply.retry_after if reply.retry_after is not None else backoff)

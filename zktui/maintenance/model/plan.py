@@ -10,7 +10,7 @@ import enum
 from msgspec import Struct
 
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.types import EnsembleKey, Mode
+from zktui.core.zookeeper.types import EnsembleKey, ServerMode
 from zktui.maintenance.model.options import Options
 
 GATE_CLOSED = "gate-closed"
@@ -128,7 +128,7 @@ class Landing(Struct, frozen=True):
 class PlannedMember(Struct, frozen=True):
     ensemble: EnsembleKey
     pod: PodKey
-    mode: Mode
+    mode: ServerMode
     """As it was at review; the order is decided again before each step."""
     voter: bool
     landing: Landing
@@ -164,7 +164,7 @@ class NodePlan(Struct, frozen=True):
 
     @property
     def carries_leader(self) -> bool:
-        return any(member.mode is Mode.LEADER for member in self.members)
+        return any(member.mode is ServerMode.LEADER for member in self.members)
 
 
 class PlanAct(enum.StrEnum):

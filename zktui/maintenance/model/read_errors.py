@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from zktui.core.cache.view import SourceState, View
-from zktui.core.deltas import Kind
-from zktui.core.interfaces import Answer, Refused, Reply
+from zktui.core.cache.view import ClusterView, SourceState
+from zktui.core.deltas import SourceKind
+from zktui.core.interfaces import Rejection, Reply, Success
 
 
 class Unread(Struct, frozen=True):
@@ -24,19 +24,19 @@ class Unread(Struct, frozen=True):
 def unread(reply: Reply[object], what: str) -> Unread | None:
     """None for an answer, and for a server that says that there is none."""
     match reply:
-        case Answer() | Refused(code=404):
+        case Success() | Rejection(code=404):
             return None
-        case Refused(code=code, message=message):
+        case Rejection(code=code, message=message):
             return Unread(what, message, denied=code in (401, 403))
         case _:
-            return Unread(what, reply.why)
+            return Unread(what, reply.error)
 
 
-def never_listed(view: View, kind: Kind) -> Unread | None:
+def never_listed(view: ClusterView, kind: SourceKind) -> Unread | None:
     """What a view can't tell of, since it has not been listed once; None when it has been."""
     fresh = view.sources.get(kind)
     if fresh is None or fresh.state is SourceState.STARTING:
         return Unread(kind.value, "no answer in time")
-    if fresh.heard_at == float("-inf"):
-        return Unread(kind.value, fresh.why or "no answer", denied=fresh.state is SourceState.DENIED)
+    if fresh.last_seen_at == float("-inf"):
+        return Unread(kind.value, fresh.error or "no answer", denied=fresh.state is SourceState.DENIED)
     return None

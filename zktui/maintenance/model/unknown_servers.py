@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from zktui.core.discovery.detect import server_of
+from zktui.core.discovery.detect import detect_server
 from zktui.core.kube.objects import Pod, PodKey
 
 CODE = "unknown-zookeeper"
@@ -39,7 +39,7 @@ def word_of(code: str) -> str:
 
 def looks_like_a_server(pod: Pod) -> tuple[str, ...]:
     """Why the pod is taken for a ZooKeeper server, in words; empty when it is not."""
-    found = server_of(pod)
+    found = detect_server(pod)
     return found.evidence if found is not None else ()
 
 
@@ -52,7 +52,7 @@ def lineage_of(pod: Pod) -> Lineage:
 
 def related(gone: PodKey, lineage: Lineage, pod: Pod) -> bool:
     """Of the same owner, of its owner, or of the same name: also a bare pod may be recreated by hand."""
-    if pod.namespace != gone.namespace or pod.finished:
+    if pod.namespace != gone.namespace or pod.is_finished:
         return False
     other = lineage_of(pod)
     same_owner = bool(lineage.owner) and other.owner == lineage.owner

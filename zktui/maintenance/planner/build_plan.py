@@ -104,7 +104,7 @@ def _general(names: Sequence[str], ensembles: Sequence[Ensemble], options: Optio
         yield Finding(Level.STOP, "no node was named", "name a node", "no-node")
     if not ensembles:
         text = "no ZooKeeper ensemble is known here: there is no quorum to keep"
-        drain = command_hints.kubectl("drain", *names)
+        drain = command_hints.format_kubectl("drain", *names)
         yield Finding(Level.STOP, text, drain, "no-ensemble", command=drain)
     if options.hold.kind is HoldKind.LEAVE and len(names) > 1:
         text = "only the last node is left cordoned; before, each is held until you uncordon it"
@@ -188,7 +188,7 @@ class _Review:
             absent = read is not None and read.absent
             why = f"node {name} does not exist" if absent else (read.why if read else f"node {name} was not read")
             code = "node-not-found" if absent else "node-unknown"
-            look = command_hints.kubectl("get", "nodes") if absent else ""
+            look = command_hints.format_kubectl("get", "nodes") if absent else ""
             yield Finding(Level.STOP, why, look, code, command=look)
             return
         if node.ready is not True:
@@ -199,7 +199,7 @@ class _Review:
             run = run_of(node)
             who = f" by run {run}" if run else ""
             text = f"{name} was cordoned before{who}: this run does not uncordon it"
-            uncordon = command_hints.kubectl("uncordon", name)
+            uncordon = command_hints.format_kubectl("uncordon", name)
             yield Finding(Level.WARN, text, uncordon, "was-cordoned", command=uncordon)
         listed = self.facts.on_node.get(name)
         if listed is None or listed.value is None:

@@ -7,10 +7,10 @@ from itertools import permutations
 
 from msgspec import Struct
 
-from zktui.core.cache.store import natural
+from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.quorum import needed
-from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, Mode
+from zktui.core.zookeeper.quorum import is_indispensable
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerMode
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
 
 MOST_TRIED = 7
@@ -28,7 +28,7 @@ def order_of(facts: Facts, names: Sequence[str], ensembles: Sequence[Ensemble]) 
     Of orders with equally many, the one that takes nodes without a leader first, by name. A leader whose count keeps
     all others from going is the exception: its node comes before theirs, at the price of an election.
     """
-    pods = [(e, p) for e in ensembles for p in facts.members_pods(e) if not p.finished]
+    pods = [(e, p) for e in ensembles for p in facts.members_pods(e) if not p.is_finished]
     members = {name: [p for _, p in pods if p.node == name] for name in names}
     leaders = {leader.pod.uid for e in ensembles if (leader := facts.leader(e)) is not None}
     led = {name: sum(1 for p in members[name] if p.uid in leaders) for name in names}
@@ -40,7 +40,14 @@ def order_of(facts: Facts, names: Sequence[str], ensembles: Sequence[Ensemble]) 
     sick = {name for name in names if not led[name] and any(p.uid in down for p in members[name])}
 
     def usual(name: str) -> tuple[object, ...]:
-        return bool(members[name]), name not in sick, name not in early, led[name], len(members[name]), natural(name)
+        return (
+            bool(members[name]),
+            name not in sick,
+            name not in early,
+            led[name],
+            len(members[name]),
+            natural_sort_key(name),
+        )
 
     base = sorted(names, key=usual)
     empty = [name for name in base if not members[name]]
@@ -95,7 +102,7 @@ def elections_of(facts: Facts, ensembles: Sequence[Ensemble], evicted: Sequence[
     leads: dict[EnsembleKey, str] = {}
     home: dict[str, tuple[Ensemble, tuple[Member, ...]]] = {}
     for ensemble in ensembles:
-        voters = tuple(m for m in facts.members(ensemble) if m.report.mode is not Mode.OBSERVER)
+        voters = tuple(m for m in facts.members(ensemble) if m.report.mode is not ServerMode.OBSERVER)
         home.update((member.pod.uid, (ensemble, voters)) for member in voters)
         leader = facts.leader(ensemble)
         if leader is not None:
@@ -110,6 +117,10 @@ def elections_of(facts: Facts, ensembles: Sequence[Ensemble], evicted: Sequence[
             able = [m for m in others if m.server is None or m.server.group is None or m.server.weight]
             leads[ensemble.key] = max(able, key=lambda m: m.myid or 0).pod.uid if able else ""
             count += 1
-        elif leader and config is not None and needed(config, next(m.myid for m in members if m.pod.uid == uid)):
+        elif (
+            leader
+            and config is not None
+            and is_indispensable(config, next(m.myid for m in members if m.pod.uid == uid))
+        ):
             count += 1
     return count

@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Iterable
 
 from zktui.core import command_hints
-from zktui.core.cache.store import natural
-from zktui.core.interfaces import Answer, Clock, Cluster, Members, why_not
+from zktui.core.cache.store import natural_sort_key
+from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, failure_reason
 from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
@@ -20,8 +20,8 @@ from zktui.maintenance.snapshot.scope import Scope
 
 
 async def choose_nodes(
-    cluster: Cluster,
-    members: Members,
+    cluster: KubeClient,
+    members: MemberClient,
     clock: Clock,
     ensembles: Iterable[Ensemble],
     selector: str,
@@ -43,7 +43,7 @@ async def choose_nodes(
             # An empty node that will have to take a member would be left out unseen.
             raise NoNodes(f"Which nodes have to take a member is not known: {facts.nodes.why}.", "Name the nodes.")
         found |= carrying | _to_carry(facts, known, carrying)
-    return tuple(sorted(found, key=natural))
+    return tuple(sorted(found, key=natural_sort_key))
 
 
 def _to_carry(facts: Facts, ensembles: Iterable[Ensemble], carrying: frozenset[str]) -> set[str]:
@@ -55,7 +55,7 @@ def _to_carry(facts: Facts, ensembles: Iterable[Ensemble], carrying: frozenset[s
     """
     found: set[str] = set()
     for pod in (p for e in ensembles for p in facts.members_pods(e)):
-        if pod.node in carrying and not pod.finished:
+        if pod.node in carrying and not pod.is_finished:
             found |= _only_place(pod, facts, carrying)
     return found
 
@@ -66,31 +66,32 @@ def _only_place(pod: Pod, facts: Facts, carrying: frozenset[str]) -> set[str]:
     return others & set(landing(pod, terrain).nodes) if len(others) == 1 else set()
 
 
-async def _labelled(cluster: Cluster, selector: str) -> set[str]:
+async def _labelled(cluster: KubeClient, selector: str) -> set[str]:
     try:
         wanted = parse_selector(selector)
     except ValueError as error:
         raise NoNodes(
-            f"--selector: {error}.", f"See {command_hints.kubectl('get', 'nodes', '--show-labels')}"
+            f"--selector: {error}.", f"See {command_hints.format_kubectl('get', 'nodes', '--show-labels')}"
         ) from error
-    reply = await cluster.nodes()
-    if not isinstance(reply, Answer):
-        raise NoNodes(f"The nodes can't be read: {why_not(reply)}.")
+    reply = await cluster.list_nodes()
+    if not isinstance(reply, Success):
+        raise NoNodes(f"The nodes can't be read: {failure_reason(reply)}.")
     found = {node.name for node in reply.value if wanted.matches(node.labels)}
     if not found:
         raise NoNodes(
-            f"No node has the labels {selector}.", f"See {command_hints.kubectl('get', 'nodes', '--show-labels')}"
+            f"No node has the labels {selector}.",
+            f"See {command_hints.format_kubectl('get', 'nodes', '--show-labels')}",
         )
     return found
 
 
-async def _carrying(cluster: Cluster, ensembles: tuple[Ensemble, ...]) -> set[str]:
+async def _carrying(cluster: KubeClient, ensembles: tuple[Ensemble, ...]) -> set[str]:
     readings = await asyncio.gather(*(pods_of(cluster, ensemble) for ensemble in ensembles))
     found: set[str] = set()
     for ensemble, reading in zip(ensembles, readings, strict=True):
         if reading.value is None:
             raise NoNodes(f"The pods of {ensemble.namespace}/{ensemble.name} are not known: {reading.why}.")
-        found |= {pod.node for pod in reading.value if ensemble.owns(pod) and pod.node and not pod.finished}
+        found |= {pod.node for pod in reading.value if ensemble.owns(pod) and pod.node and not pod.is_finished}
     if not found:
-        raise NoNodes("No node carries a member of the ensemble.", f"See {command_hints.zktui('status')}")
+        raise NoNodes("No node carries a member of the ensemble.", f"See {command_hints.format_zktui('status')}")
     return found

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from zktui.core.kube.objects import Budget, Pod
-from zktui.core.kube.pdb import judge_eviction
+from zktui.core.kube.objects import DisruptionBudget, Pod
+from zktui.core.kube.pdb import predict_eviction
 from zktui.maintenance.model.run import Finding, Level, Needs, Options, Verdict
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
 from zktui.maintenance.snapshot.drain_filters import Selected
@@ -29,14 +29,16 @@ def find_deadlocks(facts: Facts, node: str, selected: Selected, options: Options
                 continue
             terrain = terrain_of(facts, drained=node)
             stuck = _find_stuck(covered, terrain)
-            limit = budget.allowed or max(1, budget.expected - budget.desired)
+            limit = budget.disruptions_allowed or max(1, budget.expected_pods - budget.desired_healthy)
             # The drain blocks if the stuck pods have used up the PDB before the last covered pod's turn.
             if sum(pod is not covered[-1] for pod in stuck) >= limit:
                 yield _describe(budget, node, stuck, limit, options, is_certain=_is_known(covered, terrain))
 
 
-def _is_counted(pod: Pod, budget: Budget) -> bool:
-    return judge_eviction(pod, (replace(budget, allowed=1, observed_generation=budget.generation),)).spends
+def _is_counted(pod: Pod, budget: DisruptionBudget) -> bool:
+    return predict_eviction(
+        pod, (replace(budget, disruptions_allowed=1, observed_generation=budget.generation),)
+    ).consumes_disruption
 
 
 def _find_stuck(pods: Sequence[Pod], terrain: Terrain) -> list[Pod]:
@@ -57,7 +59,7 @@ def _is_known(pods: Sequence[Pod], terrain: Terrain) -> bool:
 
 
 def _describe(
-    budget: Budget, node: str, stuck: Sequence[Pod], limit: int, options: Options, *, is_certain: bool
+    budget: DisruptionBudget, node: str, stuck: Sequence[Pod], limit: int, options: Options, *, is_certain: bool
 ) -> Finding:
     names, allows = join_names(pod.name for pod in stuck), format_count(limit, "disruption")
     name = f"{budget.namespace}/{budget.name}"

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from zktui.core.discovery.remote_voters import allow_for_unseen_voters
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.pdb import budgets_of
-from zktui.core.zookeeper.quorum import Health, differences, needed
+from zktui.core.kube.pdb import find_pod_budgets
+from zktui.core.zookeeper.quorum import QuorumHealth, describe_voter_conflicts, is_indispensable
 from zktui.core.zookeeper.separate_data import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.gates import data_loss
@@ -69,12 +69,14 @@ def worth_another_look(facts: Facts, ensemble: Ensemble) -> bool:
     """A member that took too long to answer, let the others' answers grow old, or had not told yet what it counts, may
     answer in time now. AdminServer's first answer takes seconds, and so does a file in a container far away."""
     told = facts.configs.get(ensemble.key)
-    if told is not None and (told.value.incomplete if told.value is not None else told.pending):
+    if told is not None and (told.value.has_pending_views if told.value is not None else told.pending):
         return True
     now = _moment(facts)
     mine = [facts.reports[pod.uid] for pod in facts.members_pods(ensemble) if pod.uid in facts.reports]
-    late = any(report.took >= POLL_TIMEOUT or (report.mode.serving and not report.fresh(now)) for report in mine)
-    return late and facts.quorum(ensemble, now).health is not Health.QUORUM
+    late = any(
+        report.duration >= POLL_TIMEOUT or (report.mode.is_serving and not report.is_fresh(now)) for report in mine
+    )
+    return late and facts.quorum(ensemble, now).health is not QuorumHealth.QUORUM
 
 
 def _quorum_findings(facts: Facts, ensemble: Ensemble, options: Options, name: str) -> Iterator[Finding]:
@@ -82,26 +84,26 @@ def _quorum_findings(facts: Facts, ensemble: Ensemble, options: Options, name: s
     quorum = facts.quorum(ensemble, _moment(facts))
     members = facts.members(ensemble)
     quorum = allow_for_unseen_voters(quorum, ensemble, members, facts.config(ensemble), _moment(facts))
-    if quorum.health is Health.UNKNOWN:
-        why = config.why if config is not None and config.value is None else quorum.why
+    if quorum.health is QuorumHealth.UNKNOWN:
+        why = config.why if config is not None and config.value is None else quorum.reason
         why = describe_separate_servers(members) or why
         yield Finding(Level.STOP, f"{name}: quorum is not known: {why}", code="quorum-unknown")
         return
-    if quorum.health is Health.NO_QUORUM:
-        text = f"{name} has no quorum now: {quorum.why}"
+    if quorum.health is QuorumHealth.NO_QUORUM:
+        text = f"{name} has no quorum now: {quorum.reason}"
         yield Finding(Level.STOP, text, "restore it first, before evicting any member", "no-quorum")
-    differing = differences(facts.members(ensemble), facts.config(ensemble))
+    differing = describe_voter_conflicts(facts.members(ensemble), facts.config(ensemble))
     if differing:
         text = f"{name}: its members count different voters: {'; '.join(differing)}"
         yield Finding(
             Level.WARN, text, "each reads its configuration again when it is moved or restarted", "counts-differ"
         )
-    if quorum.voters in (1, 2) and quorum.weighed is None:
+    if quorum.voters in (1, 2) and quorum.weighted is None:
         text = f"{name} has {quorum.voters} voter{'s'[: quorum.voters - 1]}: any eviction is an outage, 5 to 40 s each"
         level = Level.WARN if options.accept_outage else Level.STOP
         yield Finding(level, text, "" if options.accept_outage else "--accept-outage", "outage", needs=Needs.OPTION)
-    elif quorum.health is Health.QUORUM and quorum.serving < quorum.voters:
-        text = f"{name}: {quorum.serving} of {quorum.voters} voters serve ({quorum.phrase()})"
+    elif quorum.health is QuorumHealth.QUORUM and quorum.serving < quorum.voters:
+        text = f"{name}: {quorum.serving} of {quorum.voters} voters serve ({quorum.describe()})"
         yield Finding(Level.WARN, text, "the others serve", "degraded")
 
 
@@ -112,7 +114,7 @@ def _budget_findings(facts: Facts, ensemble: Ensemble, namespace: str, *, moves:
         yield Finding(Level.STOP, listed.why, code="budgets-unknown")
         return
     pods = [pod for pod in facts.members_pods(ensemble) if pod.namespace == namespace]
-    covering = {b.name: b for p in pods for b in budgets_of(p, listed.value)}
+    covering = {b.name: b for p in pods for b in find_pod_budgets(p, listed.value)}
     if pods and not covering:
         text = f"{name}: no budget covers it, so the server grants every eviction to everyone"
         what = f"a PodDisruptionBudget with {limit_in_words(ensemble)} for {name}"
@@ -127,8 +129,8 @@ def _budget_findings(facts: Facts, ensemble: Ensemble, namespace: str, *, moves:
         if budget.unhealthy_policy == "AlwaysAllow":
             text = f"{budget.name} allows the eviction of every pod that is not Ready (AlwaysAllow)"
             yield Finding(Level.WARN, text, "unhealthyPodEvictionPolicy: IfHealthyBudget", "always-allow")
-        if budget.is_current and budget.expected and budget.desired >= budget.expected:
-            needs = f"needs {budget.desired} of {budget.expected}"
+        if budget.is_current and budget.expected_pods and budget.desired_healthy >= budget.expected_pods:
+            needs = f"needs {budget.desired_healthy} of {budget.expected_pods}"
             text = f"{name}: its budget {budget.name} never allows a disruption ({needs})"
             unblock = f"give {budget.name} {limit_in_words(ensemble)}"
             yield Finding(Level.STOP if moves else Level.WARN, text, unblock, "budget-closed")
@@ -137,11 +139,11 @@ def _budget_findings(facts: Facts, ensemble: Ensemble, namespace: str, *, moves:
 def member_findings(facts: Facts, ensemble: Ensemble, member: Member, options: Options) -> Iterator[Finding]:
     """What its gates will ask for before this member goes."""
     pod, config = member.pod, facts.config(ensemble)
-    if config is not None and config.hierarchical and needed(config, member.myid):
+    if config is not None and config.is_hierarchical and is_indispensable(config, member.myid):
         text = f"by groups and weights there is no quorum without {pod.name}: its eviction is an outage, 5 to 40 s"
         level = Level.WARN if options.accept_outage else Level.STOP
         yield Finding(level, text, "" if options.accept_outage else "--accept-outage", "outage", needs=Needs.OPTION)
-    crew = ensemble.crew_of(pod)
+    crew = ensemble.get_owner_group(pod)
     owner = facts.statefulset(crew).value
     if owner is not None:
         missing = missing_before(owner, [p for p in facts.members_pods(ensemble) if crew.owns(p)], pod)
@@ -166,7 +168,7 @@ def data_findings(
         yield loss
     elif volatile:
         text = f"{data_loss.describe_dirs(volatile)}: its data is lost with the pod"
-        asks = ensemble.crew_of(pod).maker is None and data_loss.is_on_scratch_volume(volatile)
+        asks = ensemble.get_owner_group(pod).controller is None and data_loss.is_on_scratch_volume(volatile)
         unblock = f"type {pod.name} when its gate asks" if asks else "it is evicted only while all others serve"
         yield Finding(Level.WARN, text, unblock, "emptydir-data")
     elif unknown := data_loss.check_data_dirs_known(facts, ensemble, pod):
@@ -205,7 +207,7 @@ def shortest_timeout(facts: Facts, ensemble: Ensemble) -> tuple[float, bool]:
     environment tells it, by default 2 x tickTime (ZooKeeper Administrator's Guide).
     """
     told = [facts.sessions[p.uid] for p in facts.members_pods(ensemble) if p.uid in facts.sessions]
-    seen = [s.shortest for s in told if s.shortest is not None]
+    seen = [s.shortest_timeout for s in told if s.shortest_timeout is not None]
     if seen:
         return min(seen) / 1000, True
     least = [s.min_timeout for s in told if s.min_timeout is not None and s.min_timeout > 0]

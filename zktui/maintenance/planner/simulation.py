@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.kube.objects import Budget, Pod
-from zktui.core.kube.pdb import Allowance, budgets_of, judge_eviction
-from zktui.core.zookeeper.quorum import Health, count_of
-from zktui.core.zookeeper.quorum_verifier import fewest, left
-from zktui.core.zookeeper.types import Count, Ensemble, EnsembleKey, Member, Mode, ServerRole
+from zktui.core.kube.objects import DisruptionBudget, Pod
+from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
+from zktui.core.zookeeper.quorum import QuorumHealth, resolve_voter_view
+from zktui.core.zookeeper.quorum_verifier import compute_margin, min_quorum_size
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerMode, ServerRole, VoterView
 from zktui.maintenance.model.run import HoldKind, Landing, Options, PlanAct, PlanStep, Verdict
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
 from zktui.maintenance.snapshot.drain_filters import Selected
@@ -69,7 +69,7 @@ class Simulation:
 
     def walk(self) -> Simulation:
         for listed in self.facts.budgets.values():
-            self._allowed.update((budget.uid, budget.allowed) for budget in listed.value or ())
+            self._allowed.update((budget.uid, budget.disruptions_allowed) for budget in listed.value or ())
         for ensemble in self.ensembles:
             self._serving[ensemble.key] = {m.pod.uid for m in self._voters(ensemble) if m.report.has_serving_role}
         for name in self.order:
@@ -124,7 +124,7 @@ class Simulation:
                 verdict = verdicts.get(member.pod.uid)
                 if verdict is not None and verdict.verdict is Verdict.STAY:
                     continue
-                if self._home.get(member.pod.uid, member.pod.node) == name and not member.pod.finished:
+                if self._home.get(member.pod.uid, member.pod.node) == name and not member.pod.is_finished:
                     here.append((ensemble, member))
         here.sort(key=lambda item: self._goes(name, item[1]))
         return here
@@ -132,7 +132,7 @@ class Simulation:
     def _goes(self, name: str, member: Member) -> tuple[bool, bool, bool, str]:
         """Within a node: those that can land first, the leader last, observers before voters."""
         voter = member.server is None or member.server.role is ServerRole.PARTICIPANT
-        return (self._landing(name, member.pod).waits, member.role is Mode.LEADER, voter, member.pod.name)
+        return (self._landing(name, member.pod).waits, member.role is ServerMode.LEADER, voter, member.pod.name)
 
     def _terrain(self, name: str) -> Terrain:
         base = terrain_of(self.facts)
@@ -176,8 +176,8 @@ class Simulation:
     def _act(self, name: str, act: PlanAct) -> None:
         self.steps.append(PlanStep(name, act))
 
-    def _budget(self, pod: Pod) -> Budget | None:
-        mine = budgets_of(pod, self.facts.budgets_in(pod.namespace).value or ())
+    def _budget(self, pod: Pod) -> DisruptionBudget | None:
+        mine = find_pod_budgets(pod, self.facts.budgets_in(pod.namespace).value or ())
         return mine[0] if len(mine) == 1 else None
 
     def _evict(self, name: str, pod: Pod, ensemble: Ensemble | None) -> int | None:
@@ -187,9 +187,9 @@ class Simulation:
         waits = False
         if budget is not None:
             before = max(0, self._allowed[budget.uid])
-            verdict = judge_eviction(pod, (replace(budget, allowed=before),))
-            waits = verdict.allowance is not Allowance.YES
-            self._allowed[budget.uid] -= verdict.spends
+            verdict = predict_eviction(pod, (replace(budget, disruptions_allowed=before),))
+            waits = verdict.allowance is not EvictionAllowance.YES
+            self._allowed[budget.uid] -= verdict.consumes_disruption
             after = max(0, self._allowed[budget.uid])
         if ensemble is not None:
             self._serving[ensemble.key].discard(pod.uid)
@@ -202,7 +202,9 @@ class Simulation:
         before = after = None
         if budget is not None:
             before = max(0, self._allowed[budget.uid])
-            self._allowed[budget.uid] += judge_eviction(pod, (replace(budget, allowed=1),)).spends
+            self._allowed[budget.uid] += predict_eviction(
+                pod, (replace(budget, disruptions_allowed=1),)
+            ).consumes_disruption
             after = max(0, self._allowed[budget.uid])
         if any(voter.pod.uid == pod.uid for voter in self._voters(ensemble)):
             self._serving[ensemble.key].add(pod.uid)
@@ -222,8 +224,8 @@ class Simulation:
         weighed = False
         if ensemble is not None:
             config = self.facts.config(ensemble)
-            weighed = config is not None and config.hierarchical
-            is_known = self.facts.quorum(ensemble, self.facts.at).health is not Health.UNKNOWN
+            weighed = config is not None and config.is_hierarchical
+            is_known = self.facts.quorum(ensemble, self.facts.at).health is not QuorumHealth.UNKNOWN
             serving = len(self._serving[ensemble.key]) if is_known else None
             need = self._need(ensemble)
         key = ensemble.key if ensemble is not None else None
@@ -239,9 +241,12 @@ class Simulation:
         if config is None:
             return None
         there = [m for m in self._voters(ensemble) if m.pod.uid in self._serving[ensemble.key]]
-        counts = [count for m in there if (count := count_of(m, config)).servers]
+        counts = [count for m in there if (count := resolve_voter_view(m, config)).servers]
         ids = {m.myid for m in there if m.myid is not None}
-        return max((len(ids) - left(count, ids) for count in counts), default=fewest(Count(config.servers)))
+        return max(
+            (len(ids) - compute_margin(count, ids) for count in counts),
+            default=min_quorum_size(VoterView(config.servers)),
+        )
 
     def _others(self, name: str) -> None:
         """Other pods spend their budgets too; by the next node theirs are taken as refilled."""
@@ -252,7 +257,7 @@ class Simulation:
         mine = {budget.uid for budget in self._members_budgets()}
         self._allowed.update((uid, allowed) for uid, allowed in spent.items() if uid not in mine)
 
-    def _members_budgets(self) -> Iterable[Budget]:
+    def _members_budgets(self) -> Iterable[DisruptionBudget]:
         for ensemble in self.ensembles:
             for pod in self.facts.members_pods(ensemble):
                 budget = self._budget(pod)

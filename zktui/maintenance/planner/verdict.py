@@ -11,9 +11,9 @@ from collections.abc import Collection, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.kube.objects import Budget, Lease, Pod
-from zktui.core.kube.pdb import budgets_of
-from zktui.core.zookeeper.types import Count, Ensemble, EnsembleConfig, MemberReport, Mode
+from zktui.core.kube.objects import DisruptionBudget, Lease, Pod
+from zktui.core.kube.pdb import find_pod_budgets
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode, VoterView
 from zktui.maintenance.gates.evaluate import Asked, judge
 from zktui.maintenance.gates.foreign_disruptions import strangers
 from zktui.maintenance.model.plan import GATE_CLOSED
@@ -82,7 +82,7 @@ def _find_blocked_pod(facts: Facts, node: NodePlan, recovering: set[str]) -> _Ob
     evicted = [(other, pods[other.pod.uid]) for other in node.others if other.verdict is Verdict.EVICT]
     blocked: list[tuple[Pod, Finding, set[str]]] = []
     for other, pod in evicted:
-        budgets = {budget.uid for budget in budgets_of(pod, facts.budgets_in(pod.namespace).value or ())}
+        budgets = {budget.uid for budget in find_pod_budgets(pod, facts.budgets_in(pod.namespace).value or ())}
         if finding := next((finding for finding in other.findings if finding.code == BUDGET_WAITS), None):
             blocked.append((pod, finding, budgets))
         elif not pod.ready:
@@ -99,7 +99,7 @@ def _evict_members(
 ) -> _Obstacle | None:
     """Add the node's members to `moved` as the run would evict them: always the first whose gates are all open."""
     by_key = {ensemble.key: ensemble for ensemble in ensembles}
-    terminating = {pod.uid for ensemble in ensembles for pod in facts.members_pods(ensemble) if pod.terminating}
+    terminating = {pod.uid for ensemble in ensembles for pod in facts.members_pods(ensemble) if pod.is_terminating}
     remaining = [member for member in node.members if member.pod.uid not in moved | terminating]
     leaving = {member.pod.uid for member in node.members} & terminating
     while remaining:
@@ -127,7 +127,7 @@ def _assume_leases(facts: Facts, ensembles: Sequence[Ensemble]) -> Facts:
     namespaces = {part.namespace for ensemble in ensembles for part in ensemble.parts}
     leases = {namespace: lease for namespace, lease in facts.leases.items() if namespace in namespaces}
     for namespace, lease in leases.items():
-        if lease.absent or (lease.value is not None and lease.value.expired(facts.wall)):
+        if lease.absent or (lease.value is not None and lease.value.is_expired(facts.wall)):
             leases[namespace] = Reading(lease.at, Lease(namespace, LEASE_NAME, holder=_HOLDER), "")
     return replace(facts, leases=leases)
 
@@ -162,7 +162,7 @@ def _recover_pod(pod: Pod, moved: Collection[str]) -> Pod:
 
 def _recover_report(report: MemberReport, moved: Collection[str], now: float) -> MemberReport:
     if report.pod.uid in moved:
-        return MemberReport(report.pod, now, report.mode if report.has_serving_role else Mode.FOLLOWER)
+        return MemberReport(report.pod, now, report.mode if report.has_serving_role else ServerMode.FOLLOWER)
     if moved and report.detail is not None:  # A leader's count of synced followers predates the moves.
         return replace(report, detail=replace(report.detail, synced_followers=None))
     return report
@@ -170,14 +170,16 @@ def _recover_report(report: MemberReport, moved: Collection[str], now: float) ->
 
 def _recover_config(config: EnsembleConfig | None, moved: Collection[str]) -> EnsembleConfig | None:
     """A restarted server reads the current membership."""
-    if config is None or config.counts is None:
+    if config is None or config.voter_views is None:
         return config
-    return replace(config, counts={**config.counts, **dict.fromkeys(moved, Count(config.servers, config.source))})
+    return replace(
+        config, voter_views={**config.voter_views, **dict.fromkeys(moved, VoterView(config.servers, config.source))}
+    )
 
 
-def _recover_budget(budget: Budget, moved: Sequence[Pod]) -> Budget:
-    recovered = sum(budget.covers(pod) and (pod.terminating or not pod.ready) for pod in moved)
+def _recover_budget(budget: DisruptionBudget, moved: Sequence[Pod]) -> DisruptionBudget:
+    recovered = sum(budget.covers(pod) and (pod.is_terminating or not pod.ready) for pod in moved)
     if not recovered:
         return budget
-    healthy = budget.current + recovered
-    return replace(budget, current=healthy, allowed=max(0, healthy - budget.desired))
+    healthy = budget.current_healthy + recovered
+    return replace(budget, current_healthy=healthy, disruptions_allowed=max(0, healthy - budget.desired_healthy))

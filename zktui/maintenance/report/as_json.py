@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
-from zktui.core.kube.unstructured import as_json
+from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.blind_spots import Unwatched, seconds_of
 from zktui.maintenance.report.model import BudgetPoint, Move, NodePart, Report, Said
@@ -36,7 +36,7 @@ def to_document(report: Report) -> Document:
 
 def to_jsonl(report: Report) -> str:
     """One object a line, each with its `kind`; the first has the figures of the whole run."""
-    return "".join(as_json(line) + "\n" for line in _lines(report))
+    return "".join(dump_json(line) + "\n" for line in _lines(report))
 
 
 def _lines(report: Report) -> Iterator[Document]:

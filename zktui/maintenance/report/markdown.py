@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
-from zktui.core.kube.unstructured import texts
+from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.report.blind_spots import elsewhere_words
 from zktui.maintenance.report.model import UNATTENDED, Report
 from zktui.maintenance.report.outline import Section, outline
@@ -28,7 +28,7 @@ def plain(text: str) -> str:
 
 
 def _head(report: Report) -> list[str]:
-    nodes = ", ".join(plain(node) for node in texts(report.plan, "nodes")) or "no node"
+    nodes = ", ".join(plain(node) for node in get_strings(report.plan, "nodes")) or "no node"
     took = format_age(report.ended - report.began)
     lines = [f"# Maintenance of {nodes}: {report.status}", ""]
     lines += [f"- run {plain(report.run_id) or 'without an id'}, by {plain(report.who) or 'an unknown user'}"]
@@ -46,7 +46,7 @@ def _head(report: Report) -> list[str]:
         names = " ".join(plain(name) for name in report.cordoned)
         perhaps = ", as far as its journal goes" if report.status == UNATTENDED else ""
         # It is read anywhere, and typed in whatever shell is at hand.
-        undo = plain(reach_of(place).kubectl("uncordon", *report.cordoned))
+        undo = plain(reach_of(place).format_kubectl("uncordon", *report.cordoned))
         lines += ["", f"**Still cordoned by this run{perhaps}: {names}.** To undo it: `{undo}`"]
     return lines
 

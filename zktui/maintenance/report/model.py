@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
-from zktui.core.kube.unstructured import Document, get_float, get_string, objects, texts
+from zktui.core.kube.unstructured import Document, get_float, get_objects, get_string, get_strings
 from zktui.maintenance.model.run import Event, JsonValue, RunStatus
 from zktui.maintenance.report.blind_spots import Unwatched, elsewhere, unprobed_in, unwatched_in
 from zktui.maintenance.report.outages import (
@@ -173,7 +173,7 @@ def report(events: Sequence[Event], probe: ProbeSummary | None = None) -> Report
         unprobed=tuple(unprobed_in(parts, running=probe is not None)) if felt is not None else (),
         notes=tuple(dict.fromkeys(get_string(event.data, "note") for event in events if "note" in event.data)),
         plan=plan,
-        nodes=_nodes(events, texts(plan, "nodes")),
+        nodes=_nodes(events, get_strings(plan, "nodes")),
         moves=_moves(events, frozenset(member for each in plans for member in _members(each.data))),
         answers=tuple(_said(event) for event in events if event.kind == "reply"),
         words=tuple(_said(event) for event in events if event.kind in WORDS),
@@ -197,7 +197,7 @@ def _end(events: Sequence[Event]) -> tuple[str, str, tuple[str, ...]]:
     """How it ended, in a word and in a sentence, and what stays cordoned. Only the newest part can have ended it."""
     for event in reversed(events):
         if "cordoned" in event.data:
-            return _ENDS.get(event.kind, UNATTENDED), event.text, texts(event.data, "cordoned")
+            return _ENDS.get(event.kind, UNATTENDED), event.text, get_strings(event.data, "cordoned")
         if event.kind in ("done", "failed"):
             return _ENDS[event.kind], event.text, _still_cordoned(events)
         if event.kind == "plan":
@@ -213,15 +213,15 @@ def _still_cordoned(events: Sequence[Event]) -> tuple[str, ...]:
     states = [state for event in events if isinstance(state := event.data.get("state"), dict)]
     if not states:
         return ()
-    names = [get_string(node, "node") for node in objects(states[-1], "nodes") if node.get("cordoned") is True]
-    doing = texts(states[-1], "doing")
+    names = [get_string(node, "node") for node in get_objects(states[-1], "nodes") if node.get("cordoned") is True]
+    doing = get_strings(states[-1], "doing")
     if len(doing) == 2 and doing[0] == "cordon":
         names.append(doing[1])
     return tuple(dict.fromkeys(names))
 
 
 def _members(plan: Mapping[str, JsonValue]) -> Iterator[str]:
-    for member in objects(plan, "members"):
+    for member in get_objects(plan, "members"):
         yield f"{get_string(member, 'namespace')}/{get_string(member, 'pod')}"
 
 
@@ -275,7 +275,7 @@ def _felt(proofs: Sequence[Mapping[str, JsonValue]]) -> ProbeSummary | None:
     found = [told for data in proofs if isinstance(told := data.get("probe"), dict)]
     if not found:
         return None
-    sessions = tuple(_session(each) for told in found for each in objects(told, "sessions"))
+    sessions = tuple(_session(each) for told in found for each in get_objects(told, "sessions"))
     by_member: dict[str, float] = {}
     for session in sessions:
         by_member[session.home] = max(session.longest_gap, by_member.get(session.home, 0.0))
@@ -285,7 +285,7 @@ def _felt(proofs: Sequence[Mapping[str, JsonValue]]) -> ProbeSummary | None:
         max(by_member.values(), default=0.0),
         by_member,
         sessions,
-        tuple(_gap(each) for told in found for each in objects(told, "gaps")),
+        tuple(_gap(each) for told in found for each in get_objects(told, "gaps")),
     )
 
 

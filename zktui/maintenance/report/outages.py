@@ -14,8 +14,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.kube.unstructured import Document, get_float, get_items, get_string
-from zktui.core.zookeeper.quorum import Health
-from zktui.core.zookeeper.quorum_verifier import majority
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.quorum_verifier import majority_size
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.run import Event
 
@@ -146,7 +146,7 @@ def _parse_state(event: Event, part: int) -> QuorumSeen | None:
         reading,
         _get_interval(event.data, "before"),
         part,
-        enough if isinstance(enough, bool) else serving >= majority(voters),
+        enough if isinstance(enough, bool) else serving >= majority_size(voters),
         event.data.get("late") is True,
     )
 
@@ -175,10 +175,10 @@ def _discount_late_answers(states: Sequence[QuorumSeen]) -> list[QuorumSeen]:
 
     Timeouts count as an outage if an election follows, if another poll proves the outage, or if they persist.
     """
-    groups = [list(group) for _, group in groupby(states, lambda state: state.health == Health.QUORUM)]
+    groups = [list(group) for _, group in groupby(states, lambda state: state.health == QuorumHealth.QUORUM)]
     result: list[QuorumSeen] = []
     for group, following in zip(groups, [*groups[1:], []], strict=True):
-        lost = [state for state in group if state.health == Health.NO_QUORUM]
+        lost = [state for state in group if state.health == QuorumHealth.NO_QUORUM]
         before = next((state for state in reversed(result) if state.leader), None)
         after = next((state for state in following if state.leader), None)
         proven = (
@@ -186,7 +186,7 @@ def _discount_late_answers(states: Sequence[QuorumSeen]) -> list[QuorumSeen]:
             or any(not state.late for state in lost)
             or sum(state.seconds for state in lost) >= PROVEN_SILENCE
         )
-        result += [replace(s, health=Health.UNKNOWN.value) if s.late and not proven else s for s in group]
+        result += [replace(s, health=QuorumHealth.UNKNOWN.value) if s.late and not proven else s for s in group]
     return result
 
 
@@ -216,7 +216,7 @@ def outages_in(standings: Sequence[QuorumSeen]) -> Iterator[Outage]:
         mine = list(group)
         later = [s for s in standings if s.ensemble == ensemble and s.part > part]
         for what, bad in _BAD.items():
-            over = any(not bad(s) and (what == UNKNOWN or s.health != Health.UNKNOWN) for s in later)
+            over = any(not bad(s) and (what == UNKNOWN or s.health != QuorumHealth.UNKNOWN) for s in later)
             yield from _stretches(what, bad, mine, over=over)
             if what != UNKNOWN and not bad(mine[-1]):
                 yield from _between(what, mine, later)
@@ -225,16 +225,16 @@ def outages_in(standings: Sequence[QuorumSeen]) -> Iterator[Outage]:
 def _between(what: str, before: Sequence[QuorumSeen], later: Sequence[QuorumSeen]) -> Iterator[Outage]:
     """An election that fell between two programs: while members elect, none serves; for how long, nobody saw."""
     led = next((seen for seen in reversed(before) if seen.leader), None)
-    then = next((seen for seen in later if seen.health != Health.UNKNOWN), None)
+    then = next((seen for seen in later if seen.health != QuorumHealth.UNKNOWN), None)
     if led is not None and then is not None and _elected(led, then):
         yield Outage(then.wall, then.ensemble, what, 0.0, None)
 
 
 _BAD: dict[str, Callable[[QuorumSeen], bool]] = {
-    BELOW: lambda s: s.health == Health.NO_QUORUM and not s.enough,
+    BELOW: lambda s: s.health == QuorumHealth.NO_QUORUM and not s.enough,
     # A quorum can lack its leader's name: the leader answered late, and a follower's sync proved that it is up.
-    LEADERLESS: lambda s: s.health == Health.NO_QUORUM and not s.leader,
-    UNKNOWN: lambda s: s.health == Health.UNKNOWN,
+    LEADERLESS: lambda s: s.health == QuorumHealth.NO_QUORUM and not s.leader,
+    UNKNOWN: lambda s: s.health == QuorumHealth.UNKNOWN,
 }
 
 
@@ -251,7 +251,7 @@ def _stretches(
     led: QuorumSeen | None = None
     lost: tuple[float, float] | None = None
     for now in quorums:
-        hidden = what != UNKNOWN and now.health == Health.UNKNOWN
+        hidden = what != UNKNOWN and now.health == QuorumHealth.UNKNOWN
         if bad(now) or (stretch and hidden):
             stretch.append(now)
         elif stretch:

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from msgspec import Struct
 
 from zktui.core.interfaces import ProbeSession
-from zktui.core.kube.unstructured import get_string, objects, texts
-from zktui.core.zookeeper.quorum import Health
+from zktui.core.kube.unstructured import get_objects, get_string, get_strings
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.report.blind_spots import Unwatched, not_watched
 from zktui.maintenance.report.model import Report, Said
 from zktui.maintenance.report.outages import (
@@ -131,13 +131,13 @@ def _stretch(stretch: Unwatched) -> str:
 
 def _plan(report: Report) -> Section:
     plan = report.plan
-    lines = [Line(reason) for reason in texts(plan, "reasons")]
+    lines = [Line(reason) for reason in get_strings(plan, "reasons")]
     if saves := get_string(plan, "saves"):
         lines.append(Line(saves))
     options = plan.get("options")
     if isinstance(options, Mapping) and options:
         lines.append(Line(f"options: {' '.join(typed(options))}"))
-    for finding in objects(plan, "findings"):
+    for finding in get_objects(plan, "findings"):
         look = Look.WATCH if get_string(finding, "level") != "info" else Look.PLAIN
         lines.append(Line(f"{get_string(finding, 'level')}: {get_string(finding, 'text')}", look=look))
     return Section("Plan", lines=tuple(lines))
@@ -196,10 +196,12 @@ def _quorums(report: Report) -> Section:
 
 
 def _quorum(seen: QuorumSeen) -> tuple[Cell, ...]:
-    whole = seen.serving == seen.voters and seen.health == Health.QUORUM.value
-    health = {Health.UNKNOWN.value: Look.WATCH, Health.NO_QUORUM.value: Look.BAD}.get(seen.health, Look.PLAIN)
-    counted = seen.health != Health.UNKNOWN and seen.voters > 0
-    no_leader = "none" if seen.health == Health.NO_QUORUM else "unknown"
+    whole = seen.serving == seen.voters and seen.health == QuorumHealth.QUORUM.value
+    health = {QuorumHealth.UNKNOWN.value: Look.WATCH, QuorumHealth.NO_QUORUM.value: Look.BAD}.get(
+        seen.health, Look.PLAIN
+    )
+    counted = seen.health != QuorumHealth.UNKNOWN and seen.voters > 0
+    no_leader = "none" if seen.health == QuorumHealth.NO_QUORUM else "unknown"
     return (
         Cell(format_time(seen.wall), Look.ASIDE),
         Cell(seen.ensemble),

@@ -13,8 +13,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from zktui.core.command_hints import Reach
-from zktui.core.interfaces import Place
+from zktui.core.command_hints import ConnectionFlags
+from zktui.core.interfaces import ClusterContext
 from zktui.maintenance.model.run import Event, JsonValue, NodeRun, RunStatus
 from zktui.maintenance.resume.restore import is_ours
 from zktui.maintenance.state.journal import from_json, is_written, journals, part_of
@@ -28,7 +28,7 @@ class Remembered(Struct, frozen=True):
     """One such run."""
 
     run_id: str
-    place: Place | None
+    place: ClusterContext | None
     """None: its journal was written by a zktui that did not say."""
     who: str
     status: RunStatus
@@ -47,7 +47,7 @@ class Remembered(Struct, frozen=True):
     """It is of the cluster that was looked at, where its lease could not be read."""
 
     @property
-    def reach(self) -> Reach:
+    def reach(self) -> ConnectionFlags:
         """What a command line needs to lead to its cluster, whatever the shell's own context is."""
         return reach_of(self.place)
 

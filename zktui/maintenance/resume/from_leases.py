@@ -16,7 +16,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Answer, Clock, Cluster, Place, Refused, Reply
+from zktui.core.interfaces import Clock, ClusterContext, KubeClient, Rejection, Reply, Success
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.lease_renewal import LEASE_SECONDS
@@ -89,7 +89,9 @@ class Sight(Struct, frozen=True):
 class Lookout:
     """Looks at leases again and again: only so can it tell that one is not renewed."""
 
-    def __init__(self, cluster: Cluster, clock: Clock, folder: Path, holder: str, place: Place | None = None) -> None:
+    def __init__(
+        self, cluster: KubeClient, clock: Clock, folder: Path, holder: str, place: ClusterContext | None = None
+    ) -> None:
         """`place` is where `cluster` is, to tell its journals from those of other clusters."""
         self._place = place
         self._cluster = cluster
@@ -115,7 +117,7 @@ class Lookout:
         A run that has come to its end elsewhere is noted as over beside its journal.
         """
         told = remembered(self._folder)
-        nodes = await self._cluster.nodes()
+        nodes = await self._cluster.list_nodes()
         here = {each.run_id for each in told if self._is_here(each, nodes)}
         asked = {*namespaces, *(name for each in told if each.run_id in here for name in each.namespaces)}
         seen = await self._look(asked, nodes)
@@ -136,7 +138,7 @@ class Lookout:
 
     def _is_here(self, told: Remembered, nodes: Reply[tuple[Node, ...]]) -> bool:
         """By the UIDs of its nodes, or by what it says itself: nodes may have been replaced, or be unreadable."""
-        uids = {node.uid for node in nodes.value} if isinstance(nodes, Answer) else set[str]()
+        uids = {node.uid for node in nodes.value} if isinstance(nodes, Success) else set[str]()
         return same_context(told.place, self._place) or any(node.uid in uids for node in told.nodes)
 
     async def _look(self, namespaces: Iterable[str], nodes: Reply[tuple[Node, ...]] | None = None) -> Sight:
@@ -149,8 +151,8 @@ class Lookout:
         homes = {lease.annotations.get(HOME_ANNOTATION, "") for lease in leases.values() if lease is not None}
         last, missing_too = await self._leases(homes - needed - others - {""})
         leases |= last
-        nodes = nodes or await self._cluster.nodes()
-        seen = tuple(nodes.value) if isinstance(nodes, Answer) else None
+        nodes = nodes or await self._cluster.list_nodes()
+        seen = tuple(nodes.value) if isinstance(nodes, Success) else None
         found = [self._found(lease, local, seen) for lease in leases.values() if _is_home(lease)]
         known = {each.run_id for each in found}
         orphans = (_orphan(run, events, leases, seen) for run, events in local.items() if run not in known)
@@ -164,16 +166,16 @@ class Lookout:
     async def _leases(self, namespaces: Iterable[str]) -> tuple[dict[str, Lease | None], list[Unread]]:
         """By namespace, None where there is none; and those that can't be read."""
         names = sorted(namespaces)
-        replies = await asyncio.gather(*(self._cluster.lease(name, LEASE_NAME) for name in names))
+        replies = await asyncio.gather(*(self._cluster.get_lease(name, LEASE_NAME) for name in names))
         found: dict[str, Lease | None] = {}
         missing: list[Unread] = []
         for name, reply in zip(names, replies, strict=True):
-            if isinstance(reply, Answer):
+            if isinstance(reply, Success):
                 found[name] = reply.value
                 version, _ = self._seen.get(name, ("", 0.0))
                 if version != reply.value.resource_version:
                     self._seen[name] = (reply.value.resource_version, self._clock.now())
-            elif isinstance(reply, Refused) and reply.not_found:
+            elif isinstance(reply, Rejection) and reply.is_not_found:
                 found[name] = None
             elif (untold := unread(reply, f"the lease {name}/{LEASE_NAME}")) is not None:
                 missing.append(untold)
@@ -311,7 +313,7 @@ def describe(found: Found, standing: tuple[bool, float | None, str], selectors: 
 
 def _refused(found: Found) -> str:
     if found.record is None:
-        end = command_hints.zktui("abort", found.run_id, namespace=found.lease.namespace)
+        end = command_hints.format_zktui("abort", found.run_id, namespace=found.lease.namespace)
         return f"{found.problem} End it with {end}, or by hand."
     if found.record.status is RunStatus.DONE:
         return "It is done."
@@ -334,11 +336,11 @@ def by_hand(
         single = record is not None and not any(record.crews[number : number + 1])
         what = ("pods", "-l", selector, "-o", "wide") if selector else ("statefulset", key.name)
         what = what if selector or single else ("pods", "-o", "wide")
-        lines.append(command_hints.kubectl("get", *what, namespace=key.namespace))
+        lines.append(command_hints.format_kubectl("get", *what, namespace=key.namespace))
     keep = record is not None and record.options.keep_node
     lines += undo_by_hand(cordoned, keep=keep)
     if found.lease.resource_version:
-        lines.append(command_hints.kubectl("delete", "lease", LEASE_NAME, namespace=found.lease.namespace))
+        lines.append(command_hints.format_kubectl("delete", "lease", LEASE_NAME, namespace=found.lease.namespace))
     left = names_left(record) if record is not None else ()
     untouched = [n.name for n in nodes if n.name in left and n.step.untouched]
     return (*lines, *(f"# not begun: {shlex.quote(name)}" for name in untouched))

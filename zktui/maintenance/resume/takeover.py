@@ -11,8 +11,8 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.discovery.workloads import discover
-from zktui.core.interfaces import Answer, Clock, Cluster, Members, why_not
+from zktui.core.discovery.workloads import detect_ensembles
+from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, failure_reason
 from zktui.core.kube.objects import Lease, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.errors import CannotBegin, NotFree, WordMissing
@@ -47,7 +47,7 @@ def may_be_taken(which: Unfinished, found: Found, standing: tuple[bool, float | 
     free, wait, word = standing
     if found.lease.holder not in (which.holder, ""):
         raise NotFree(
-            f"Run {found.run_id} is {found.lease.holder}'s now.", f"Look again: {command_hints.zktui('where')}"
+            f"Run {found.run_id} is {found.lease.holder}'s now.", f"Look again: {command_hints.format_zktui('where')}"
         )
     if not free and wait is None:
         raise NotFree(f"Run {found.run_id} is under way: {found.lease.holder} is alive on this machine.", "Go there.")
@@ -56,7 +56,9 @@ def may_be_taken(which: Unfinished, found: Found, standing: tuple[bool, float | 
         raise NotFree(text, f"Watch its lease for {wait:.0f} s more.", wait)
     if word and typed != word:
         text = f"Run {found.run_id} was begun by {found.lease.holder}: to take it over, type its id."
-        raise WordMissing(text, command_hints.zktui("resume", "--take-over", word, namespace=found.lease.namespace))
+        raise WordMissing(
+            text, command_hints.format_zktui("resume", "--take-over", word, namespace=found.lease.namespace)
+        )
 
 
 ReviewCheck = Callable[[Facts, Plan, Sequence[Ensemble]], Awaitable[Sequence[Finding]]]
@@ -66,7 +68,7 @@ ReviewCheck = Callable[[Facts, Plan, Sequence[Ensemble]], Awaitable[Sequence[Fin
 class TakeUp:
     """Reads what one run needs to be resumed, and makes its state. Changes nothing: the engine does."""
 
-    def __init__(self, cluster: Cluster, members: Members, clock: Clock, folder: Path, holder: str) -> None:
+    def __init__(self, cluster: KubeClient, members: MemberClient, clock: Clock, folder: Path, holder: str) -> None:
         self._cluster = cluster
         self._members = members
         self._clock = clock
@@ -78,7 +80,8 @@ class TakeUp:
         record = found.record
         if record is None:
             raise CannotBegin(
-                found.problem, f"End it with {command_hints.zktui('abort')}, or by hand: {command_hints.zktui('where')}"
+                found.problem,
+                f"End it with {command_hints.format_zktui('abort')}, or by hand: {command_hints.format_zktui('where')}",
             )
         if record.status is RunStatus.DONE:
             raise CannotBegin(f"Run {found.run_id} is done.")
@@ -88,7 +91,7 @@ class TakeUp:
         names = names_left(record)
         scope = Scope(ensembles, names, decide=True, everywhere=True, select=True, permissions=True)
         facts = await survey(self._cluster, self._members, self._clock, scope)
-        ensembles = tuple(each.timed(facts.config(each)) for each in ensembles)
+        ensembles = tuple(each.with_timing(facts.config(each)) for each in ensembles)
         there = tuple(name for name in names if not facts.node[name].absent)
         fresh = plan(facts, there, record.options, facts.wall, ensembles)
         lacking = [stop for stop in fresh.stops if stop.code == "permission"]
@@ -96,7 +99,7 @@ class TakeUp:
             raise CannotBegin(f"The run can't continue: {lacking[0].text}.", "Ask for a role that allows it.")
         findings = await check(facts, fresh, ensembles) if check is not None else ()
         if stop := next((finding for finding in findings if finding.level is Level.STOP), None):
-            advice = f"Fix that and resume, or end the run ({command_hints.zktui('abort')}) and start a new one."
+            advice = f"Fix that and resume, or end the run ({command_hints.format_zktui('abort')}) and start a new one."
             raise CannotBegin(f"The run can't continue: {stop.text.rstrip('.')}. Nothing was changed.", advice)
         leases = {n: r.value for n, r in facts.leases.items() if r.value is not None}
         return self._state(found, record, Circumstances(ensembles, facts, fresh, "", facts.at), leases)
@@ -104,13 +107,15 @@ class TakeUp:
     async def to_end(self, found: Found) -> State:
         """The state of a run that only gives up its lease and names what it leaves. Raises CannotBegin."""
         if not can_be_ended(found):
-            raise CannotBegin(found.problem, f"End it with that zktui, or by hand: {command_hints.zktui('where')}")
+            raise CannotBegin(
+                found.problem, f"End it with that zktui, or by hand: {command_hints.format_zktui('where')}"
+            )
         record = found.record or _conjectured(found, await self._keys_in(found.lease.namespace))
         ensembles = await self._ensembles(record, stubs=True)
         now = self._clock.now()
         nodes = Reading(now, found.nodes, "" if found.nodes is not None else "nodes can't be read")
         leases = await self._leases({part.namespace for e in ensembles for part in e.parts})
-        facts = Facts(now, self._clock.wall(), nodes=nodes)
+        facts = Facts(now, self._clock.timestamp(), nodes=nodes)
         fresh = unplanned(record.options, facts.wall)
         return self._state(found, record, Circumstances(ensembles, facts, fresh, "", now, winding_up=True), leases)
 
@@ -144,31 +149,31 @@ class TakeUp:
         """The very ensembles of the run, as they are now; with `stubs`, those that are gone by name only."""
         keys = record.ensembles
         namespaces = sorted(list_namespaces(keys, record.crews))
-        replies = await asyncio.gather(*(self._cluster.statefulsets(n) for n in namespaces))
+        replies = await asyncio.gather(*(self._cluster.list_statefulsets(n) for n in namespaces))
         known: dict[EnsembleKey, Ensemble] = {}
         for namespace, reply in zip(namespaces, replies, strict=True):
-            if isinstance(reply, Answer):
-                known.update((e.key, e) for e in discover(reply.value))
+            if isinstance(reply, Success):
+                known.update((e.key, e) for e in detect_ensembles(reply.value))
             elif not stubs:
-                why = why_not(reply)
+                why = failure_reason(reply)
                 raise CannotBegin(f"The StatefulSets of {namespace} can't be read: {why}.", "Nothing was changed.")
         known.update(_of_crews(record, known))
         missing = [key for key in keys if key not in known]
         if missing and not stubs:
-            there = {each.uid for reply in replies if isinstance(reply, Answer) for each in reply.value}
+            there = {each.uid for reply in replies if isinstance(reply, Success) for each in reply.value}
             raise _gone(record, missing[0], there, {key.uid for key in known})
         return tuple(known.get(key) or Ensemble(StatefulSet(*key), "") for key in keys)
 
     async def _keys_in(self, namespace: str) -> tuple[EnsembleKey, ...]:
         """Every ensemble there is; one without a name where there is none."""
-        reply = await self._cluster.statefulsets(namespace)
-        known = tuple(e.key for e in discover(reply.value)) if isinstance(reply, Answer) else ()
+        reply = await self._cluster.list_statefulsets(namespace)
+        known = tuple(e.key for e in detect_ensembles(reply.value)) if isinstance(reply, Success) else ()
         return known or (EnsembleKey(namespace, "", ""),)
 
     async def _leases(self, namespaces: set[str]) -> dict[str, Lease]:
         names = sorted(namespaces)
-        replies = await asyncio.gather(*(self._cluster.lease(name, LEASE_NAME) for name in names))
-        return {n: reply.value for n, reply in zip(names, replies, strict=True) if isinstance(reply, Answer)}
+        replies = await asyncio.gather(*(self._cluster.get_lease(name, LEASE_NAME) for name in names))
+        return {n: reply.value for n, reply in zip(names, replies, strict=True) if isinstance(reply, Success)}
 
 
 def _gone(record: Record, key: EnsembleKey, there: Collection[str], known: Collection[str]) -> CannotBegin:
@@ -177,8 +182,8 @@ def _gone(record: Record, key: EnsembleKey, there: Collection[str], known: Colle
     strange = [name for uid, name in (crews or {key.uid: key.name}).items() if uid in there and uid not in known]
     if not strange:
         text = f"StatefulSet {key.namespace}/{key.name} was deleted or recreated in the meantime."
-        return CannotBegin(text, f"There is nothing to resume: {command_hints.zktui('abort')} ends the run.")
-    look = command_hints.zktui("status", "--explain", namespace=key.namespace)
+        return CannotBegin(text, f"There is nothing to resume: {command_hints.format_zktui('abort')} ends the run.")
+    look = command_hints.format_zktui("status", "--explain", namespace=key.namespace)
     text = f"StatefulSet {key.namespace}/{strange[0]} exists, and nothing here says that it runs ZooKeeper."
     return CannotBegin(text, f"The run was begun with a config.toml that did: use that one. To see why: {look}")
 

@@ -13,7 +13,7 @@ from itertools import chain, islice
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.interfaces import Cluster
+from zktui.core.interfaces import KubeClient
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.snapshot.cluster_snapshot import Ask, Facts, Pods, Reading, reading_of
 from zktui.maintenance.snapshot.node_filters import attachable
@@ -30,7 +30,7 @@ BATCHES = 3
 class Rooms(Struct, frozen=True):
     """What is looked for."""
 
-    cluster: Cluster
+    cluster: KubeClient
     leaving: Mapping[str, Sequence[Pod]]
     """Members that go, by the node at work."""
     begun: Mapping[str, asyncio.Task[Reading[Pods]]]
@@ -64,23 +64,23 @@ async def _beside(rooms: Rooms, facts: Facts) -> Facts:
         asks.update(ask for pod in pods for ask in wanted_lists(pod, terrain))
         attach = attach or any(attachable(pod, terrain) for pod in pods)
     async with asyncio.TaskGroup() as group:
-        limits = group.create_task(rooms.cluster.attach_limits()) if attach else None
+        limits = group.create_task(rooms.cluster.list_attach_limits()) if attach else None
         found = {ask: group.create_task(_labelled(rooms.cluster, ask)) for ask in asks - facts.labelled.keys()}
     if limits is not None:
         facts = replace(facts, attach=reading_of(limits.result(), "CSINodes"))
     return replace(facts, labelled={**facts.labelled, **{ask: task.result() for ask, task in found.items()}})
 
 
-async def _labelled(cluster: Cluster, ask: Ask) -> Reading[Pods]:
+async def _labelled(cluster: KubeClient, ask: Ask) -> Reading[Pods]:
     namespace, selector = ask
     where = f"in {namespace}" if namespace else "of all namespaces"
-    return reading_of(await cluster.pods(namespace, str(selector)), f"pods with {selector} {where}")
+    return reading_of(await cluster.list_pods(namespace, str(selector)), f"pods with {selector} {where}")
 
 
 async def _pods_on(rooms: Rooms, name: str) -> Reading[Pods]:
     if name in rooms.begun:
         return await rooms.begun[name]
-    return reading_of(await rooms.cluster.pods_on(name), f"pods on {name}")
+    return reading_of(await rooms.cluster.list_pods_on_node(name), f"pods on {name}")
 
 
 def _promising(rooms: Rooms, facts: Facts) -> Iterator[str]:
@@ -106,7 +106,7 @@ def _enough(rooms: Rooms, facts: Facts) -> bool:
 
 async def _everywhere(rooms: Rooms, facts: Facts) -> Facts:
     """All pods in one paged list, sorted by their node."""
-    listed = reading_of(await rooms.cluster.pods(""), "pods of all namespaces")
+    listed = reading_of(await rooms.cluster.list_pods(""), "pods of all namespaces")
     unread = [node.name for node in facts.nodes.value or () if node.name not in facts.on_node]
     if listed.value is None:
         return replace(facts, on_node={**dict.fromkeys(unread, listed), **facts.on_node})

@@ -13,7 +13,7 @@ from contextlib import aclosing, suppress
 from datetime import UTC, datetime
 from typing import cast
 
-from zktui.core.interfaces import Executor, LogBatch, LogSource, Past
+from zktui.core.interfaces import LogBatch, LogRange, LogSource, PodExecutor
 from zktui.core.kube.objects import Container, Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import Finding, Level, Needs
@@ -41,7 +41,7 @@ _TLS_MOUNT = re.compile(r"tls|ssl|cert|keystore|jks", re.IGNORECASE)
 
 
 async def check_certificates(
-    executor: Executor,
+    executor: PodExecutor,
     logs: LogSource | None,
     ensemble: Ensemble,
     pods: Sequence[Pod],
@@ -53,7 +53,9 @@ async def check_certificates(
     An ensemble that shows no sign of `sslQuorum` has none. This raises nothing and changes nothing. It can take longer
     than evidence about members stays fresh, so never call it between reading that evidence and acting on it.
     """
-    members = [_Member(executor, pod, ensemble.crew_of(pod).container) for pod in pods if not pod.terminating]
+    members = [
+        _Member(executor, pod, ensemble.get_owner_group(pod).container) for pod in pods if not pod.is_terminating
+    ]
     await _read_all(members)
     known = [member.uses_tls for member in members if member.uses_tls is not None]
     if not (any(known) if known else await _has_sign_of_tls(logs, members)):
@@ -65,7 +67,7 @@ async def check_certificates(
 class _Member:
     """Holds what is known of one member so far, so that a timeout loses only the rest."""
 
-    def __init__(self, executor: Executor, pod: Pod, container: str) -> None:
+    def __init__(self, executor: PodExecutor, pod: Pod, container: str) -> None:
         self._reader = KeyStoreReader(executor, pod, container)
         self.pod = pod
         self.container = container
@@ -93,7 +95,7 @@ class _Member:
         """Return why the certificate that the server uses is unknown, or "" if it is the one that was read."""
         if self.expiry is None:
             return self.read_error
-        started = self.pod.started(self.container)
+        started = self.pod.get_start_time(self.container)
         if self.expiry.modified is None or started is None:
             return f"{self.expiry.path} is valid, but may be newer than the running server"
         loaded_by = started + STARTUP_SECONDS
@@ -122,12 +124,12 @@ async def _has_sign_of_tls(logs: LogSource | None, members: Sequence[_Member]) -
     """Decide without exec: by the server's own log line, or by the pod's spec if that line was rotated away."""
     running = [member for member in members if member.pod.phase == "Running"]
     if logs is not None and running:
-        newest = max(running, key=lambda member: (member.pod.ready, member.pod.started(member.container) or 0.0))
+        newest = max(running, key=lambda member: (member.pod.ready, member.pod.get_start_time(member.container) or 0.0))
         if (logged := await _read_logged_mode(logs, newest)) is not None:
             return logged
     for member in members:
         settings = (*member.spec.command, *(f"{name}={value}" for name, value in member.spec.env))
-        mounts = (f"{name} {path}" for name, path in member.pod.spec.mounts_in(member.container))
+        mounts = (f"{name} {path}" for name, path in member.pod.spec.get_mounts(member.container))
         if any(map(_ENABLED.search, settings)) or any(map(_TLS_MOUNT.search, mounts)):
             return True
     return False
@@ -136,7 +138,7 @@ async def _has_sign_of_tls(logs: LogSource | None, members: Sequence[_Member]) -
 async def _read_logged_mode(logs: LogSource, member: _Member) -> bool | None:
     """Return whether the start of the log announces quorum TLS, or None if it does not say."""
     remaining = STARTUP_LINES
-    stream = cast("AsyncGenerator[LogBatch]", logs.read(member.pod.key, member.container, Past()))
+    stream = cast("AsyncGenerator[LogBatch]", logs.read(member.pod.key, member.container, LogRange()))
     with suppress(TimeoutError):
         async with asyncio.timeout(LOG_TIMEOUT), aclosing(stream):
             async for batch in stream:

@@ -8,10 +8,19 @@ from typing import Generic, TypeVar
 
 from msgspec import Struct
 
-from zktui.core.interfaces import Answer, Refused, Reply
+from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.labels import Selector
-from zktui.core.kube.objects import AttachLimits, Budget, Claim, Lease, Node, Pod, StatefulSet, Volume
-from zktui.core.zookeeper.quorum import Quorum, judge, members_of, odd_leader
+from zktui.core.kube.objects import (
+    AttachLimits,
+    DisruptionBudget,
+    Lease,
+    Node,
+    PersistentVolume,
+    Pod,
+    StatefulSet,
+    VolumeClaim,
+)
+from zktui.core.zookeeper.quorum import QuorumStatus, assemble_members, evaluate_quorum, find_blocking_leader
 from zktui.core.zookeeper.standalone import mark_standalone
 from zktui.core.zookeeper.types import (
     EVIDENCE_MAX_AGE,
@@ -22,7 +31,7 @@ from zktui.core.zookeeper.types import (
     Member,
     MemberReport,
     MemberSessions,
-    Mode,
+    ServerMode,
 )
 
 K = TypeVar("K", bound=Hashable)
@@ -51,16 +60,16 @@ class Reading(Struct, Generic[T_co], frozen=True):
 def reading_of(reply: Reply[T], what: str) -> Reading[T]:
     """A reply as a reading: whatever is not an answer is unknown, save for 404."""
     match reply:
-        case Answer(value=value, at=at):
+        case Success(value=value, at=at):
             return Reading(at, value, "")
-        case Refused(at=at, code=404):
+        case Rejection(at=at, code=404):
             return Reading(at, None, f"{what} does not exist", absent=True)
-        case Refused(at=at, code=401, message="Unauthorized"):
+        case Rejection(at=at, code=401, message="Unauthorized"):
             return Reading(at, None, f"{what} can't be read: the login is not accepted, log in again", denied=True)
-        case Refused(at=at, code=code, message=message):
+        case Rejection(at=at, code=code, message=message):
             return Reading(at, None, f"{what} can't be read: {message}", denied=code in (401, 403))
         case _:
-            return Reading(reply.at, None, f"{what} can't be read: {reply.why}", pending=reply.pending)
+            return Reading(reply.at, None, f"{what} can't be read: {reply.error}", pending=reply.pending)
 
 
 async def await_reading(reply: Awaitable[Reply[T]], what: str) -> Reading[T]:
@@ -95,7 +104,7 @@ class Facts(Struct, frozen=True):
     """By the selectors of what makes them."""
     statefulsets: Mapping[str, Reading[tuple[StatefulSet, ...]]] = {}
     """By namespace."""
-    budgets: Mapping[str, Reading[tuple[Budget, ...]]] = {}
+    budgets: Mapping[str, Reading[tuple[DisruptionBudget, ...]]] = {}
     """By namespace."""
     configs: Mapping[EnsembleKey, Reading[EnsembleConfig]] = {}
     reports: Mapping[str, MemberReport] = {}
@@ -113,9 +122,9 @@ class Facts(Struct, frozen=True):
     on_node: Mapping[str, Reading[Pods]] = {}
     """All pods bound to a node, by its name: the nodes at work and those where a member might land."""
     nodes: Reading[tuple[Node, ...]] = Reading()
-    claims: Mapping[str, Reading[tuple[Claim, ...]]] = {}
+    claims: Mapping[str, Reading[tuple[VolumeClaim, ...]]] = {}
     """By namespace."""
-    volumes: Reading[tuple[Volume, ...]] = Reading()
+    volumes: Reading[tuple[PersistentVolume, ...]] = Reading()
     labelled: Mapping[Ask, Reading[Pods]] = {}
     """Pods that a rule about a member's next place is about, on whatever node."""
     attach: Reading[tuple[AttachLimits, ...]] = Reading()
@@ -145,25 +154,25 @@ class Facts(Struct, frozen=True):
         return found.value if found is not None else None
 
     def members(self, ensemble: Ensemble) -> tuple[Member, ...]:
-        return members_of(self.members_pods(ensemble), self.reports, self.config(ensemble))
+        return assemble_members(self.members_pods(ensemble), self.reports, self.config(ensemble))
 
-    def quorum(self, ensemble: Ensemble, now: float) -> Quorum:
-        return judge(self.members(ensemble), self.config(ensemble), now)
+    def quorum(self, ensemble: Ensemble, now: float) -> QuorumStatus:
+        return evaluate_quorum(self.members(ensemble), self.config(ensemble), now)
 
     def odd_leader(self, ensemble: Ensemble, now: float) -> Member | None:
         """A leader that has to go first, not last: see `core.zookeeper.quorum.odd_leader`."""
-        return odd_leader(self.members(ensemble), self.config(ensemble), now)
+        return find_blocking_leader(self.members(ensemble), self.config(ensemble), now)
 
     def leader(self, ensemble: Ensemble) -> MemberReport | None:
         """The report of the one member that says it leads; None when there is none or more than one."""
         pods = self.members_pods(ensemble)
         reports = mark_standalone(pods, self.reports, self.config(ensemble))
         mine = [reports[p.uid] for p in pods if p.uid in reports]
-        leaders = [r for r in mine if r.mode in (Mode.LEADER, Mode.STANDALONE) and not r.separate]
+        leaders = [r for r in mine if r.mode in (ServerMode.LEADER, ServerMode.STANDALONE) and not r.separate]
         return leaders[0] if len(leaders) == 1 else None
 
-    def budgets_in(self, namespace: str) -> Reading[tuple[Budget, ...]]:
-        return self.budgets.get(namespace, Reading[tuple[Budget, ...]]())
+    def budgets_in(self, namespace: str) -> Reading[tuple[DisruptionBudget, ...]]:
+        return self.budgets.get(namespace, Reading[tuple[DisruptionBudget, ...]]())
 
     def bound_pods(self) -> Pods:
         """Every pod known to be bound to a node, each once."""

@@ -12,10 +12,10 @@ from itertools import islice
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.discovery.workloads import discover
-from zktui.core.interfaces import Clock, Cluster, Members
-from zktui.core.kube.objects import Budget, Lease, Pod, StatefulSet
-from zktui.core.zookeeper.leader_inference import leads_unsaid, with_leader
+from zktui.core.discovery.workloads import detect_ensembles
+from zktui.core.interfaces import Clock, KubeClient, MemberClient
+from zktui.core.kube.objects import DisruptionBudget, Lease, Pod, StatefulSet
+from zktui.core.zookeeper.leader_inference import has_hidden_leader, infer_leader
 from zktui.core.zookeeper.types import Ensemble, MemberReport, Reports
 from zktui.maintenance.model.run import LEASE_NAME
 from zktui.maintenance.snapshot.capacity import AT_ONCE, Rooms, look_for_room
@@ -58,7 +58,9 @@ class _Begun(Struct, frozen=True):
     """Reports of the members that are not asked again."""
 
 
-async def survey(cluster: Cluster, members: Members, clock: Clock, scope: Scope, last: Facts | None = None) -> Facts:
+async def survey(
+    cluster: KubeClient, members: MemberClient, clock: Clock, scope: Scope, last: Facts | None = None
+) -> Facts:
     """Read all that the scope asks for.
 
     Waiting for an unresponsive member would let all other evidence expire. If one causes a delay, its report is kept
@@ -80,13 +82,13 @@ def _find_delaying_members(facts: Facts, now: float) -> dict[str, MemberReport]:
 
 
 async def _read_all(
-    cluster: Cluster, members: Members, clock: Clock, scope: Scope, last: Facts | None, unresponsive: Reports
+    cluster: KubeClient, members: MemberClient, clock: Clock, scope: Scope, last: Facts | None, unresponsive: Reports
 ) -> Facts:
     """Read everything once, without asking the `unresponsive` members.
 
     A first pass that an unresponsive member has delayed returns early, with only the pods and the reports.
     """
-    begun, wall = clock.now(), clock.wall()
+    begun, wall = clock.now(), clock.timestamp()
     early = _Begun({}, {}, unresponsive)
     async with asyncio.TaskGroup() as group:
         _foresee(group, cluster, members, scope, last, early)
@@ -109,9 +111,9 @@ async def _read_all(
     reports, told = facts.reports, configs.result()
     for ensemble in scope.ensembles:
         pods = facts.members_pods(ensemble)
-        if ensemble.key not in told and leads_unsaid(pods, reports):  # who leads is told by who else there is
+        if ensemble.key not in told and has_hidden_leader(pods, reports):  # who leads is told by who else there is
             told[ensemble.key] = await read_config(members, scope, facts, ensemble, unresponsive)
-        reports = with_leader(pods, reports, told[ensemble.key].value if ensemble.key in told else None)
+        reports = infer_leader(pods, reports, told[ensemble.key].value if ensemble.key in told else None)
     return replace(
         objects.result(),
         reports=reports,
@@ -123,7 +125,12 @@ async def _read_all(
 
 
 def _foresee(
-    group: asyncio.TaskGroup, cluster: Cluster, members: Members, scope: Scope, last: Facts | None, early: _Begun
+    group: asyncio.TaskGroup,
+    cluster: KubeClient,
+    members: MemberClient,
+    scope: Scope,
+    last: Facts | None,
+    early: _Begun,
 ) -> None:
     """Members that need not be compared with their leader, and nodes that had room."""
     if last is None:
@@ -134,14 +141,14 @@ def _foresee(
                 early.polls[pod.uid] = group.create_task(poll_member(members, scope, ensemble, pod))
     again = (name for name in last.on_node if name not in scope.nodes) if scope.decide else ()
     for name in islice(again, AT_ONCE):
-        early.on_node[name] = group.create_task(await_reading(cluster.pods_on(name), f"pods on {name}"))
+        early.on_node[name] = group.create_task(await_reading(cluster.list_pods_on_node(name), f"pods on {name}"))
 
 
-async def pods_of(cluster: Cluster, ensemble: Ensemble, *, waiting: bool = False) -> Reading[Pods]:
+async def pods_of(cluster: KubeClient, ensemble: Ensemble, *, waiting: bool = False) -> Reading[Pods]:
     """The pods of all its crews, and whatever else their selectors find. Unknown as soon as those of one crew are."""
 
     async def read(namespace: str, selector: str) -> Reading[Pods]:
-        return reading_of(await cluster.pods(namespace, selector, waiting=waiting), "pods")
+        return reading_of(await cluster.list_pods(namespace, selector, allow_cached=waiting), "pods")
 
     selectors = dict.fromkeys((crew.namespace, str(crew.statefulset.selector or "")) for crew in ensemble.parts)
     found = await asyncio.gather(*(read(*selector) for selector in selectors))
@@ -153,15 +160,17 @@ async def pods_of(cluster: Cluster, ensemble: Ensemble, *, waiting: bool = False
 
 def ensembles_in(facts: Facts) -> tuple[Ensemble, ...]:
     """Every ensemble among the StatefulSets that were read."""
-    return discover(s for listed in facts.statefulsets.values() for s in listed.value or ())
+    return detect_ensembles(s for listed in facts.statefulsets.values() for s in listed.value or ())
 
 
-async def _plain(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
+async def _plain(cluster: KubeClient, scope: Scope, facts: Facts) -> Facts:
     """What the API server can be asked without knowing the ensembles' pods."""
     async with asyncio.TaskGroup() as group:
-        node = group.create_task(gather_by_key({n: await_reading(cluster.node(n), f"node {n}") for n in scope.nodes}))
+        node = group.create_task(
+            gather_by_key({n: await_reading(cluster.get_node(n), f"node {n}") for n in scope.nodes})
+        )
         on_node = group.create_task(
-            gather_by_key({n: await_reading(cluster.pods_on(n), f"pods on {n}") for n in scope.nodes})
+            gather_by_key({n: await_reading(cluster.list_pods_on_node(n), f"pods on {n}") for n in scope.nodes})
         )
         own = {part.namespace for e in scope.ensembles for part in e.parts}
         node_lease = group.create_task(_node_lease(cluster, scope.node_lease))
@@ -183,13 +192,13 @@ async def _plain(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
     return facts
 
 
-async def _node_lease(cluster: Cluster, node: str) -> Reading[Lease]:
+async def _node_lease(cluster: KubeClient, node: str) -> Reading[Lease]:
     if not node:
         return Reading()
-    return await await_reading(cluster.lease(NODE_LEASE_NAMESPACE, node), f"Lease {NODE_LEASE_NAMESPACE}/{node}")
+    return await await_reading(cluster.get_lease(NODE_LEASE_NAMESPACE, node), f"Lease {NODE_LEASE_NAMESPACE}/{node}")
 
 
-async def _objects(cluster: Cluster, scope: Scope, facts: Facts, plain: asyncio.Task[Facts], early: _Begun) -> Facts:
+async def _objects(cluster: KubeClient, scope: Scope, facts: Facts, plain: asyncio.Task[Facts], early: _Begun) -> Facts:
     """Everything from the API server."""
     facts = replace(await plain, pods=facts.pods)
     async with asyncio.TaskGroup() as group:
@@ -210,32 +219,35 @@ async def _objects(cluster: Cluster, scope: Scope, facts: Facts, plain: asyncio.
 
 
 async def _budgets(
-    cluster: Cluster, namespaces: Iterable[str], *, waiting: bool = False
-) -> dict[str, Reading[tuple[Budget, ...]]]:
-    reads = {n: await_reading(cluster.budgets(n, waiting=waiting), f"budgets of {n}") for n in sorted(namespaces)}
-    return await gather_by_key(reads)
-
-
-async def _statefulsets(
-    cluster: Cluster, namespaces: Iterable[str], *, waiting: bool = False
-) -> dict[str, Reading[tuple[StatefulSet, ...]]]:
+    cluster: KubeClient, namespaces: Iterable[str], *, waiting: bool = False
+) -> dict[str, Reading[tuple[DisruptionBudget, ...]]]:
     reads = {
-        n: await_reading(cluster.statefulsets(n, waiting=waiting), f"StatefulSets of {n}") for n in sorted(namespaces)
+        n: await_reading(cluster.list_budgets(n, allow_cached=waiting), f"budgets of {n}") for n in sorted(namespaces)
     }
     return await gather_by_key(reads)
 
 
-async def _decisive(cluster: Cluster, namespaces: set[str], facts: Facts, *, waiting: bool) -> Facts:
+async def _statefulsets(
+    cluster: KubeClient, namespaces: Iterable[str], *, waiting: bool = False
+) -> dict[str, Reading[tuple[StatefulSet, ...]]]:
+    reads = {
+        n: await_reading(cluster.list_statefulsets(n, allow_cached=waiting), f"StatefulSets of {n}")
+        for n in sorted(namespaces)
+    }
+    return await gather_by_key(reads)
+
+
+async def _decisive(cluster: KubeClient, namespaces: set[str], facts: Facts, *, waiting: bool) -> Facts:
     async with asyncio.TaskGroup() as group:
         sets = group.create_task(_statefulsets(cluster, namespaces, waiting=waiting))
-        nodes = group.create_task(await_reading(cluster.nodes(), "nodes"))
-        volumes = group.create_task(await_reading(cluster.volumes(), "volumes"))
+        nodes = group.create_task(await_reading(cluster.list_nodes(), "nodes"))
+        volumes = group.create_task(await_reading(cluster.list_volumes(), "volumes"))
         claims = group.create_task(
-            gather_by_key({n: await_reading(cluster.claims(n), f"claims of {n}") for n in namespaces})
+            gather_by_key({n: await_reading(cluster.list_claims(n), f"claims of {n}") for n in namespaces})
         )
         leases = group.create_task(
             gather_by_key(
-                {n: await_reading(cluster.lease(n, LEASE_NAME), f"lease {n}/{LEASE_NAME}") for n in namespaces}
+                {n: await_reading(cluster.get_lease(n, LEASE_NAME), f"lease {n}/{LEASE_NAME}") for n in namespaces}
             )
         )
     return replace(
@@ -248,16 +260,16 @@ async def _decisive(cluster: Cluster, namespaces: set[str], facts: Facts, *, wai
     )
 
 
-async def _room(cluster: Cluster, scope: Scope, facts: Facts, begun: _Begun) -> Facts:
+async def _room(cluster: KubeClient, scope: Scope, facts: Facts, begun: _Begun) -> Facts:
     """What it takes to tell where the members of the nodes at work can land."""
-    listed = {(e.namespace, e.statefulset.selector): facts.pods[e.key] for e in scope.ensembles if not e.crews}
+    listed = {(e.namespace, e.statefulset.selector): facts.pods[e.key] for e in scope.ensembles if not e.owner_groups}
     known = {(space, selector): read for (space, selector), read in listed.items() if selector is not None}
     leaving = {n: [p for e in scope.ensembles for p in facts.members_pods(e) if p.node == n] for n in scope.nodes}
     rooms = Rooms(cluster, leaving, begun.on_node, scope.hopeful, everywhere=scope.everywhere)
     return await look_for_room(rooms, replace(facts, labelled=known))
 
 
-async def _room_for_others(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
+async def _room_for_others(cluster: KubeClient, scope: Scope, facts: Facts) -> Facts:
     """Look for room for other pods that share a node and a PDB, because their drain can deadlock."""
     leaving: dict[str, list[Pod]] = {}
     for node in scope.nodes:
@@ -270,12 +282,14 @@ async def _room_for_others(cluster: Cluster, scope: Scope, facts: Facts) -> Fact
     if not leaving:
         return facts
     namespaces = {pod.namespace for pods in leaving.values() for pod in pods if pod.spec.claims} - facts.claims.keys()
-    claims = await gather_by_key({n: await_reading(cluster.claims(n), f"claims of {n}") for n in sorted(namespaces)})
+    claims = await gather_by_key(
+        {n: await_reading(cluster.list_claims(n), f"claims of {n}") for n in sorted(namespaces)}
+    )
     facts = replace(facts, claims={**facts.claims, **claims})
     return await look_for_room(Rooms(cluster, leaving, {}, everywhere=True), facts)
 
 
-async def _sorting(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
+async def _sorting(cluster: KubeClient, scope: Scope, facts: Facts) -> Facts:
     pods = [pod for name in scope.nodes for pod in facts.on_node[name].value or ()]
     sets = {p.namespace for p in pods if p.owner is not None and p.owner.kind == "StatefulSet"}
     daemons = {
@@ -306,15 +320,15 @@ async def _sorting(cluster: Cluster, scope: Scope, facts: Facts) -> Facts:
     )
 
 
-async def _permissions(cluster: Cluster, scope: Scope, facts: Facts) -> dict[str, Reading[bool]]:
+async def _permissions(cluster: KubeClient, scope: Scope, facts: Facts) -> dict[str, Reading[bool]]:
     """What a run will need, asked for by SelfSubjectAccessReview."""
-    asked = {"patch nodes": cluster.allowed("patch", "nodes")}
+    asked = {"patch nodes": cluster.check_access("patch", "nodes")}
     pods = {p.namespace for name in scope.nodes for p in facts.on_node[name].value or () if p.owner is not None}
     own = {part.namespace for e in scope.ensembles for part in e.parts}
     for namespace in sorted(pods | own):
-        asked[f"create pods/eviction in {namespace}"] = cluster.allowed("create", "pods", namespace, "eviction")
+        asked[f"create pods/eviction in {namespace}"] = cluster.check_access("create", "pods", namespace, "eviction")
     for namespace in sorted(own):
         for verb in ("create", "update"):
             words = f"{verb} leases.coordination.k8s.io in {namespace}"
-            asked[words] = cluster.allowed(verb, "leases.coordination.k8s.io", namespace)
+            asked[words] = cluster.check_access(verb, "leases.coordination.k8s.io", namespace)
     return await gather_by_key({words: await_reading(reply, words) for words, reply in asked.items()})

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from zktui.core.kube.labels import Selector, parse_selector
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.overrides import SILENT
-from zktui.core.kube.pdb import Allowance, budgets_of, judge_eviction
+from zktui.core.kube.overrides import NO_OVERRIDE
+from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.grace_period import with_its_grace
 from zktui.maintenance.model.run import Finding, Level, Needs, Options, PodVerdict, Verdict
@@ -60,9 +60,9 @@ def judge_pod(pod: Pod, facts: Facts, selector: Selector, options: Options) -> P
     if daemon is not None and daemon.code == "daemonset" and daemon.level is Level.INFO:
         return PodVerdict(pod.key, Verdict.STAY, (daemon,))
     found = [f for f in (daemon, _empty_dir(pod, options), _unmanaged(pod, options), _two_budgets(pod, facts)) if f]
-    if pod.finished:
+    if pod.is_finished:
         found.append(Finding(Level.INFO, f"finished ({pod.phase}): it is removed", code="finished"))
-    if pod.terminating:
+    if pod.is_terminating:
         found.append(Finding(Level.INFO, "is terminating already: it is waited for", code="terminating"))
     refused = any(finding.level is Level.STOP for finding in found)
     return PodVerdict(pod.key, Verdict.REFUSE if refused else Verdict.EVICT, tuple(found))
@@ -137,9 +137,9 @@ def _unmanaged(pod: Pod, options: Options) -> Finding | None:
 
 def _two_budgets(pod: Pod, facts: Facts) -> Finding | None:
     """The eviction handler answers 500 when more than one budget covers a pod, unless it is not counted at all."""
-    if pod.phase in ("Pending", "Succeeded", "Failed") or pod.terminating:
+    if pod.phase in ("Pending", "Succeeded", "Failed") or pod.is_terminating:
         return None
-    names = sorted(b.name for b in budgets_of(pod, facts.budgets_in(pod.namespace).value or ()))
+    names = sorted(b.name for b in find_pod_budgets(pod, facts.budgets_in(pod.namespace).value or ()))
     if len(names) < 2:
         return None
     text = f"covered by more than one budget ({', '.join(names)}): the server refuses to evict it"
@@ -158,7 +158,7 @@ def _if_a_server(pod: Pod, verdict: PodVerdict, options: Options) -> PodVerdict:
     after = "it is evicted alone, and the next one once its successor serves"
     if pod.owner is None:
         after = "once evicted it never comes back, and no other one is evicted after it"
-    if pod.terminating:
+    if pod.is_terminating:
         told = Finding(Level.INFO, f"{text}: no other one is evicted before its successor serves", code=code)
     elif code in options.acknowledged:
         told = Finding(Level.WARN, f"{text}: {after}", code=code, acknowledge=True)
@@ -174,7 +174,7 @@ def _if_a_server(pod: Pod, verdict: PodVerdict, options: Options) -> PodVerdict:
 def _as_said(pod: Pod, verdict: PodVerdict) -> PodVerdict:
     """Anyone who reads the review may not be who has said that it is none."""
     said = pod.override.zookeeper
-    if said is None or not looks_like_a_server(replace(pod, override=SILENT)):
+    if said is None or not looks_like_a_server(replace(pod, override=NO_OVERRIDE)):
         return verdict
     text = f"looks like a ZooKeeper server, and is evicted like any other pod: {said.source}"
     return replace(verdict, findings=(Finding(Level.WARN, text, code="said-none"), *verdict.findings))
@@ -185,15 +185,15 @@ def _with_its_budget(pod: Pod, verdict: PodVerdict, facts: Facts, options: Optio
 
     One that can never open is to be accepted first, unless a timeout ends the run.
     """
-    judged = judge_eviction(pod, facts.budgets_in(pod.namespace).value or ())
-    if verdict.verdict is not Verdict.EVICT or judged.allowance not in (Allowance.NO, Allowance.STALE):
+    judged = predict_eviction(pod, facts.budgets_in(pod.namespace).value or ())
+    if verdict.verdict is not Verdict.EVICT or judged.allowance not in (EvictionAllowance.NO, EvictionAllowance.STALE):
         return verdict
-    text = f"{judged.why}: the members of its node wait until it can be evicted"
+    text = f"{judged.reason}: the members of its node wait until it can be evicted"
     closed = Finding(Level.WARN, text, "its budget allows a disruption", BUDGET_WAITS)
     budget = judged.budget
-    never = budget is not None and budget.is_current and 0 < budget.expected <= budget.desired
+    never = budget is not None and budget.is_current and 0 < budget.expected_pods <= budget.desired_healthy
     if budget is not None and never and options.timeout <= 0:
-        needs = f"needs {budget.desired} of {budget.expected}"
+        needs = f"needs {budget.desired_healthy} of {budget.expected_pods}"
         text = f"{budget.name} never allows a disruption ({needs}): {pod.name} stays, and the run waits for it"
         unblock = f"--acknowledge {NEVER_GOES}; or change {budget.name}; or --timeout"
         closed = Finding(Level.WARN, text, unblock, NEVER_GOES, acknowledge=True, needs=Needs.OPTION)

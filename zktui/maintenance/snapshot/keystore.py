@@ -14,9 +14,9 @@ from pathlib import PurePosixPath
 
 from msgspec import Struct
 
-from zktui.core.interfaces import Answer, Executed, Executor, Refused, why_not
+from zktui.core.interfaces import ExecResult, PodExecutor, Rejection, Success, failure_reason
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.processes import SERVERS
+from zktui.core.zookeeper.processes import SERVER_MAIN_CLASSES
 from zktui.maintenance.snapshot.x509 import Certificate, build_chain, parse_certificate
 
 EXEC_TIMEOUT = 4.0
@@ -24,7 +24,7 @@ EXEC_TIMEOUT = 4.0
 MAX_CANDIDATES = 3
 """At most this many configuration files, and this many mounted certificates, are read in one pod."""
 
-_MAIN_CLASS = f"({'|'.join(SERVERS)}) +([^ ]+)"
+_MAIN_CLASS = f"({'|'.join(SERVER_MAIN_CLASSES)}) +([^ ]+)"
 _KEY_STORE = r"ssl\.quorum\.keyStore\.(location|passwordPath)"
 _PROPERTY = rf"-Dzookeeper\.{_KEY_STORE}=([^ ]+)"
 _SETTING = rf"^[[:space:]]*(sslQuorum|{_KEY_STORE})[[:space:]=:]"
@@ -66,7 +66,7 @@ class Expiry(Struct, frozen=True):
 class KeyStoreReader:
     """Runs the commands in one member's container."""
 
-    def __init__(self, executor: Executor, pod: Pod, container: str) -> None:
+    def __init__(self, executor: PodExecutor, pod: Pod, container: str) -> None:
         self._executor = executor
         self._pod = pod
         self._container = container
@@ -76,18 +76,18 @@ class KeyStoreReader:
         arguments = await self._run_script(_ARGUMENTS, f"{_MAIN_CLASS}|{_PROPERTY}")
         # A wrapper script's command line can name the main class too, with a variable in place of the file.
         configs = dict.fromkeys(
-            _as_operand(path) for _, path in re.findall(_MAIN_CLASS, arguments.out.replace("\n", " "))
+            _as_operand(path) for _, path in re.findall(_MAIN_CLASS, arguments.stdout.replace("\n", " "))
         )
         reason = _missing_tool_reason(arguments) or "no server process names a configuration file"
         for config in list(configs)[:MAX_CANDIDATES]:
             lines = await self._run("grep", "-a", "-E", "-e", _SETTING, config)
-            if lines.code > 1:
+            if lines.exit_code > 1:
                 reason = f"{config} cannot be read"
                 continue
             # JAVA_TOOL_OPTIONS sets properties without showing on the command line.
             env = (value for c in self._pod.spec.containers if c.name == self._container for _, value in c.env)
-            settings = dict(re.findall(_PROPERTY, " ".join(" ".join((*env, arguments.out)).split())))
-            for key, value in re.findall(r"(\w+)[ \t]*[ \t=:][ \t]*(.*)", lines.out):
+            settings = dict(re.findall(_PROPERTY, " ".join(" ".join((*env, arguments.stdout)).split())))
+            for key, value in re.findall(r"(\w+)[ \t]*[ \t=:][ \t]*(.*)", lines.stdout):
                 settings[key] = re.sub(r"\\(.)", r"\1", value.strip())
             if settings.get("sslQuorum", "").lower() != "true":
                 return None
@@ -114,16 +114,16 @@ class KeyStoreReader:
             return certificates
         source = f"file:{tls.password_file}" if tls.password_file else "stdin"
         result = await self._run_openssl(tls, source)
-        if source == "stdin" and "Error reading password" in result.err:  # None is configured.
+        if source == "stdin" and "Error reading password" in result.stderr:  # None is configured.
             source = "pass:"
             result = await self._run_openssl(tls, source)
-        if "unsupported" in result.err:  # Older keytools encrypt with RC2, which OpenSSL 3 reads only on request.
+        if "unsupported" in result.stderr:  # Older keytools encrypt with RC2, which OpenSSL 3 reads only on request.
             result = await self._run_openssl(tls, source, "-legacy")
         if certificates := _parse_certificates(result):
             return certificates
         raise Unreadable(_missing_tool_reason(result) or f"{tls.key_store} cannot be read as PEM or PKCS12")
 
-    async def _run_openssl(self, tls: QuorumTls, source: str, option: str = "") -> Executed:
+    async def _run_openssl(self, tls: QuorumTls, source: str, option: str = "") -> ExecResult:
         script = f"""openssl pkcs12 -in "$1" -passin "$2" -nokeys {option} | {_ONLY_CERTIFICATES}"""
         return await self._run_script(
             (_OPENSSL_STDIN if source == "stdin" else "") + script, tls.key_store, source, tls.config
@@ -133,7 +133,7 @@ class KeyStoreReader:
         """Return the mounted certificates that are most likely the quorum's: a pod can also have one for clients."""
         beside = PurePosixPath(tls.key_store).parent
         candidates = list(dict.fromkeys(self._list_candidates(beside)))
-        listed = (await self._run("ls", "-d", *candidates)).out.splitlines()
+        listed = (await self._run("ls", "-d", *candidates)).stdout.splitlines()
 
         def rank(path: str) -> tuple[bool, ...]:
             file = PurePosixPath(path)
@@ -144,7 +144,7 @@ class KeyStoreReader:
 
     def _list_candidates(self, beside: PurePosixPath) -> Iterator[str]:
         names = (f"{self._pod.name}.crt", "tls.crt")
-        for mount in (beside, *(PurePosixPath(path) for _, path in self._pod.spec.mounts_in(self._container))):
+        for mount in (beside, *(PurePosixPath(path) for _, path in self._pod.spec.get_mounts(self._container))):
             files = [mount] if mount.name in names else [mount / name for name in names]  # subPath mounts one file
             yield from (_as_operand(str(file)) for file in files)
 
@@ -156,19 +156,19 @@ class KeyStoreReader:
 
     async def _read_modified(self, path: str) -> float | None:
         with suppress(Unreadable, ValueError):
-            return int((await self._run("stat", "-L", "-c", "%Y", path)).out)
+            return int((await self._run("stat", "-L", "-c", "%Y", path)).stdout)
         return None
 
-    async def _run_script(self, script: str, *arguments: str) -> Executed:
+    async def _run_script(self, script: str, *arguments: str) -> ExecResult:
         return await self._run("sh", "-c", script, "zktui", *arguments)
 
-    async def _run(self, *command: str) -> Executed:
+    async def _run(self, *command: str) -> ExecResult:
         reply = await self._executor.run(self._pod.key, self._container, command, timeout=EXEC_TIMEOUT)
-        if isinstance(reply, Answer):
+        if isinstance(reply, Success):
             return reply.value
-        if isinstance(reply, Refused) and reply.forbidden:
+        if isinstance(reply, Rejection) and reply.is_forbidden:
             raise Unreadable("no permission for pods/exec")
-        reason = why_not(reply)
+        reason = failure_reason(reply)
         raise Unreadable(f"the container has no {command[0]}" if "executable file not found" in reason else reason)
 
 
@@ -177,14 +177,14 @@ def _as_operand(path: str) -> str:
     return path if not path or path.startswith(("/", "./")) else f"./{path}"
 
 
-def _missing_tool_reason(result: Executed) -> str:
-    match = re.search(r"(\w+): (?:command )?not found", result.err)
+def _missing_tool_reason(result: ExecResult) -> str:
+    match = re.search(r"(\w+): (?:command )?not found", result.stderr)
     return f"the container has no {match[1]}" if match else ""
 
 
-def _parse_certificates(result: Executed) -> list[Certificate]:
+def _parse_certificates(result: ExecResult) -> list[Certificate]:
     """Return nothing if any certificate is malformed, because that one may be the leaf."""
     try:
-        return [parse_certificate(body) for body in re.findall(f"{_BEGIN}([^-]+){_END}", result.out)]
+        return [parse_certificate(body) for body in re.findall(f"{_BEGIN}([^-]+){_END}", result.stdout)]
     except ValueError:
         return []

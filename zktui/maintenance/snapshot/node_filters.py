@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from zktui.core.kube.labels import Labels, Requirement
-from zktui.core.kube.objects import NODE_NAME_FIELD, Node, Pod, Volume
+from zktui.core.kube.objects import NODE_NAME_FIELD, Node, PersistentVolume, Pod
 from zktui.maintenance.snapshot.scheduling_state import NOT_READ, UNSCHEDULABLE, Terrain
 
 PLACES = {
@@ -80,7 +80,7 @@ def stored(pod: Pod, node: Node, terrain: Terrain) -> str:
     return ""
 
 
-def fits_volume(volume: Volume, node: Node) -> bool:
+def fits_volume(volume: PersistentVolume, node: Node) -> bool:
     """Whether the volume can be mounted on this node, by its own node affinity and its zone and region labels.
 
     A node without any such label is of a cluster that has no zones, and takes every volume.
@@ -89,7 +89,7 @@ def fits_volume(volume: Volume, node: Node) -> bool:
         return False
     if not any(key in node.labels for pair in PLACES.items() for key in pair):
         return True
-    return all(_place(node.labels, place.key) in place.values for place in volume.places)
+    return all(_place(node.labels, place.key) in place.values for place in volume.topology)
 
 
 def _place(labels: Labels, key: str) -> str | None:
@@ -118,8 +118,8 @@ def _resources(pod: Pod, node: Node, there: Sequence[Pod]) -> str:
     memory = sum(p.spec.memory for p in there)
     if node.memory and pod.spec.memory and memory + pod.spec.memory > node.memory:
         return f"memory: {_amount(BYTES[0], pod.spec.memory)} asked, {_free(BYTES[0], node.memory - memory)}"
-    for name, asked in pod.spec.more:
-        free = node.more.get(name, 0) - sum(dict(p.spec.more).get(name, 0) for p in there)
+    for name, asked in pod.spec.other_requests:
+        free = node.other_allocatable.get(name, 0) - sum(dict(p.spec.other_requests).get(name, 0) for p in there)
         if asked > free:
             return f"{name}: {_amount(name, asked)} asked, {_free(name, free)}"
     return ""
@@ -136,7 +136,7 @@ def _amount(name: str, amount: int) -> str:
 def _ports(pod: Pod, there: Iterable[Pod]) -> str:
     for wanted in pod.spec.host_ports:
         for other in there:
-            if any(wanted.clashes(taken) for taken in other.spec.host_ports):
+            if any(wanted.conflicts_with(taken) for taken in other.spec.host_ports):
                 return f"{other.name} has its port {wanted.port}"
     return ""
 

@@ -121,7 +121,7 @@ def _spreads(pod: Pod, others: Iterable[tuple[Pod, Node]], terrain: Terrain) -> 
     rules = pod.spec.spread
     if not rules:
         return ()
-    mine = [(p, home) for p, home in others if p.namespace == pod.namespace and not p.terminating]
+    mine = [(p, home) for p, home in others if p.namespace == pod.namespace and not p.is_terminating]
     whole = [node for node in terrain.nodes.values() if all(rule.topology_key in node.labels for rule in rules)]
     found: list[Spread] = []
     for rule in rules:
@@ -170,7 +170,7 @@ def _asks(pod: Pod) -> Iterable[tuple[Ask, str]]:
     terms += [(term, term.topology_key) for term in pod.spec.anti_affinity]
     for term, key in terms:
         if term.selector is not None and key != HOSTNAME_TOPOLOGY:
-            anywhere = term.every_namespace or term.namespace_selector is not None
+            anywhere = term.all_namespaces or term.namespace_selector is not None
             for namespace in ("",) if anywhere else (term.namespaces or (pod.namespace,)):
                 yield (namespace, term.selector), key
     for rule in pod.spec.spread:

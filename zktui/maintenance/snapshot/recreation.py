@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Pod, PodKey
-from zktui.core.kube.owners import BARE
+from zktui.core.kube.owners import BARE_POD_KIND
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import Action, ActionKind, Finding, Gate, GateName, Level, Needs, Standing
 from zktui.maintenance.model.unknown_servers import Lineage, lineage_of, related
@@ -24,31 +24,31 @@ ROLLS = "strimzi.io/manual-rolling-update=true"
 def updating(crew: Ensemble, pods: Sequence[Pod]) -> str:
     """That its Deployment is replacing its pods, in words: each of its ReplicaSets is one revision."""
     sets = {pod.owner.uid for pod in pods if pod.owner is not None and crew.owns(pod)}
-    if crew.maker is None or len(sets) < 2:
+    if crew.controller is None or len(sets) < 2:
         return ""
-    return f"{crew.owners[0]} is being updated: its pods are of {len(sets)} revisions"
+    return f"{crew.owner_names[0]} is being updated: its pods are of {len(sets)} revisions"
 
 
 def status_of(crew: Ensemble) -> str:
     """The command that shows how the update is getting on."""
-    return command_hints.kubectl("rollout", "status", crew.owners[0], namespace=crew.namespace)
+    return command_hints.format_kubectl("rollout", "status", crew.owner_names[0], namespace=crew.namespace)
 
 
 def made_again(crew: Ensemble, pod: Pod, at: float) -> Gate:
     """The gate "return" of a pod that no StatefulSet has made."""
-    if crew.maker is not None and crew.maker.kind == BARE:
+    if crew.controller is not None and crew.controller.kind == BARE_POD_KIND:
         action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to evict it for good")
         why = f"{pod.name} has no controller: it will not be recreated"
         return Gate(GateName.RETURN, Standing.BLOCKED, why, at, unblock=action.text, action=action, needs=Needs.WORD)
-    return Gate(GateName.RETURN, Standing.OK, f"no update in progress, {crew.owners[0]} recreates it", at)
+    return Gate(GateName.RETURN, Standing.OK, f"no update in progress, {crew.owner_names[0]} recreates it", at)
 
 
 def remaking_findings(ensemble: Ensemble) -> list[Finding]:
     """What the review says of such owners."""
     found: list[Finding] = []
-    for crew in ensemble.crews or (ensemble,):
-        if crew.maker is not None and crew.maker.kind == STRIMZI:
-            text = f"{crew.owners[0]}: its pods are evicted, and Strimzi's operator makes them again"
+    for crew in ensemble.owner_groups or (ensemble,):
+        if crew.controller is not None and crew.controller.kind == STRIMZI:
+            text = f"{crew.owner_names[0]}: its pods are evicted, and Strimzi's operator makes them again"
             found.append(Finding(Level.INFO, f"{text}; it would also replace one that has {ROLLS}", code="strimzi"))
     return found
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from zktui.core.kube.objects import Node, Pod, Taint, Volume
+from zktui.core.kube.objects import Node, PersistentVolume, Pod, Taint
 from zktui.maintenance.snapshot.cluster_snapshot import Ask, Facts
 
 UNSCHEDULABLE = Taint("node.kubernetes.io/unschedulable", "NoSchedule")
@@ -26,9 +26,9 @@ class Terrain(Struct, frozen=True):
     """Of which all pods were read."""
     unlisted: Mapping[Ask, str] = {}
     """Why not, where it was tried."""
-    volumes: Mapping[tuple[str, str], Volume | None] = {}
+    volumes: Mapping[tuple[str, str], PersistentVolume | None] = {}
     """(namespace, claim) to its volume; None when the claim is not bound yet and can be bound anywhere."""
-    held: Mapping[tuple[str, str], Volume] = {}
+    held: Mapping[tuple[str, str], PersistentVolume] = {}
     """The same by what the volumes say, for claims of namespaces that were not read."""
     limits: Mapping[str, Mapping[str, int]] | None = None
     """Node to CSI driver to the number of volumes that can be attached; None when that is not known."""
@@ -51,7 +51,7 @@ class Terrain(Struct, frozen=True):
 def terrain_of(facts: Facts, *, drained: str = "", uncordoned: frozenset[str] = frozenset()) -> Terrain:
     """The node `drained` counts as gone with all its pods."""
     by_name = {volume.name: volume for volume in facts.volumes.value or ()}
-    volumes: dict[tuple[str, str], Volume | None] = {}
+    volumes: dict[tuple[str, str], PersistentVolume | None] = {}
     for namespace, claims in facts.claims.items():
         for claim in claims.value or ():
             if not claim.volume or claim.volume in by_name:
@@ -60,7 +60,7 @@ def terrain_of(facts: Facts, *, drained: str = "", uncordoned: frozenset[str] = 
     limits = {each.node: each.drivers for each in attach.value or ()}
     return Terrain(
         nodes={node.name: node for node in facts.nodes.value or ()},
-        pods=tuple(p for p in facts.bound_pods() if not p.finished and p.node != drained),
+        pods=tuple(p for p in facts.bound_pods() if not p.is_finished and p.node != drained),
         known=frozenset(name for name, listed in facts.on_node.items() if listed.value is not None),
         unread={name: listed.why for name, listed in facts.on_node.items() if listed.value is None},
         listed=tuple(ask for ask, found in facts.labelled.items() if found.value is not None),

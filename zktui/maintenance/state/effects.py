@@ -6,9 +6,9 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from zktui.core.diagnosis.absences import Explained
-from zktui.core.interfaces import Evicted, Reply
-from zktui.core.kube.objects import Budget, Claim, Lease, Node, PodKey, Taint
+from zktui.core.diagnosis.absences import AbsenceCause
+from zktui.core.interfaces import EvictionReceipt, Reply
+from zktui.core.kube.objects import DisruptionBudget, Lease, Node, PodKey, Taint, VolumeClaim
 from zktui.maintenance.model.run import Command, Event
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
 from zktui.maintenance.snapshot.scope import Scope
@@ -60,11 +60,11 @@ class TaintNode(Struct, frozen=True):
 
 
 class CreateBudget(Struct, frozen=True):
-    budget: Budget
+    budget: DisruptionBudget
 
 
 class DeleteClaim(Struct, frozen=True):
-    claim: Claim
+    claim: VolumeClaim
 
 
 class DeletePod(Struct, frozen=True):
@@ -99,7 +99,7 @@ class Begin(Struct, frozen=True):
 
 class Surveyed(Struct, frozen=True):
     facts: Facts
-    causes: tuple[Explained, ...] = ()
+    causes: tuple[AbsenceCause, ...] = ()
     """These say why members are down. They are only shown, and no decision depends on them."""
 
 
@@ -107,7 +107,7 @@ class Replied(Struct, frozen=True):
     """The outcome of a change."""
 
     change: Change
-    reply: Reply[Evicted] | Reply[Node] | Reply[Lease] | Reply[object]
+    reply: Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]
 
 
 class Told(Struct, frozen=True):

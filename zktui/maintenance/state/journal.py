@@ -18,8 +18,8 @@ from typing import Protocol, cast
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Place
-from zktui.core.kube.unstructured import as_json
+from zktui.core.interfaces import ClusterContext
+from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import Event, JsonValue
 from zktui.maintenance.state import journal_header
 
@@ -74,11 +74,11 @@ class FileJournal(MemoryJournal):
     process lives: `is_written` asks for that.
     """
 
-    def __init__(self, path: Path, place: Place | None = None) -> None:
+    def __init__(self, path: Path, place: ClusterContext | None = None) -> None:
         """`place` is the cluster that it is about, by default the one at hand; the first line says so."""
         super().__init__()
         self.path = path
-        self._place = place or command_hints.place()
+        self._place = place or command_hints.get_cluster_context()
         self._broken = ""
         if path.is_relative_to(os.devnull):
             raise JournalError("There is no home folder for the journal. Nothing was changed.")
@@ -97,7 +97,7 @@ class FileJournal(MemoryJournal):
         if self._place is not None and not self._events:
             event = replace(event, data={**event.data, journal_header.PLACE: journal_header.to_json(self._place)})
         numbered = _numbered(event, len(self._events) + 1)
-        line = as_json(to_json(numbered)).encode() + b"\n"
+        line = dump_json(to_json(numbered)).encode() + b"\n"
         try:
             _write(self._fd, line)
             os.fsync(self._fd)

@@ -9,8 +9,8 @@ import shlex
 from collections.abc import Mapping, Sequence
 from urllib.parse import urlsplit
 
-from zktui.core.command_hints import Reach
-from zktui.core.interfaces import Place
+from zktui.core.command_hints import ConnectionFlags
+from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import get_string
 from zktui.maintenance.model.options import BY_FIELD
 from zktui.maintenance.model.run import Event, Finding, Hold, JsonValue, Options, Plan
@@ -89,7 +89,7 @@ PLACE = "place"
 """Key in the data of a journal's first line. Journals of zktui 0.1 have none."""
 
 
-def to_json(place: Place) -> dict[str, JsonValue]:
+def to_json(place: ClusterContext) -> dict[str, JsonValue]:
     """Names alone, and never a credential, such as some write into the server's address."""
     found: dict[str, JsonValue] = {
         "context": place.context,
@@ -101,12 +101,12 @@ def to_json(place: Place) -> dict[str, JsonValue]:
     return {key: value for key, value in found.items() if value}
 
 
-def place_of(events: Sequence[Event]) -> Place | None:
+def place_of(events: Sequence[Event]) -> ClusterContext | None:
     """Where its newest part was written; None where no line says so."""
     return next((place for event in reversed(events) if (place := place_in(event.data)) is not None), None)
 
 
-def place_in(data: Mapping[str, JsonValue]) -> Place | None:
+def place_in(data: Mapping[str, JsonValue]) -> ClusterContext | None:
     """What the data of one line says of it, if anything."""
     told = data.get(PLACE)
     if not isinstance(told, dict):
@@ -114,15 +114,19 @@ def place_in(data: Mapping[str, JsonValue]) -> Place | None:
     context, server, namespace, kubeconfig = (
         get_string(told, key) for key in ("context", "server", "namespace", "kubeconfig")
     )
-    return Place(context, "", server, "", namespace, kubeconfig, demo=told.get("demo") is True)
+    return ClusterContext(context, "", server, "", namespace, kubeconfig, demo=told.get("demo") is True)
 
 
-def reach_of(place: Place | None) -> Reach:
+def reach_of(place: ClusterContext | None) -> ConnectionFlags:
     """What a command line needs to lead there from any shell; where no journal says it, its reader has to."""
-    return Reach("CONTEXT", namespace="") if place is None else Reach.lasting(place.context, place.kubeconfig)
+    return (
+        ConnectionFlags("CONTEXT", namespace="")
+        if place is None
+        else ConnectionFlags.for_any_shell(place.context, place.kubeconfig)
+    )
 
 
-def same_context(one: Place | None, other: Place | None) -> bool:
+def same_context(one: ClusterContext | None, other: ClusterContext | None) -> bool:
     """Whether both lead to the same server by the same name. The address alone does not tell: anyone who goes through
     tunnels may have one for several clusters."""
     if one is None or other is None or one.context != other.context:

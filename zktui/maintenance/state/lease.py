@@ -111,13 +111,15 @@ def unfinished_in(lease: Lease, run_id: str) -> str:
         return ""
     if kept is None:
         home = lease.annotations.get(HOME_ANNOTATION, "")
-        held = f"{where(lease)} is of the unfinished run {run}: see {command_hints.zktui('where', namespace=home)}"
+        held = (
+            f"{where(lease)} is of the unfinished run {run}: see {command_hints.format_zktui('where', namespace=home)}"
+        )
         return held if home and lease.holder else ""
     try:
         found = from_record(kept)
     except RecordError as error:
-        return f"{where(lease)} is of the run {run}. {error} See {command_hints.zktui('where')}"
+        return f"{where(lease)} is of the run {run}. {error} See {command_hints.format_zktui('where')}"
     if found.status.ended:
         return ""
-    onward, end = command_hints.zktui("resume"), command_hints.zktui("abort")
+    onward, end = command_hints.format_zktui("resume"), command_hints.format_zktui("abort")
     return f"{where(lease)} has the unfinished run {found.run_id} of {found.who}: {onward} or {end} comes first"

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Answer, Clock, Cluster, Refused, Reply, Unanswered, why_not
+from zktui.core.interfaces import Clock, KubeClient, NoResponse, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import CannotBegin, LeaseDenied, SomebodyElse
 from zktui.maintenance.model.run import LEASE_NAME
@@ -31,7 +31,7 @@ TRIES = 3
 
 
 async def free(
-    cluster: Cluster,
+    cluster: KubeClient,
     clock: Clock,
     namespace: str,
     me: str = "",
@@ -47,16 +47,16 @@ async def free(
     seen = {} if seen is None else seen
     watched = ""
     while True:
-        reply = await cluster.lease(namespace, LEASE_NAME)
-        if isinstance(reply, Refused) and reply.not_found:
+        reply = await cluster.get_lease(namespace, LEASE_NAME)
+        if isinstance(reply, Rejection) and reply.is_not_found:
             return None
-        if not isinstance(reply, Answer):
+        if not isinstance(reply, Success):
             raise _not_read(reply, namespace)
         lease, now = reply.value, clock.now()
         if me and lease.holder == me:
             return lease
         if unfinished := unfinished_in(lease, ""):
-            raise SomebodyElse(f"Not now: {unfinished}.", command_hints.zktui("where"))
+            raise SomebodyElse(f"Not now: {unfinished}.", command_hints.format_zktui("where"))
         busy = holds(lease, me)
         if not busy:
             return lease
@@ -73,7 +73,7 @@ async def free(
 
 
 async def anybody_else(
-    cluster: Cluster,
+    cluster: KubeClient,
     clock: Clock,
     namespace: str,
     tell: Callable[[str], object] = lambda _: None,
@@ -92,7 +92,7 @@ class Holder:
 
     def __init__(
         self,
-        cluster: Cluster,
+        cluster: KubeClient,
         clock: Clock,
         namespace: str,
         holder: str,
@@ -118,14 +118,14 @@ class Holder:
             current = await free(self._cluster, self._clock, self._namespace, self.holder, self._tell, self._seen)
             sent = self._clock.now()
             reply = await self._write(self._mine(current))
-            if isinstance(reply, Answer):
+            if isinstance(reply, Success):
                 return
-            if isinstance(reply, Refused) and reply.forbidden:
+            if isinstance(reply, Rejection) and reply.is_forbidden:
                 raise _denied("update" if current is not None else "create", self._namespace, reply)
-            why = why_not(reply)
+            why = failure_reason(reply)
             # An answer that was lost may have been a yes.
-            found = await self._cluster.lease(self._namespace, LEASE_NAME)
-            if isinstance(found, Answer) and found.value.holder == self.holder:
+            found = await self._cluster.get_lease(self._namespace, LEASE_NAME)
+            if isinstance(found, Success) and found.value.holder == self.holder:
                 self.lease, self._renewed = found.value, sent
                 return
         raise CannotBegin(f"The lease {self._namespace}/{LEASE_NAME} can't be held: {why}.", "Nothing was changed.")
@@ -141,16 +141,16 @@ class Holder:
             return True
         why = ""
         for _ in range(2):
-            reply = await self._write(replace(self.lease, renewed_at=self._clock.wall()))
-            if isinstance(reply, Answer):
+            reply = await self._write(replace(self.lease, renewed_at=self._clock.timestamp()))
+            if isinstance(reply, Success):
                 return True
-            why = why_not(reply)
-            found = await self._cluster.lease(self._namespace, LEASE_NAME)
-            if isinstance(found, Answer) and found.value.holder == self.holder:
+            why = failure_reason(reply)
+            found = await self._cluster.get_lease(self._namespace, LEASE_NAME)
+            if isinstance(found, Success) and found.value.holder == self.holder:
                 self.lease = found.value
-            elif isinstance(found, Answer) or (isinstance(found, Refused) and found.not_found):
+            elif isinstance(found, Success) or (isinstance(found, Rejection) and found.is_not_found):
                 self.lease = None
-                whose = holds(found.value) if isinstance(found, Answer) else ""
+                whose = holds(found.value) if isinstance(found, Success) else ""
                 raise SomebodyElse(
                     f"The lease {self._namespace}/{LEASE_NAME} was lost: {whose or 'it was taken away'}."
                 )
@@ -164,12 +164,12 @@ class Holder:
     async def release(self) -> None:
         """Give it up. A failure is no matter: it expires."""
         if self.lease is not None:
-            given = replace(self.lease, holder="", renewed_at=self._clock.wall())
+            given = replace(self.lease, holder="", renewed_at=self._clock.timestamp())
             self.lease = None
             await self._cluster.update_lease(given)
 
     def _mine(self, current: Lease | None) -> Lease:
-        now = self._clock.wall()
+        now = self._clock.timestamp()
         mine = Lease(
             self._namespace,
             LEASE_NAME,
@@ -191,18 +191,20 @@ class Holder:
     async def _write(self, lease: Lease) -> Reply[Lease]:
         at = self._clock.now()
         reply = await (self._cluster.update_lease(lease) if lease.uid else self._cluster.create_lease(lease))
-        if isinstance(reply, Answer):
+        if isinstance(reply, Success):
             self.lease, self._renewed = reply.value, at
         return reply
 
 
-def _not_read(reply: Refused | Unanswered, namespace: str) -> CannotBegin:
-    if isinstance(reply, Refused) and reply.forbidden:
+def _not_read(reply: Rejection | NoResponse, namespace: str) -> CannotBegin:
+    if isinstance(reply, Rejection) and reply.is_forbidden:
         return _denied("get", namespace, reply)
-    return CannotBegin(f"The lease {namespace}/{LEASE_NAME} can't be read: {why_not(reply)}.", "Nothing was changed.")
+    return CannotBegin(
+        f"The lease {namespace}/{LEASE_NAME} can't be read: {failure_reason(reply)}.", "Nothing was changed."
+    )
 
 
-def _denied(verb: str, namespace: str, reply: Refused) -> LeaseDenied:
+def _denied(verb: str, namespace: str, reply: Rejection) -> LeaseDenied:
     text = (
         f"You may not {verb} leases.coordination.k8s.io in {namespace}, by which two people never stop members at once"
     )

@@ -68,4 +68,7 @@ def undo_by_hand(names: Iterable[str], *, keep: bool) -> tuple[str, ...]:
     if not nodes:
         return ()
     off = (f"{key}-" for key in ((RUN_ANNOTATION, KEPT_ANNOTATION, *KEEP) if keep else (RUN_ANNOTATION,)))
-    return (command_hints.kubectl("uncordon", *nodes), command_hints.kubectl("annotate", "nodes", *nodes, *off))
+    return (
+        command_hints.format_kubectl("uncordon", *nodes),
+        command_hints.format_kubectl("annotate", "nodes", *nodes, *off),
+    )

@@ -36,7 +36,9 @@ class OutOfService(Struct, frozen=True):
     @property
     def by_hand(self) -> str:
         """The kubectl line that puts it back in service. The mark that stays harms nobody."""
-        return command_hints.kubectl("taint", "nodes", self.node, f"{OUT_OF_SERVICE.key}:{OUT_OF_SERVICE.effect}-")
+        return command_hints.format_kubectl(
+            "taint", "nodes", self.node, f"{OUT_OF_SERVICE.key}:{OUT_OF_SERVICE.effect}-"
+        )
 
 
 def out_of_service(nodes: Iterable[Node]) -> tuple[OutOfService, ...]:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from zktui.core.kube.pdb import budgets_of
+from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import BudgetSample
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
@@ -25,9 +25,14 @@ class Timeline:
         for ensemble, namespace in ((e, n) for e in ensembles for n in sorted({part.namespace for part in e.parts})):
             listed = facts.budgets_in(namespace)
             for budget in listed.value or ():
-                if any(budgets_of(pod, (budget,)) for pod in facts.members_pods(ensemble)):
+                if any(find_pod_budgets(pod, (budget,)) for pod in facts.members_pods(ensemble)):
                     name = f"{budget.namespace}/{budget.name}"
-                    figures = (budget.allowed, budget.current, budget.desired, budget.expected)
+                    figures = (
+                        budget.disruptions_allowed,
+                        budget.current_healthy,
+                        budget.desired_healthy,
+                        budget.expected_pods,
+                    )
                     self._add(BudgetSample(listed.at, *figures, name))
 
     def _add(self, new: BudgetSample) -> None:

@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, cast
 
-from zktui.core.discovery.membership import of_crews
+from zktui.core.discovery.membership import combine_ensembles
 from zktui.core.kube.labels import Selector
-from zktui.core.kube.objects import Owner, StatefulSet
+from zktui.core.kube.objects import OwnerReference, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.run import JsonValue
 
@@ -21,17 +21,17 @@ def crews_to_json(ensemble: Ensemble) -> JsonValue:
 
 
 def _crew(crew: Ensemble, namespace: str) -> JsonValue:
-    kind, _, name = crew.owners[0].partition("/")
+    kind, _, name = crew.owner_names[0].partition("/")
     labels: dict[str, JsonValue] = {**crew.statefulset.template_labels}
     return {
-        "kind": crew.maker.kind if crew.maker is not None else kind,
+        "kind": crew.controller.kind if crew.controller is not None else kind,
         "name": name,
         "uid": crew.key.uid,
         "container": crew.container,
         "port": crew.client_port,
         "replicas": crew.statefulset.replicas,
         "ticks": [crew.tick_time, crew.init_limit, crew.sync_limit],
-        "labels": labels if crew.maker is not None else {},
+        "labels": labels if crew.controller is not None else {},
         **({"namespace": crew.namespace} if crew.namespace != namespace else {}),
     }
 
@@ -43,7 +43,7 @@ def crews_from_json(key: EnsembleKey, found: Any, sets: Mapping[str, Ensemble]) 
     """
     crews = [_read(str(each.get("namespace", key.namespace)), each, sets) for each in found]
     there = [crew for crew in crews if crew is not None]
-    return of_crews(there, key.name) if there and len(there) == len(crews) else None
+    return combine_ensembles(there, key.name) if there and len(there) == len(crews) else None
 
 
 def crews_in_record(found: Any) -> dict[str, str]:
@@ -73,7 +73,7 @@ def _read(namespace: str, found: Mapping[str, Any], sets: Mapping[str, Ensemble]
         labels=labels,
         replicas=int(found["replicas"]),
         pod_management="Parallel",
-        selector=Selector.of_labels(labels),
+        selector=Selector.from_labels(labels),
         template_labels=labels,
     )
     return Ensemble(
@@ -83,5 +83,5 @@ def _read(namespace: str, found: Mapping[str, Any], sets: Mapping[str, Ensemble]
         tick_time=tick,
         init_limit=init,
         sync_limit=sync,
-        maker=Owner(kind, name, uid),
+        controller=OwnerReference(kind, name, uid),
     )

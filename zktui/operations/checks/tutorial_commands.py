@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from zktui.core import command_hints
-from zktui.core.kube.unstructured import text
+from zktui.core.kube.unstructured import get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.member_paths import Places
 from zktui.operations.checks.inventory.model import Inventory
@@ -30,7 +30,7 @@ def typed(line: str, inventory: Inventory) -> str:
     if where.data and not where.data.startswith(VOLUME):
         found = found.replace(f"{VOLUME}/data", where.data).replace(VOLUME, where.data)
     for kind, known in (("pdb", inventory.budgets.value), ("svc", inventory.services.value)):
-        there = {text(document, "metadata", "name") for document in known or ()}
+        there = {get_text(document, "metadata", "name") for document in known or ()}
         named = re.search(rf"\bget {kind}((?: [\w.-]+)+)$", found)
         if known is not None and named is not None and not there.issuperset(named[1].split()):
             found = found[: named.start(1)]
@@ -48,7 +48,7 @@ def _for_others(line: str, inventory: Inventory) -> str:
         found = found.replace(f"{NAME}-{number}.{SERVICE}", host)
     found = found.replace(f"for i in {MEMBERS};", f"for i in {' '.join(pods)};").replace(f"{NAME}-$i", "$i")
     found = re.sub(r"\bzk-(\d+)\b", lambda m: pods[min(int(m[1]), len(pods) - 1)], found)
-    found = _WORKLOAD.sub(ensemble.owners[0], found)
+    found = _WORKLOAD.sub(ensemble.owner_names[0], found)
     services = [name for pod in inventory.pods for name in services_of(inventory, pod)]
     found = found.replace(f"service-name={SERVICE}", f"service-name={services[0]}" if services else "")
     selector = selector_of_all(inventory)
@@ -73,6 +73,6 @@ def for_ensemble(line: str, ensemble: Ensemble) -> str:
 
 def _led(line: str, ensemble: Ensemble) -> str:
     """To the cluster and the namespace that it is about."""
-    here = command_hints.here()
-    begin = here.kubectl(namespace=ensemble.namespace if ensemble.namespace != here.namespace else "")
+    here = command_hints.get_connection_flags()
+    begin = here.format_kubectl(namespace=ensemble.namespace if ensemble.namespace != here.namespace else "")
     return _KUBECTL.sub(lambda _: begin, line)

@@ -13,10 +13,10 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Answer, Refused
+from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.processes import Process, processes_in, servers_of
-from zktui.core.zookeeper.types import Ensemble, Mode
+from zktui.core.zookeeper.processes import Process, filter_server_processes, parse_processes
+from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.gates.blockers import check_restarts, require_acknowledged
 from zktui.maintenance.gates.recovery import node_gate
@@ -43,7 +43,7 @@ async def review(ports: DrillPorts, ensemble: Ensemble, member: str) -> ProcessR
     busy = await anybody_else(ports.cluster, ports.clock, ensemble.namespace, seen=ports.seen)
     monitor = create_monitor(ports, ensemble)
     reviewed = await _evaluate(ports, monitor, member, None)
-    held = Gate(GateName.ALONE, Standing.BLOCKED, busy, ports.clock.now(), unblock=command_hints.zktui("where"))
+    held = Gate(GateName.ALONE, Standing.BLOCKED, busy, ports.clock.now(), unblock=command_hints.format_zktui("where"))
     gates = tuple(held if busy and gate.name is GateName.ALONE else gate for gate in reviewed.gates)
     certificates = await review_certificates(ports, monitor)
     return replace(reviewed, gates=gates, findings=(*reviewed.findings, *certificates))
@@ -63,7 +63,7 @@ async def _evaluate(ports: DrillPorts, monitor: MemberMonitor, member: str, leas
         ensemble,
         member,
         pod,
-        report is not None and report.mode is Mode.LEADER,
+        report is not None and report.mode is ServerMode.LEADER,
         (quorum, _steady_gate(facts, ensemble, pod, ports.clock.now()), *others),
         process if isinstance(process, Process) else None,
         () if isinstance(process, Process) else (process,),
@@ -73,16 +73,16 @@ async def _evaluate(ports: DrillPorts, monitor: MemberMonitor, member: str, leas
 
 async def _server(ports: DrillPorts, ensemble: Ensemble, member: str) -> Process | str:
     """The one server process in the member's container, or why it is not known."""
-    found = await ports.cluster.pod(ensemble.namespace, member)
-    if not isinstance(found, Answer):
+    found = await ports.cluster.get_pod(ensemble.namespace, member)
+    if not isinstance(found, Success):
         return f"{member} can't be read"
     command = ("ps", "-efww")
-    container = ensemble.crew_of(found.value).container
+    container = ensemble.get_owner_group(found.value).container
     ran = await ports.executor.run(found.value.key, container, command, timeout=COMMAND_TIMEOUT)
-    if not isinstance(ran, Answer):
-        why = ran.message if isinstance(ran, Refused) else ran.why
+    if not isinstance(ran, Success):
+        why = ran.message if isinstance(ran, Rejection) else ran.error
         return f"its processes can't be seen: {why}"
-    servers = servers_of(processes_in(ran.value.out))
+    servers = filter_server_processes(parse_processes(ran.value.stdout))
     return servers[0] if len(servers) == 1 else f"{len(servers)} ZooKeeper servers are among its processes"
 
 
@@ -93,7 +93,7 @@ def _steady_gate(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> Gate
         return dead
     for crew in ensemble.parts:
         pods = [each for each in facts.members_pods(ensemble) if crew.owns(each)]
-        if crew.maker is not None:
+        if crew.controller is not None:
             why, at = updating(crew, pods), facts.at
         else:
             read = facts.statefulset(crew)
@@ -126,7 +126,7 @@ class ProcessDrill:
         self._reviewed = reviewed
         self._acknowledged = acknowledged
         self._monitor = create_monitor(ports, reviewed.ensemble)
-        drill = new_number(ports.clock.wall())
+        drill = new_number(ports.clock.timestamp())
         try:
             self._journal = FileJournal(state / "drills" / f"{drill}-process.jsonl")
         except JournalError as error:
@@ -158,7 +158,7 @@ class ProcessDrill:
             self._journal.close()
 
     def _say(self, kind: str, text: str, **data: str | float | bool | None) -> None:
-        event = Event(0, self._ports.clock.wall(), kind, text, pod=self._member, data=dict(data))
+        event = Event(0, self._ports.clock.timestamp(), kind, text, pod=self._member, data=dict(data))
         self._tell(self._journal.append(event))
 
     async def _ended_and_back(self) -> ProcessOutcome:
@@ -175,8 +175,8 @@ class ProcessDrill:
         following.start()
         command = ("kill", str(process.pid))
         ran = await self._ports.executor.run(pod.key, ready.ensemble.container, command, timeout=COMMAND_TIMEOUT)
-        if isinstance(ran, Refused) or (isinstance(ran, Answer) and ran.value.code != 0):
-            why = ran.message if isinstance(ran, Refused) else ran.value.err.strip()
+        if isinstance(ran, Rejection) or (isinstance(ran, Success) and ran.value.exit_code != 0):
+            why = ran.message if isinstance(ran, Rejection) else ran.value.stderr.strip()
             raise CannotBegin(f"kill did not work in {pod.name}: {why}.", "Its server was not ended.")
         # Without an answer nobody knows: a container that ends takes the command's connection with it.
         async with self._monitor.reporting_causes(lambda cause: self._say("note", cause)):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from zktui.core.interfaces import Clock, Cluster, Executor, LogSource, Members, Objects, Rounds
+from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor, WriteChecker
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.processes import Process
@@ -22,11 +22,11 @@ Tell = Callable[[Event], None]
 class DrillPorts(Struct, frozen=True):
     """What drills ask, and change."""
 
-    cluster: Cluster
-    members: Members
-    objects: Objects
-    executor: Executor
-    rounds: Rounds
+    cluster: KubeClient
+    members: MemberClient
+    objects: DynamicClient
+    executor: PodExecutor
+    rounds: WriteChecker
     clock: Clock
     seen: Sightings = {}
     """Others' leases that were watched."""

@@ -9,10 +9,10 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from zktui.core.discovery.workloads import recognise
-from zktui.core.interfaces import Answer, Place, Refused, Reply, why_not
+from zktui.core.discovery.workloads import detect_ensemble
+from zktui.core.interfaces import ClusterContext, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_replicas, text
+from zktui.core.kube.unstructured import Document, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.gates.blockers import require_acknowledged
@@ -53,11 +53,11 @@ class StorageDrill:
 
     @classmethod
     def prepared(
-        cls, ports: DrillPorts, reviewed: StorageReview, state: Path, holder: str, place: Place, tell: Tell
+        cls, ports: DrillPorts, reviewed: StorageReview, state: Path, holder: str, place: ClusterContext, tell: Tell
     ) -> StorageDrill:
         """A new one, with its journal. Raises CannotBegin."""
         assert reviewed.document is not None, "a review that may go has read it"
-        ensemble, drill = reviewed.ensemble, new_number(ports.clock.wall())
+        ensemble, drill = reviewed.ensemble, new_number(ports.clock.timestamp())
         undo = Undo(
             state / "drills" / f"{drill}-storage",
             ensemble.namespace,
@@ -118,12 +118,12 @@ class StorageDrill:
             if written.cleared(self._undo):
                 written.over(self._undo)
             read = await self._read()
-            if isinstance(read, Refused) and read.not_found:
+            if isinstance(read, Rejection) and read.is_not_found:
                 self._begun = True
                 await self._create()
-            elif not isinstance(read, Answer):
-                raise CannotBegin(f"{self._undo.name} can't be read: {why_not(read)}.", "Look again later.")
-            elif text(read.value, "metadata", "uid") == self._undo.uid:
+            elif not isinstance(read, Success):
+                raise CannotBegin(f"{self._undo.name} can't be read: {failure_reason(read)}.", "Look again later.")
+            elif get_text(read.value, "metadata", "uid") == self._undo.uid:
                 return await self._not_deleted()
             else:
                 self._say("note", f"{self._undo.name} is there again")
@@ -162,10 +162,12 @@ class StorageDrill:
         undo = self._undo
         self._say("mark", f"create {undo.path} through {fresh.pods[0].name}")
         made = await self._ports.rounds.create(fresh.ensemble, fresh.pods[0], undo.path, undo.data.encode())
-        if not isinstance(made, Answer):
+        if not isinstance(made, Success):
             await self._remove_mark(fresh.ensemble, fresh.pods)
             written.over(undo)
-            raise CannotBegin(f"Nothing can be written to be found again: {why_not(made)}.", "Nothing was deleted.")
+            raise CannotBegin(
+                f"Nothing can be written to be found again: {failure_reason(made)}.", "Nothing was deleted."
+            )
         self._zxid = int(made.value.zxid)
         self._say("mark", f"it was acknowledged with zxid {made.value.zxid}")
 
@@ -180,7 +182,7 @@ class StorageDrill:
         reply = await self._ports.objects.delete(
             STATEFULSETS, undo.namespace, undo.name, uid=undo.uid, orphan=fresh.orphan
         )
-        if isinstance(reply, Refused) and not reply.not_found:
+        if isinstance(reply, Rejection) and not reply.is_not_found:
             await self._remove_mark(fresh.ensemble, fresh.pods)
             written.over(undo)
             raise CannotBegin(f"It was not deleted: {reply.message}.", "Nothing was changed.")
@@ -194,10 +196,10 @@ class StorageDrill:
         while self._since() < GONE:
             await self._keep()
             read = await self._read()
-            if isinstance(read, Refused) and read.not_found:
+            if isinstance(read, Rejection) and read.is_not_found:
                 selector = str(ensemble.statefulset.selector or "")
-                listed = await self._ports.cluster.pods(self._undo.namespace, selector)
-                uids = {p.uid for p in listed.value} if isinstance(listed, Answer) else None
+                listed = await self._ports.cluster.list_pods(self._undo.namespace, selector)
+                uids = {p.uid for p in listed.value} if isinstance(listed, Success) else None
                 if uids is not None and not any(p.uid in uids for p in pods):
                     self._found = replace(self._found, gone=self._since())
                     self._say(
@@ -213,11 +215,11 @@ class StorageDrill:
         for _ in range(TRIES):
             self._say("create", f"create StatefulSet {undo.name} again, as it was")
             reply = await self._send(undo.manifest)
-            if isinstance(reply, Answer) or (isinstance(reply, Refused) and reply.reason == "AlreadyExists"):
+            if isinstance(reply, Success) or (isinstance(reply, Rejection) and reply.reason == "AlreadyExists"):
                 break
-            self._say("reply", f"it was not created: {why_not(reply)}")
+            self._say("reply", f"it was not created: {failure_reason(reply)}")
             await self._ports.clock.sleep(STEP * 4)
-            if isinstance(await self._read(), Answer):
+            if isinstance(await self._read(), Success):
                 break
         else:
             self._found = replace(self._found, why=f"{undo.name} could not be created again: see {undo.folder}")
@@ -264,9 +266,9 @@ class StorageDrill:
         return self._found
 
     async def _lacks(self, ensemble: Ensemble, pod: Pod) -> str:
-        reply = await self._ports.rounds.find(ensemble, pod, self._undo.path)
-        if not isinstance(reply, Answer):
-            return why_not(reply)
+        reply = await self._ports.rounds.read(ensemble, pod, self._undo.path)
+        if not isinstance(reply, Success):
+            return failure_reason(reply)
         if reply.value.data != self._undo.data.encode():
             return "it holds something else"
         other = self._zxid is not None and int(reply.value.zxid) != self._zxid
@@ -279,8 +281,8 @@ class StorageDrill:
         async with AsyncExitStack() as stack:
             while self._ports.clock.now() < deadline:
                 await self._keep()
-                owner = await self._ports.cluster.statefulset(self._undo.namespace, self._undo.name)
-                ensemble = recognise(owner.value) if isinstance(owner, Answer) else None
+                owner = await self._ports.cluster.get_statefulset(self._undo.namespace, self._undo.name)
+                ensemble = detect_ensemble(owner.value) if isinstance(owner, Success) else None
                 if ensemble is not None:
                     if monitor is None or monitor.ensemble.key != ensemble.key:
                         monitor = create_monitor(self._ports, ensemble)
@@ -295,8 +297,8 @@ class StorageDrill:
 
     async def _remove_mark(self, ensemble: Ensemble, pods: tuple[Pod, ...]) -> bool:
         for pod in pods:
-            reply = await self._ports.rounds.remove(ensemble, pod, self._undo.path)
-            if isinstance(reply, Answer):
+            reply = await self._ports.rounds.delete(ensemble, pod, self._undo.path)
+            if isinstance(reply, Success):
                 self._say(written.CLEARED, f"{self._undo.path} is deleted")
                 return True
         self._say("note", f"{self._undo.path} could not be deleted")
@@ -320,7 +322,7 @@ class StorageDrill:
 
     def _say(self, kind: str, text: str, **data: str | float | bool | None) -> None:
         """Raises CannotBegin where it can't be kept, as long as nothing was begun."""
-        event = Event(0, self._ports.clock.wall(), kind, text, data=dict(data))
+        event = Event(0, self._ports.clock.timestamp(), kind, text, data=dict(data))
         try:
             event = self._journal.append(event)
         except JournalError as error:

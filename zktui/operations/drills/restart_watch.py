@@ -10,12 +10,12 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from zktui.core.diagnosis.late_replies import list_late_members
-from zktui.core.interfaces import Answer
+from zktui.core.interfaces import Success
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, child, mapping, number, objects, text
-from zktui.core.zookeeper.quorum import Health
+from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_objects, get_text
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.monitor import MemberMonitor
 from zktui.maintenance.model.errors import CannotBegin
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
@@ -60,7 +60,7 @@ class Following:
         if document is None:
             raise CannotBegin(f"The pod {self._pod.name} can't be read.", "Nothing was changed.")
         status = self._status(document)
-        self._was, self._restarts = text(status, "containerID"), number(status, "restartCount") or 0
+        self._was, self._restarts = get_text(status, "containerID"), get_int(status, "restartCount") or 0
 
     def start(self) -> None:
         self._zero = self._looked = self._ports.clock.now()
@@ -104,28 +104,28 @@ class Following:
 
     async def _document(self) -> Document | None:
         reply = await self._ports.objects.read(PODS, self._pod.namespace, self._pod.name)
-        return reply.value if isinstance(reply, Answer) else None
+        return reply.value if isinstance(reply, Success) else None
 
     def _status(self, document: Document) -> Document:
         nothing: Document = {}
-        statuses = objects(document, "status", "containerStatuses")
-        return next((s for s in statuses if text(s, "name") == self._ensemble.container), nothing)
+        statuses = get_objects(document, "status", "containerStatuses")
+        return next((s for s in statuses if get_text(s, "name") == self._ensemble.container), nothing)
 
     def _judge(self, facts: Facts) -> None:
         """Quorum and leader, by everybody's own answers."""
         now = self._ports.clock.now()
         mine = facts.reports.get(self._pod.uid)
-        if self._found.stopped is None and mine is not None and not mine.mode.serving:
+        if self._found.stopped is None and mine is not None and not mine.mode.is_serving:
             self._note(stopped=self._since())
             self._say("stopped", f"{self._pod.name} does not serve any more", seconds=self._found.stopped)
         quorum = facts.quorum(self._ensemble, now)
         # What is not known, as on a slow machine, is no outage.
         late = list_late_members(facts.members(self._ensemble), facts.config(self._ensemble), now)
-        self._in_outage = quorum.health is Health.NO_QUORUM and not late
+        self._in_outage = quorum.health is QuorumHealth.NO_QUORUM and not late
         if self._in_outage:
             self._note(below=self._found.below + now - self._looked)
         self._looked = now
-        leaders = [r for r in facts.reports.values() if r.mode is Mode.LEADER and r.serving(now)]
+        leaders = [r for r in facts.reports.values() if r.mode is ServerMode.LEADER and r.is_serving(now)]
         leader = leaders[0] if len(leaders) == 1 else None
         if leader is not None and leader.pod.name != self._led_by:
             if self._found.elected is None:
@@ -138,10 +138,10 @@ class Following:
 
     def _follow_container(self, document: Document) -> None:
         status = self._status(document)
-        ended = mapping(status, "state", "terminated") or mapping(status, "lastState", "terminated")
-        again = (number(status, "restartCount") or 0) > self._restarts
-        other = bool(self._was) and text(status, "containerID") != self._was
-        running = child(status, "state", "running") is not None
+        ended = get_mapping(status, "state", "terminated") or get_mapping(status, "lastState", "terminated")
+        again = (get_int(status, "restartCount") or 0) > self._restarts
+        other = bool(self._was) and get_text(status, "containerID") != self._was
+        running = get_nested(status, "state", "running") is not None
         if self._found.restarted is None and running and (again or other or self._another(document)):
             words = exit_words(ended) if ended else ""
             self._note(restarted=self._since(), exit=words)
@@ -151,7 +151,7 @@ class Following:
             self._say("restarted", told, seconds=self._found.restarted)
 
     def _another(self, document: Document) -> bool:
-        return text(document, "metadata", "uid") != self._pod.uid
+        return get_text(document, "metadata", "uid") != self._pod.uid
 
     def _follow_pod(self, document: Document) -> None:
         """Note when the restarted member becomes Ready, and follow its successor if its pod was replaced."""
@@ -163,8 +163,8 @@ class Following:
                 self._say("note", f"{pod.name} is another pod now: it was deleted by someone else", uid=pod.uid)
                 self._pod = pod
             return
-        conditions = objects(document, "status", "conditions")
-        ready = any(text(c, "type") == "Ready" and text(c, "status") == "True" for c in conditions)
+        conditions = get_objects(document, "status", "conditions")
+        ready = any(get_text(c, "type") == "Ready" and get_text(c, "status") == "True" for c in conditions)
         if ready and self._found.ready is None:
             self._note(ready=self._since())
             self._say("ready", f"{self._pod.name} is Ready", seconds=self._found.ready)

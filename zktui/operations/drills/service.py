@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from zktui.core.interfaces import Place
+from zktui.core.interfaces import ClusterContext
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.blockers import require_acknowledged
 from zktui.maintenance.model.errors import READ_ONLY_REASON, CannotBegin, ReadOnlyError, WordMissing
@@ -27,7 +27,7 @@ class Drills:
         holder: str,
         read_only: bool,
         read_only_reason: str = READ_ONLY_REASON,
-        place: Place,
+        place: ClusterContext,
     ) -> None:
         """`holder` is who the lease will name; what is kept of drills goes to `state_folder`/drills. `place` makes the
         kubectl lines for this very cluster."""

@@ -18,9 +18,9 @@ from typing import cast
 from msgspec import Struct
 
 from zktui.core import command_hints
-from zktui.core.command_hints import Reach
-from zktui.core.interfaces import Place
-from zktui.core.kube.unstructured import Document, as_json, child, flag, mapping, text
+from zktui.core.command_hints import ConnectionFlags
+from zktui.core.interfaces import ClusterContext
+from zktui.core.kube.unstructured import Document, dump_json, get_bool, get_mapping, get_nested, get_text
 from zktui.maintenance.model.errors import CannotBegin
 from zktui.maintenance.state.journal import JournalError, is_written, read
 
@@ -71,17 +71,17 @@ class Undo(Struct, frozen=True):
         return self.journal.exists() and is_written(self.journal)
 
     @property
-    def reach(self) -> Reach:
+    def reach(self) -> ConnectionFlags:
         """The way to its cluster, as the kubectl lines take it."""
         words = dict(itertools.pairwise(self.kubectl))
         merged = next((word for word in self.kubectl if word.startswith("KUBECONFIG=")), "")
         config = words.get("--kubeconfig", merged.removeprefix("KUBECONFIG="))
-        return Reach(words.get("--context", ""), config, "")
+        return ConnectionFlags(words.get("--context", ""), config, "")
 
     @property
     def finish(self) -> str:
         """The line that ends it, from the shell that this was started in."""
-        return command_hints.zktui("drill", "storage", "--finish", namespace=self.namespace)
+        return command_hints.format_zktui("drill", "storage", "--finish", namespace=self.namespace)
 
     def lines(self) -> tuple[str, ...]:
         """What a person types to end it by hand, in this order."""
@@ -100,7 +100,7 @@ class Undo(Struct, frozen=True):
 
 def manifest_of(document: Document) -> Document:
     """The object as it would be created: without what the server adds."""
-    metadata = {k: v for k, v in mapping(document, "metadata").items() if k not in OF_THE_SERVER}
+    metadata = {k: v for k, v in get_mapping(document, "metadata").items() if k not in OF_THE_SERVER}
     kept = {k: v for k, v in document.items() if k != "status"}
     return {"apiVersion": "apps/v1", "kind": "StatefulSet", **kept, "metadata": metadata}
 
@@ -108,7 +108,7 @@ def manifest_of(document: Document) -> Document:
 def write(undo: Undo) -> None:
     """Durably, and for the user alone. Raises CannotBegin; then nothing may be deleted."""
     get, create, status, found, delete, over = undo.lines()
-    finish = undo.reach.zktui("drill", "storage", "--finish", namespace=undo.namespace)
+    finish = undo.reach.format_zktui("drill", "storage", "--finish", namespace=undo.namespace)
     by_hand = (
         f"zktui deleted the StatefulSet {undo.namespace}/{undo.name} for a drill, to create it again at once.\n"
         f"If you read this because that drill was cut off, {finish} ends it; or by hand:\n\n"
@@ -129,9 +129,9 @@ def write(undo: Undo) -> None:
     }
     try:
         undo.folder.mkdir(parents=True, mode=0o700, exist_ok=True)
-        _durably(undo.folder / MANIFEST, as_json(undo.manifest, indent=2) + "\n")
+        _durably(undo.folder / MANIFEST, dump_json(undo.manifest, indent=2) + "\n")
         _durably(undo.folder / BY_HAND, by_hand)
-        _durably(undo.folder / RECORD, as_json(record, indent=2) + "\n")
+        _durably(undo.folder / RECORD, dump_json(record, indent=2) + "\n")
         for folder in (undo.folder, undo.folder.parent):
             _sync_folder(folder)
     except OSError as error:
@@ -170,18 +170,18 @@ def cleared(undo: Undo) -> bool:
     return False
 
 
-def unfinished(state: Path, here: Place) -> tuple[Undo, ...]:
+def unfinished(state: Path, here: ClusterContext) -> tuple[Undo, ...]:
     """Drills of this cluster that did not come to their end, oldest first. Raises nothing; what can't be read is left
     out."""
     return tuple(undo for undo in _left(state) if _is_here(undo, here))
 
 
-def elsewhere(state: Path, here: Place) -> tuple[Undo, ...]:
+def elsewhere(state: Path, here: ClusterContext) -> tuple[Undo, ...]:
     """Those of other clusters, but for rehearsal clusters, which end with their program."""
     return tuple(undo for undo in _left(state) if not _is_here(undo, here) and undo.reach.context != REHEARSAL)
 
 
-def _is_here(undo: Undo, here: Place) -> bool:
+def _is_here(undo: Undo, here: ClusterContext) -> bool:
     """The address alone does not tell: anyone who goes through tunnels may have one for several clusters."""
     return undo.server == here.server and undo.reach.context in ("", here.context)
 
@@ -201,12 +201,12 @@ def _read(folder: Path) -> Undo | None:
         manifest = _object(folder / MANIFEST)
     except (OSError, ValueError):
         return None
-    words = {key: text(record, key) for key in ("namespace", "name", "uid", "path", "data", "container", "server")}
-    kubectl = child(record, "kubectl")
+    words = {key: get_text(record, key) for key in ("namespace", "name", "uid", "path", "data", "container", "server")}
+    kubectl = get_nested(record, "kubectl")
     begin = (
         tuple(str(word) for word in cast("Sequence[object]", kubectl)) if isinstance(kubectl, list) else ("kubectl",)
     )
-    return Undo(folder, **words, kubectl=begin, applied=flag(record, "applied"), manifest=manifest)
+    return Undo(folder, **words, kubectl=begin, applied=get_bool(record, "applied"), manifest=manifest)
 
 
 def _object(path: Path) -> Document:

@@ -11,10 +11,10 @@ import shlex
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Answer, Place, why_not
+from zktui.core.interfaces import ClusterContext, Success, failure_reason
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, child, flag, objects, text
-from zktui.core.zookeeper.quorum import Health
+from zktui.core.kube.unstructured import Document, get_bool, get_nested, get_objects, get_text
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
@@ -54,8 +54,8 @@ async def evaluate(
     facts = await _facts(ports, monitor)
     # A standalone member comes last, so that the drill's znode is written to the ensemble.
     pods = tuple(m.pod for m in sorted(facts.members(ensemble), key=lambda m: m.report.separate))
-    if not isinstance(read, Answer):
-        return StorageReview(ensemble, orphan, None, pods, (f"the StatefulSet can't be read: {why_not(read)}",))
+    if not isinstance(read, Success):
+        return StorageReview(ensemble, orphan, None, pods, (f"the StatefulSet can't be read: {failure_reason(read)}",))
     document = read.value
     standalone = () if orphan else tuple(m.pod for m in find_standalone_members(facts.members(ensemble)))
     # With `orphan` no member stops. Otherwise all of them do, under --accept-outage, which waives the quorum gate.
@@ -78,7 +78,7 @@ async def _facts(ports: DrillPorts, monitor: MemberMonitor) -> Facts:
     """A reading that can tell whether there is a quorum; the last one where none could."""
     facts = await monitor.poll()
     for _ in range(TRIES - 1):
-        if facts.quorum(monitor.ensemble, ports.clock.now()).health is not Health.UNKNOWN:
+        if facts.quorum(monitor.ensemble, ports.clock.now()).health is not QuorumHealth.UNKNOWN:
             break
         await ports.clock.sleep(PAUSE)
         facts = await monitor.poll()
@@ -87,13 +87,13 @@ async def _facts(ports: DrillPorts, monitor: MemberMonitor) -> Facts:
 
 def _of_object(document: Document, ensemble: Ensemble) -> tuple[str, ...]:
     found: list[str] = []
-    if text(document, "metadata", "uid") != ensemble.key.uid:
+    if get_text(document, "metadata", "uid") != ensemble.key.uid:
         found.append("it is another StatefulSet by now")
-    if child(document, "metadata", "deletionTimestamp") is not None:
+    if get_nested(document, "metadata", "deletionTimestamp") is not None:
         found.append("it is being deleted already")
-    owners = [o for o in objects(document, "metadata", "ownerReferences") if flag(o, "controller")]
-    found += [f"{text(o, 'kind')} {text(o, 'name')} owns it and would recreate it" for o in owners]
-    if text(document, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete":
+    owners = [o for o in get_objects(document, "metadata", "ownerReferences") if get_bool(o, "controller")]
+    found += [f"{get_text(o, 'kind')} {get_text(o, 'name')} owns it and would recreate it" for o in owners]
+    if get_text(document, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete":
         found.append("its claims are deleted with it (persistentVolumeClaimRetentionPolicy.whenDeleted is Delete)")
     return tuple(found)
 
@@ -105,13 +105,13 @@ def _of_members(facts: Facts, ensemble: Ensemble, standalone: tuple[Pod, ...], n
     if owner is not None and (why := under_way(owner, pods) or held_update(owner, pods)):
         # Made again, it would know the newest revision only: what a partition holds back would be let go.
         return (why,)
-    if quorum.health is not Health.QUORUM:
-        return (f"it is not whole: {quorum.why or quorum.phrase()}",)
+    if quorum.health is not QuorumHealth.QUORUM:
+        return (f"it is not whole: {quorum.reason or quorum.describe()}",)
     wanted = owner.replicas if owner is not None else 0
     lame = [
         m.pod.name
         for m in facts.members(ensemble)
-        if m.pod not in standalone and not (m.report.serving(now) and m.pod.ready)
+        if m.pod not in standalone and not (m.report.is_serving(now) and m.pod.ready)
     ]
     if lame or len(pods) != wanted:
         return (f"it is not whole: {', '.join(lame) or f'{len(pods)} of {wanted} pods'}",)
@@ -132,7 +132,7 @@ def _remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -> tupl
     if orphan:
         found.append(f"{len(pods)} pods stay as they are, and the new StatefulSet adopts them")
     else:
-        grace = max((p.spec.grace for p in pods), default=30)
+        grace = max((p.spec.grace_period for p in pods), default=30)
         found.append(f"{len(pods)} members go at once: no ensemble for their grace (up to {grace} s) and their start")
     others = {m for m in managers_of(document) if m != MANAGER}
     if others:
@@ -143,8 +143,8 @@ def _remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -> tupl
 
 def managers_of(document: Document) -> tuple[str, ...]:
     """Who has applied it by server-side apply."""
-    fields = objects(document, "metadata", "managedFields")
-    return tuple(text(f, "manager") for f in fields if text(f, "operation") == "Apply")
+    fields = get_objects(document, "metadata", "managedFields")
+    return tuple(get_text(f, "manager") for f in fields if get_text(f, "operation") == "Apply")
 
 
 def made_by_zktui(document: Document) -> bool:
@@ -152,6 +152,12 @@ def made_by_zktui(document: Document) -> bool:
     return MANAGER in managers_of(document)
 
 
-def kubectl_for(place: Place, namespace: str) -> tuple[str, ...]:
+def kubectl_for(place: ClusterContext, namespace: str) -> tuple[str, ...]:
     """How a kubectl line for this very cluster and namespace begins."""
-    return tuple(shlex.split(command_hints.Reach.lasting(place.context, place.kubeconfig).kubectl(namespace=namespace)))
+    return tuple(
+        shlex.split(
+            command_hints.ConnectionFlags.for_any_shell(place.context, place.kubeconfig).format_kubectl(
+                namespace=namespace
+            )
+        )
+    )

@@ -12,17 +12,17 @@ from typing import cast
 
 from msgspec import Struct
 
-from zktui.core.interfaces import Answer, Objects, Refused, Reply, Where
-from zktui.core.kube.unstructured import Document, mapping, text
-from zktui.core.kube.unstructured import objects as objects_in
+from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
+from zktui.core.kube.unstructured import Document, get_mapping, get_text
+from zktui.core.kube.unstructured import get_objects as objects_in
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.diff import Difference, differences
 
 KINDS = {
-    "Service": Where("/api/v1", "services"),
-    "ConfigMap": Where("/api/v1", "configmaps"),
-    "PodDisruptionBudget": Where("/apis/policy/v1", "poddisruptionbudgets"),
-    "StatefulSet": Where("/apis/apps/v1", "statefulsets"),
+    "Service": ApiResource("/api/v1", "services"),
+    "ConfigMap": ApiResource("/api/v1", "configmaps"),
+    "PodDisruptionBudget": ApiResource("/apis/policy/v1", "poddisruptionbudgets"),
+    "StatefulSet": ApiResource("/apis/apps/v1", "statefulsets"),
 }
 """What the manifests are made of."""
 
@@ -92,38 +92,38 @@ class Outcome(Struct, frozen=True):
         return tuple(c.words for c in self.conflicts) or (() if self.verdict.goes else (self.why,))
 
 
-def where_of(document: Document) -> Where:
+def where_of(document: Document) -> ApiResource:
     """Raises KeyError for a kind that is not one of the manifests'."""
-    return KINDS[text(document, "kind")]
+    return KINDS[get_text(document, "kind")]
 
 
 def title(document: Document) -> str:
     """`service/zk-hs`, `statefulset.apps/zk`: kind, group and name as kubectl prints them."""
-    group = text(document, "apiVersion").rpartition("/")[0]
-    kind = text(document, "kind").lower()
-    return f"{kind}{f'.{group}' if group else ''}/{text(document, 'metadata', 'name')}"
+    group = get_text(document, "apiVersion").rpartition("/")[0]
+    kind = get_text(document, "kind").lower()
+    return f"{kind}{f'.{group}' if group else ''}/{get_text(document, 'metadata', 'name')}"
 
 
-async def preview(objects: Objects, documents: Sequence[Document], *, force: bool = False) -> tuple[Outcome, ...]:
+async def preview(objects: DynamicClient, documents: Sequence[Document], *, force: bool = False) -> tuple[Outcome, ...]:
     """What applying each would do, by a dry run. Changes nothing."""
     return tuple(await asyncio.gather(*(_one(objects, document, force=force, dry=True) for document in documents)))
 
 
-async def apply(objects: Objects, document: Document, *, force: bool = False) -> Outcome:
+async def apply(objects: DynamicClient, document: Document, *, force: bool = False) -> Outcome:
     """Apply one object, once. Where the outcome is unknown, applying it again is safe and tells."""
     return await _one(objects, document, force=force, dry=False)
 
 
-async def _one(objects: Objects, document: Document, *, force: bool, dry: bool) -> Outcome:
+async def _one(objects: DynamicClient, document: Document, *, force: bool, dry: bool) -> Outcome:
     where = where_of(document)
-    space, name = text(document, "metadata", "namespace"), text(document, "metadata", "name")
+    space, name = get_text(document, "metadata", "namespace"), get_text(document, "metadata", "name")
     read = await objects.read(where, space, name)
-    if not isinstance(read, Answer) and not (isinstance(read, Refused) and read.not_found):
+    if not isinstance(read, Success) and not (isinstance(read, Rejection) and read.is_not_found):
         return _failed(document, read)
-    before = read.value if isinstance(read, Answer) else None
+    before = read.value if isinstance(read, Success) else None
     sent = document if before is None else keeping_claims(document, before)
-    reply = await objects.apply(where, sent, force=force, dry=dry)
-    if not isinstance(reply, Answer):
+    reply = await objects.apply(where, sent, force=force, dry_run=dry)
+    if not isinstance(reply, Success):
         return _failed(document, reply)
     changes = differences(before, reply.value)
     verdict = Verdict.CREATE if before is None else Verdict.CONFIGURE if changes else Verdict.UNCHANGED
@@ -140,7 +140,7 @@ def keeping_claims(document: Document, live: Document) -> Document:
     asked, there = objects_in(document, *path), objects_in(live, *path)
     if not asked or len(asked) != len(there) or not all(map(_within, asked, there)):
         return document
-    return {**document, "spec": {**mapping(document, "spec"), "volumeClaimTemplates": [*there]}}
+    return {**document, "spec": {**get_mapping(document, "spec"), "volumeClaimTemplates": [*there]}}
 
 
 def _within(part: object, whole: object) -> bool:
@@ -153,17 +153,17 @@ def _within(part: object, whole: object) -> bool:
 
 def _failed(document: Document, reply: Reply[Document]) -> Outcome:
     match reply:
-        case Refused(code=409) if found := conflicts_in(reply):
+        case Rejection(code=409) if found := conflicts_in(reply):
             return Outcome(title(document), document, Verdict.CONFLICT, conflicts=found, why=reply.message)
-        case Refused():
-            return Outcome(title(document), document, Verdict.REFUSED, why=reply.message, forbidden=reply.forbidden)
-        case Answer():
+        case Rejection():
+            return Outcome(title(document), document, Verdict.REFUSED, why=reply.message, forbidden=reply.is_forbidden)
+        case Success():
             raise AssertionError("an answer is no failure")
         case _:
-            return Outcome(title(document), document, Verdict.UNKNOWN, why=reply.why)
+            return Outcome(title(document), document, Verdict.UNKNOWN, why=reply.error)
 
 
-def conflicts_in(refused: Refused) -> tuple[Conflict, ...]:
+def conflicts_in(refused: Rejection) -> tuple[Conflict, ...]:
     """Who owns what, of a 409 that an apply got; none for a 409 for another reason."""
     causes = [cause for cause in refused.causes if cause.reason == "FieldManagerConflict"]
     return tuple(Conflict(cause.message.removeprefix("conflict with "), cause.field) for cause in causes)

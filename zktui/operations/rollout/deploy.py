@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.discovery.workloads import recognise
-from zktui.core.interfaces import Answer, Refused, why_not
+from zktui.core.discovery.workloads import detect_ensemble
+from zktui.core.interfaces import Rejection, Success, failure_reason
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import CannotBegin
@@ -93,11 +93,11 @@ async def review(
     ports: Ports, wanted: Wanted, tell: Callable[[str], object], *, force: bool, only_look: bool
 ) -> Deployment:
     """By dry runs. `only_look`: it will not be carried out, so that the members are not asked for it."""
-    found = await ports.cluster.statefulset(wanted.namespace, wanted.name)
-    if not isinstance(found, Answer) and not (isinstance(found, Refused) and found.not_found):
+    found = await ports.cluster.get_statefulset(wanted.namespace, wanted.name)
+    if not isinstance(found, Success) and not (isinstance(found, Rejection) and found.is_not_found):
         return Deployment(wanted, obstacles=(unread(found, f"StatefulSet {wanted.name}"),))
-    there = found.value if isinstance(found, Answer) else None
-    ensemble = recognise(there) if there is not None else None
+    there = found.value if isinstance(found, Success) else None
+    ensemble = detect_ensemble(there) if there is not None else None
     if there is not None and ensemble is None:
         text = f"StatefulSet {wanted.name} exists and does not run ZooKeeper: choose another name"
         return Deployment(wanted, obstacles=(Obstacle(Code.CONFLICT, text),))
@@ -146,7 +146,7 @@ async def carry_out(
     if not planned.rolls or planned.there is None:
         done = await _apply_each(ports, planned, applied, stopped)
         return await _watched(ports, planned.wanted, done, tell, stopped, timeout)
-    lease = hold_of(ports, planned.there, lambda words: tell(Told(ports.clock.wall(), words)))
+    lease = hold_of(ports, planned.there, lambda words: tell(Told(ports.clock.timestamp(), words)))
     try:
         await lease.take()
     except CannotBegin as busy:
@@ -156,8 +156,8 @@ async def carry_out(
         done = await _apply_each(ports, planned, applied, stopped)
         if done.stopped or done.refused is not None:
             return done
-        after = await ports.cluster.statefulset(planned.wanted.namespace, planned.wanted.name)
-        ensemble = (recognise(after.value) if isinstance(after, Answer) else None) or planned.there
+        after = await ports.cluster.get_statefulset(planned.wanted.namespace, planned.wanted.name)
+        ensemble = (detect_ensemble(after.value) if isinstance(after, Success) else None) or planned.there
         rolling = Rolling(
             ensemble, ports, tell, timeout=timeout, dwell=dwell, lease=lease, stopped=stopped, waivers=waivers
         )
@@ -185,13 +185,13 @@ async def _apply_each(
 async def _hold(ports: Ports, ensemble: Ensemble) -> None:
     """Before the template changes: the update that follows is let go member by member. Raises CannotBegin."""
     found = await ports.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-    if not isinstance(found, Answer):
+    if not isinstance(found, Success):
         raise CannotBegin(f"{unread(found, f'StatefulSet {ensemble.name}').text}. Nothing was applied.")
     if ensemble.statefulset.update_strategy == "OnDelete":
         return
     reply = await ports.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, holding(found.value))
-    if not isinstance(reply, Answer):
-        raise CannotBegin(f"The update could not be held: {why_not(reply)}. Nothing was applied.")
+    if not isinstance(reply, Success):
+        raise CannotBegin(f"The update could not be held: {failure_reason(reply)}. Nothing was applied.")
 
 
 async def _watched(
@@ -205,10 +205,10 @@ async def _watched(
     """Until all members are in quorum."""
     if done.stopped or done.refused is not None:
         return done
-    found = await ports.cluster.statefulset(wanted.namespace, wanted.name)
-    ensemble = recognise(found.value) if isinstance(found, Answer) else None
+    found = await ports.cluster.get_statefulset(wanted.namespace, wanted.name)
+    ensemble = detect_ensemble(found.value) if isinstance(found, Success) else None
     if ensemble is None:
-        return replace(done, why=f"StatefulSet {wanted.name}: {why_not(found) or 'it does not run ZooKeeper'}")
+        return replace(done, why=f"StatefulSet {wanted.name}: {failure_reason(found) or 'it does not run ZooKeeper'}")
     reading = await until_whole(ensemble, ports, tell, timeout, stopped)
     waits_for = () if is_whole(reading) else await hindrances(reading, ports)
     return replace(done, reading=reading, waits_for=waits_for, stopped=stopped() and not is_whole(reading))

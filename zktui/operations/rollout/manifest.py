@@ -12,9 +12,9 @@ import yaml
 from msgspec import Struct
 
 from zktui.core import command_hints
-from zktui.core.kube.quantity import amount, canonical
-from zktui.core.kube.unstructured import Document, objects, text, texts
-from zktui.core.zookeeper.jvm_heap import heap_of
+from zktui.core.kube.quantity import canonicalize_quantity, parse_quantity
+from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
+from zktui.core.zookeeper.jvm_heap import find_max_heap
 
 MODERN, TUTORIAL = "zookeeper.yaml", "tutorial-3.4.yaml"
 NAME = "zk"
@@ -82,18 +82,21 @@ def objection_to(wanted: Wanted) -> str:
     if wanted.image and not _IMAGE.fullmatch(wanted.image):
         return f"{wanted.image!r} is no image: REGISTRY/NAME:TAG, without spaces"
     if wanted.storage_class and not _CLASS.fullmatch(wanted.storage_class):
-        hint = command_hints.kubectl("get", "storageclass")
+        hint = command_hints.format_kubectl("get", "storageclass")
         return f"{wanted.storage_class!r} is no name of a storage class: see {hint}"
-    size = amount(wanted.size or "1Gi")
+    size = parse_quantity(wanted.size or "1Gi")
     if size is None or size < LEAST:
         return f"{wanted.size!r} is too small for a volume: one transaction log alone takes 64 MiB"
     return _heap_in(manifest(wanted)[-1])
 
 
 def _heap_in(statefulset: Document) -> str:
-    for container in objects(statefulset, "spec", "template", "spec", "containers"):
-        heap, asked = heap_of(texts(container, "command"), {}), text(container, "resources", "requests", "memory")
-        memory = amount(asked)
+    for container in get_objects(statefulset, "spec", "template", "spec", "containers"):
+        heap, asked = (
+            find_max_heap(get_strings(container, "command"), {}),
+            get_text(container, "resources", "requests", "memory"),
+        )
+        memory = parse_quantity(asked)
         if heap is not None and memory is not None and heap >= memory:
             return f"the heap of {heap >> 20} MiB does not fit the {asked} of memory that each member asks for"
     return ""
@@ -119,14 +122,14 @@ def _fill(spec: dict[str, Any], wanted: Wanted) -> None:
         requests = container["resources"]["requests"]
         given = {"cpu": wanted.cpu, "memory": wanted.memory}
         requests.update({key: value for key, value in given.items() if value})
-        container["resources"]["requests"] = {key: canonical(str(value)) for key, value in requests.items()}
+        container["resources"]["requests"] = {key: canonicalize_quantity(str(value)) for key, value in requests.items()}
         flags = {"servers": str(wanted.members or ""), "heap": wanted.heap}
         container["command"] = [_with_flags(word, flags) for word in container["command"]]
     for claim in spec["volumeClaimTemplates"]:
         if wanted.storage_class:
             claim["spec"]["storageClassName"] = wanted.storage_class
         if wanted.size:
-            claim["spec"]["resources"]["requests"]["storage"] = canonical(wanted.size)
+            claim["spec"]["resources"]["requests"]["storage"] = canonicalize_quantity(wanted.size)
 
 
 def _with_flags(command: str, flags: dict[str, str]) -> str:

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import StatefulSet
-from zktui.core.zookeeper.quorum import Health
-from zktui.core.zookeeper.types import Member, ordinal
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import Member, parse_ordinal
 from zktui.operations.rollout.snapshot import Snapshot
 
 
 def targets(reading: Snapshot, lowest: int) -> tuple[Member, ...]:
     """Members at or above this ordinal that still run an old template, the highest first."""
-    return tuple(m for m in reversed(reading.members) if reading.old(m) and ordinal(m.pod.name) >= lowest)
+    return tuple(m for m in reversed(reading.members) if reading.old(m) and parse_ordinal(m.pod.name) >= lowest)
 
 
 def order(reading: Snapshot, wanted: Sequence[Member], *, by_hand: bool) -> tuple[tuple[str, ...], str]:
@@ -44,7 +44,7 @@ def find_member_to_repair(reading: Snapshot, candidates: Sequence[Member], *, ro
     rollback tries it in any case. The lowest ordinal goes first, because OrderedReady recreates pods in that order.
     """
     current = reading.statefulset.current_revision
-    for member in sorted(candidates, key=lambda m: ordinal(m.pod.name)):
+    for member in sorted(candidates, key=lambda m: parse_ordinal(m.pod.name)):
         if not reading.well(member) and (rollback or member.pod.revision != current or member.report.separate):
             return member
     return None
@@ -66,12 +66,12 @@ def gone(reading: Snapshot, name: str, uid: str) -> bool:
     if not reading.members:
         return False
     member = reading.member(name)
-    return member is None or member.pod.terminating or member.pod.uid != uid
+    return member is None or member.pod.is_terminating or member.pod.uid != uid
 
 
 def member_words(reading: Snapshot, member: Member) -> str:
     """`1/1 Running follower, new template`."""
-    if member.pod.terminating:
+    if member.pod.is_terminating:
         return "Terminating"
     ready = "Ready" if member.pod.ready else "not Ready"
     template = "old template" if reading.old(member) else "new template"
@@ -80,9 +80,9 @@ def member_words(reading: Snapshot, member: Member) -> str:
 
 def quorum_words(reading: Snapshot) -> str:
     quorum = reading.quorum
-    if quorum.health is Health.UNKNOWN or not quorum.voters:
-        return f"quorum not known: {quorum.why}"
-    leader = "leader not identified" if quorum.health is Health.QUORUM else "no leader"
+    if quorum.health is QuorumHealth.UNKNOWN or not quorum.voters:
+        return f"quorum not known: {quorum.reason}"
+    leader = "leader not identified" if quorum.health is QuorumHealth.QUORUM else "no leader"
     if quorum.leader:
         leader = f"leader {quorum.leader}"
     return f"{quorum.serving} of {quorum.voters} voters serve, {leader}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.core.kube.unstructured import Document, child, get_replicas, mapping, number, text
+from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_replicas, get_text
 
 HELD_ANNOTATION = "zktui/partition"
 """On a StatefulSet whose update is held: the partition that it had before, or `NONE`."""
@@ -18,17 +18,17 @@ FILLED_IN: Document = {"maxUnavailable": 1}
 
 
 def partition_of(document: Document) -> int:
-    return number(document, "spec", "updateStrategy", "rollingUpdate", "partition") or 0
+    return get_int(document, "spec", "updateStrategy", "rollingUpdate", "partition") or 0
 
 
 def is_held(document: Document) -> bool:
     """zktui holds its update by the partition."""
-    return HELD_ANNOTATION in mapping(document, "metadata", "annotations")
+    return HELD_ANNOTATION in get_mapping(document, "metadata", "annotations")
 
 
 def original_partition(document: Document) -> int:
     """The partition that is its own: what it was before zktui held the update."""
-    kept = text(document, "metadata", "annotations", HELD_ANNOTATION)
+    kept = get_text(document, "metadata", "annotations", HELD_ANNOTATION)
     return 0 if kept == NONE else int(kept) if kept.isdecimal() else partition_of(document)
 
 
@@ -40,9 +40,9 @@ def partitioned(partition: int) -> Document:
 def holding(document: Document) -> Document:
     """A patch that keeps every member as it is, and notes down what was there before, if that is not noted already."""
     if is_held(document):
-        note = text(document, "metadata", "annotations", HELD_ANNOTATION)
+        note = get_text(document, "metadata", "annotations", HELD_ANNOTATION)
     else:
-        bare = not mapping(document, "spec", "updateStrategy", "rollingUpdate")
+        bare = not get_mapping(document, "spec", "updateStrategy", "rollingUpdate")
         note = NONE if bare else str(partition_of(document))
     return {"metadata": _of(document, note), **partitioned(get_replicas(document))}
 
@@ -50,8 +50,8 @@ def holding(document: Document) -> Document:
 def released(document: Document) -> Document:
     """A patch that puts back what was there before it was held; what others set beside the partition stays."""
     rolling: Document | None = {"partition": original_partition(document)}
-    if text(document, "metadata", "annotations", HELD_ANNOTATION) == NONE:
-        beside = {**mapping(document, "spec", "updateStrategy", "rollingUpdate")}
+    if get_text(document, "metadata", "annotations", HELD_ANNOTATION) == NONE:
+        beside = {**get_mapping(document, "spec", "updateStrategy", "rollingUpdate")}
         beside.pop("partition", None)
         rolling = {"partition": None} if beside.items() - FILLED_IN.items() else None
     strategy = {"type": "RollingUpdate", "rollingUpdate": rolling}
@@ -60,7 +60,7 @@ def released(document: Document) -> Document:
 
 def _of(document: Document, note: str | None) -> Document:
     """With its UID the server refuses the patch where the StatefulSet was recreated under the same name."""
-    uid = text(document, "metadata", "uid")
+    uid = get_text(document, "metadata", "uid")
     return {**({"uid": uid} if uid else {}), "annotations": {HELD_ANNOTATION: note}}
 
 
@@ -69,18 +69,18 @@ def carried_out(patch: Document, before: Document, now: Document) -> bool:
 
     A template that it changes shows by the generation, which the server counts up with each change of the spec.
     """
-    if not mapping(patch, "spec", "updateStrategy") or partition_of(now) != partition_of(patch):
+    if not get_mapping(patch, "spec", "updateStrategy") or partition_of(now) != partition_of(patch):
         return False
-    notes = mapping(patch, "metadata", "annotations")
-    noted = all(child(now, "metadata", "annotations", key) == value for key, value in notes.items())
-    changed = (number(now, "metadata", "generation") or 0) > (number(before, "metadata", "generation") or 0)
-    return noted and (changed or not mapping(patch, "spec", "template"))
+    notes = get_mapping(patch, "metadata", "annotations")
+    noted = all(get_nested(now, "metadata", "annotations", key) == value for key, value in notes.items())
+    changed = (get_int(now, "metadata", "generation") or 0) > (get_int(before, "metadata", "generation") or 0)
+    return noted and (changed or not get_mapping(patch, "spec", "template"))
 
 
 def merged(one: Document, other: Document) -> Document:
     """Both in one patch; `other` wins."""
     found: dict[str, object] = {**one}
     for key, value in other.items():
-        mine, theirs = mapping(one, key), mapping(other, key)
+        mine, theirs = get_mapping(one, key), get_mapping(other, key)
         found[key] = merged(mine, theirs) if mine and theirs else value
     return found

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator
 
 from msgspec import Struct
 
-from zktui.core.interfaces import Refused, Unanswered, why_not
-from zktui.core.zookeeper.quorum import Health, needed
+from zktui.core.interfaces import NoResponse, Rejection, failure_reason
+from zktui.core.zookeeper.quorum import QuorumHealth, is_indispensable
 from zktui.maintenance.gates.foreign_disruptions import strangers
 from zktui.maintenance.model.errors import CannotBegin, LeaseDenied
 from zktui.maintenance.state.lease_lock import free
@@ -75,13 +75,13 @@ class Waivers(Struct, frozen=True):
 NO_WAIVERS = Waivers()
 
 
-def unread(reply: Refused | Unanswered, what: str) -> Obstacle:
+def unread(reply: Rejection | NoResponse, what: str) -> Obstacle:
     """What could not be read, as the obstacle that it is."""
-    if isinstance(reply, Refused) and reply.not_found:
+    if isinstance(reply, Rejection) and reply.is_not_found:
         return Obstacle(Code.MISSING, f"There is no {what}", "Look elsewhere with --namespace.")
-    if isinstance(reply, Refused) and reply.forbidden:
+    if isinstance(reply, Rejection) and reply.is_forbidden:
         return Obstacle(Code.FORBIDDEN, reply.message)
-    return Obstacle(Code.UNREAD, f"{what} can't be read: {why_not(reply)}")
+    return Obstacle(Code.UNREAD, f"{what} can't be read: {failure_reason(reply)}")
 
 
 async def obstacles(
@@ -113,8 +113,8 @@ def _of_the_ensemble(reading: Snapshot, *, update_may_be_open: bool) -> Iterator
         if sts.replicas == 1:
             yield Obstacle(Code.OUTAGE, "with a single server, stopping it is an outage")
         return
-    if quorum.health is not Health.QUORUM:
-        yield Obstacle(Code.QUORUM, f"{quorum.health.value}: {quorum.why}")
+    if quorum.health is not QuorumHealth.QUORUM:
+        yield Obstacle(Code.QUORUM, f"{quorum.health.value}: {quorum.reason}")
     elif quorum.serving < quorum.voters:
         yield Obstacle(Code.MEMBERS, f"{quorum.serving} of {quorum.voters} voters serve")
     for member in reading.members:
@@ -128,8 +128,8 @@ def _of_the_ensemble(reading: Snapshot, *, update_may_be_open: bool) -> Iterator
         yield Obstacle(Code.MEMBERS, f"{len(reading.members)} of {sts.replicas} pods exist")
     if 0 < quorum.voters < 3:
         yield Obstacle(Code.OUTAGE, f"with {format_count(quorum.voters, 'voter')}, stopping one is an outage")
-    elif (config := reading.config) is not None and config.hierarchical:
-        for name in (m.pod.name for m in reading.members if needed(config, m.myid)):
+    elif (config := reading.config) is not None and config.is_hierarchical:
+        for name in (m.pod.name for m in reading.members if is_indispensable(config, m.myid)):
             yield Obstacle(Code.OUTAGE, f"by groups and weights, stopping {name} is an outage")
     if not update_may_be_open and (sts.is_updating or any(reading.old(m) for m in reading.members)):
         how = f", held at partition {sts.partition}" if sts.partition else ""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from zktui.core.zookeeper.quorum import Health, heard
+from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive
 from zktui.operations.rollout.member_order import member_words, quorum_words
 from zktui.operations.rollout.snapshot import Snapshot
 
@@ -28,9 +28,9 @@ class Progress:
         if quorum.epoch is not None:
             self.elections += self._epoch is not None and quorum.epoch > self._epoch
             self._epoch = quorum.epoch
-        if quorum.voters and quorum.health is not Health.UNKNOWN:
-            running = (m for m in reading.members if m.pod.phase == "Running" and not m.pod.terminating)
-            serving = quorum.serving, not all(heard(m.report, now) for m in running)
+        if quorum.voters and quorum.health is not QuorumHealth.UNKNOWN:
+            running = (m for m in reading.members if m.pod.phase == "Running" and not m.pod.is_terminating)
+            serving = quorum.serving, not all(is_conclusive(m.report, now) for m in running)
             self.lowest = min(self.lowest or serving, serving)
         summary = quorum_words(reading)
         members = {m.pod.name: member_words(reading, m) for m in reading.members}

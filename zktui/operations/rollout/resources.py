@@ -6,9 +6,9 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from zktui.core.kube.quantity import amount, canonical
-from zktui.core.kube.unstructured import Document, mapping, objects, text, texts
-from zktui.core.zookeeper.jvm_heap import heap_of
+from zktui.core.kube.quantity import canonicalize_quantity, parse_quantity
+from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_strings, get_text
+from zktui.core.zookeeper.jvm_heap import find_max_heap
 
 NAMES = ("cpu", "memory")
 
@@ -32,12 +32,12 @@ def parse(given: str) -> dict[str, str]:
     found: dict[str, str] = {}
     for part in filter(None, given.split(",")):
         name, equals, value = part.partition("=")
-        parsed = amount(value)
+        parsed = parse_quantity(value)
         if not equals or name not in NAMES:
             raise BadQuantity(f"{part!r} is not cpu=AMOUNT or memory=AMOUNT")
         if parsed is None or parsed <= 0:
             raise BadQuantity(f"{value!r} is not an amount such as 300m, 0.5 or 1Gi")
-        found[name] = canonical(value)
+        found[name] = canonicalize_quantity(value)
     return found
 
 
@@ -48,14 +48,14 @@ def patch(container: str, wish: Wish) -> Document:
 
 
 def find_template_container(statefulset: Document, name: str) -> Document | None:
-    found = objects(statefulset, "spec", "template", "spec", "containers")
-    return next((c for c in found if text(c, "name") == name), None)
+    found = get_objects(statefulset, "spec", "template", "spec", "containers")
+    return next((c for c in found if get_text(c, "name") == name), None)
 
 
 def wishes_of(container: Document, wish: Wish) -> tuple[dict[str, str], dict[str, str]]:
     """(requests, limits) as they would be. A limit without a request is its request too, as the server fills it in."""
-    requests = {**_strings(mapping(container, "resources", "requests")), **wish.requests}
-    limits = {**_strings(mapping(container, "resources", "limits")), **wish.limits}
+    requests = {**_strings(get_mapping(container, "resources", "requests")), **wish.requests}
+    limits = {**_strings(get_mapping(container, "resources", "limits")), **wish.limits}
     return {**limits, **requests}, limits
 
 
@@ -67,15 +67,15 @@ def objection(container: Document, wish: Wish) -> str:
     """Why members could not run, or would be killed, with this; empty when nothing speaks against it."""
     requests, limits = wishes_of(container, wish)
     for name in NAMES:
-        asked, limit = amount(requests.get(name, "")), amount(limits.get(name, ""))
+        asked, limit = parse_quantity(requests.get(name, "")), parse_quantity(limits.get(name, ""))
         if asked is not None and limit is not None and asked > limit:
             return f"{name}: {requests[name]} are requested, which is more than the limit of {limits[name]}"
-    words = [*texts(container, "command"), *texts(container, "args")]
-    heap, limit = heap_of(words, environment(container)), amount(limits.get("memory", ""))
+    words = [*get_strings(container, "command"), *get_strings(container, "args")]
+    heap, limit = find_max_heap(words, environment(container)), parse_quantity(limits.get("memory", ""))
     if heap is not None and limit is not None and heap >= limit:
         return f"the heap of {heap >> 20} MiB does not fit the limit of {limits['memory']}: members would be killed"
     return ""
 
 
 def environment(container: Document) -> dict[str, str]:
-    return {text(e, "name"): text(e, "value") for e in objects(container, "env")}
+    return {get_text(e, "name"): get_text(e, "value") for e in get_objects(container, "env")}

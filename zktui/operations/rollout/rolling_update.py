@@ -16,12 +16,12 @@ from dataclasses import dataclass
 from msgspec import Struct
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Answer, Refused, Unanswered, Where, why_not
-from zktui.core.kube.availability import awaited, not_yet_available
+from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Success, failure_reason
+from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
 from zktui.core.kube.objects import Pod, PodKey
-from zktui.core.kube.unstructured import Document, get_replicas, text
+from zktui.core.kube.unstructured import Document, get_replicas, get_text
 from zktui.core.zookeeper.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
-from zktui.core.zookeeper.types import Ensemble, Member, ordinal
+from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.maintenance.gates.blockers import check_restarts, require_acknowledged
 from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
@@ -44,7 +44,7 @@ from zktui.operations.rollout.progress import Progress
 from zktui.operations.rollout.snapshot import Ports, Snapshot, take_snapshot
 from zktui.util.text import format_count, join_names
 
-STATEFULSETS = Where("/apis/apps/v1", "statefulsets")
+STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")
 LOOK_EVERY = 1.0
 MEMBER_TIMEOUT = 300.0
 """Seconds for one member to be gone and back, and for the ensemble to become fit for the next."""
@@ -164,7 +164,7 @@ class Rolling:
 
     @property
     def _dwell(self) -> float:
-        return self._monitor.ensemble.dwell if self._chosen_dwell is None else self._chosen_dwell
+        return self._monitor.ensemble.stabilization_period if self._chosen_dwell is None else self._chosen_dwell
 
     async def run(self, change: Document | None) -> End:
         """Send `change` (a strategic merge patch of the StatefulSet; None: the update that is open) and roll it out.
@@ -214,12 +214,13 @@ class Rolling:
     async def _run(self, change: Document) -> str:
         ensemble, ports = self._ensemble, self._ports
         found = await ports.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-        if not isinstance(found, Answer):
+        if not isinstance(found, Success):
             raise _Ended(
-                Status.FAILED, f"StatefulSet {ensemble.name} could not be read: {why_not(found)}. It is as it was"
+                Status.FAILED,
+                f"StatefulSet {ensemble.name} could not be read: {failure_reason(found)}. It is as it was",
             )
         self._document = found.value
-        by_hand = text(found.value, "spec", "updateStrategy", "type") == "OnDelete"
+        by_hand = get_text(found.value, "spec", "updateStrategy", "type") == "OnDelete"
         kept = original_partition(found.value)
         if by_hand:
             if change:
@@ -277,7 +278,7 @@ class Rolling:
         if attempt.pod is None or attempt.place is None or attempt.place == self._held:
             return
         member = reading.member(attempt.pod.name)
-        if member is None or member.pod.terminating or not reading.old(member):
+        if member is None or member.pod.is_terminating or not reading.old(member):
             await self._hold_at(attempt.place)
 
     async def _advance(self, reading: Snapshot, attempt: _Attempt) -> None:
@@ -309,13 +310,13 @@ class Rolling:
         if attempt.may_evict:
             attempt.status = f"{pod.name} was not deleted"
         if not (on_delete or repair or attempt.place == self._held):
-            attempt.place = ordinal(pod.name) - sts.first_ordinal
+            attempt.place = parse_ordinal(pod.name) - sts.first_ordinal
             await self._hold_at(attempt.place)
             return
         # Under OrderedReady the controller waits for an unready pod, even for the one that it has to replace.
         stuck = sts.pod_management == "OrderedReady" and not pod.ready
         if on_delete or repair or stuck:
-            if attempt.may_evict and not pod.terminating:
+            if attempt.may_evict and not pod.is_terminating:
                 await self._evict(pod, attempt)
         elif unready := [m.pod.name for m in reading.members if m is not member and not m.pod.ready]:
             message = f"the StatefulSet controller does not replace {pod.name} while {join_names(unready)} is not Ready"
@@ -350,7 +351,7 @@ class Rolling:
         if closed := next((gate for gate in gates if not gate.open), None):
             return closed
         # The controller would wait for such a member, and then act on a decision as old as that wait.
-        if unavailable := awaited(reading.statefulset, [m.pod for m in reading.members], pod.uid):
+        if unavailable := describe_not_yet_available(reading.statefulset, [m.pod for m in reading.members], pod.uid):
             return Gate(GateName.RETURN, Standing.WAITING, unavailable, reading.at)
         try:
             require_acknowledged(check_restarts(reading.facts, reading.ensemble, (pod,)), waivers.acknowledged)
@@ -371,21 +372,21 @@ class Rolling:
     async def _evict(self, pod: Pod, attempt: _Attempt) -> None:
         """Send one eviction. One whose answer is lost is not sent again, because the next polls show its outcome."""
         reply = await self._ports.cluster.evict(pod.key)
-        if not isinstance(reply, Refused) or reply.not_found:
+        if not isinstance(reply, Rejection) or reply.is_not_found:
             self._evicted.add(pod.uid)
-            if isinstance(reply, Unanswered):
-                self._report(attempt, f"whether {pod.name} was evicted is not known: {reply.why}", pod.name)
+            if isinstance(reply, NoResponse):
+                self._report(attempt, f"whether {pod.name} was evicted is not known: {reply.error}", pod.name)
             return
-        delete = command_hints.kubectl("delete", "pod", pod.name, namespace=pod.namespace)
+        delete = command_hints.format_kubectl("delete", "pod", pod.name, namespace=pod.namespace)
         refusal = reply.message.rstrip(".") + ("" if self._held is None else f". To delete it by hand: {delete}")
         if reply.code == 429:
             self._report(attempt, f"{pod.name} may not go yet: {refusal}", pod.name)
             await self._ports.clock.sleep(max(0.0, (reply.retry_after or 0.0) - LOOK_EVERY))
-        elif reply.forbidden and self._held is not None:  # A RollingUpdate does not require the right to evict.
+        elif reply.is_forbidden and self._held is not None:  # A RollingUpdate does not require the right to evict.
             attempt.may_evict = False
             self._report(attempt, f"{pod.name} was not evicted: {refusal}", pod.name)
         else:
-            raise _Ended(Status.BLOCKED, f"{pod.name} was not evicted: {refusal}", forbidden=reply.forbidden)
+            raise _Ended(Status.BLOCKED, f"{pod.name} was not evicted: {refusal}", forbidden=reply.is_forbidden)
 
     def _report(self, attempt: _Attempt, status: str, member: str, *, topic: str = "") -> None:
         """Record what the attempt waits for, and print it unless the last line had the same `topic`."""
@@ -403,7 +404,7 @@ class Rolling:
             if member is not None and pod and watermark is not None and (returned := take_watermark(member.report)):
                 self._check_data(old, compare_watermarks(watermark, returned))
                 watermark = None
-            unavailable = not_yet_available(reading.statefulset, [m.pod for m in reading.members])
+            unavailable = find_pods_not_yet_available(reading.statefulset, [m.pod for m in reading.members])
             if member is not None and pod and self._monitor.is_back(pod, self._dwell) and pod not in unavailable:
                 if not reading.old(member):
                     self._replaced.append(name)
@@ -458,22 +459,22 @@ class Rolling:
         return reading
 
     def _say(self, words: str, member: str = "") -> None:
-        self._tell(Told(self._ports.clock.wall(), words, member))
+        self._tell(Told(self._ports.clock.timestamp(), words, member))
 
     async def _patch(self, patch: Document) -> None:
         """Of this very StatefulSet. Where the answer is lost, a reading shows whether it was carried out."""
         ensemble, objects = self._ensemble, self._ports.objects
         body = merged(patch, {"metadata": {"uid": ensemble.statefulset.uid}})
         reply = await objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, body)
-        if isinstance(reply, Refused):
+        if isinstance(reply, Rejection):
             so_far = ". Nothing was changed" if self._held is None else ""
             why = f"The change was refused: {reply.message.rstrip('.')}{so_far}"
-            raise _Ended(Status.FAILED, why, forbidden=reply.forbidden)
-        if not isinstance(reply, Answer):
+            raise _Ended(Status.FAILED, why, forbidden=reply.is_forbidden)
+        if not isinstance(reply, Success):
             found = await objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-            if not isinstance(found, Answer) or not carried_out(patch, self._document, found.value):
-                status = command_hints.zktui("rollout", "status", ensemble.name, namespace=ensemble.namespace)
-                why = f"Whether the change was carried out is not known: {reply.why}. See {status}"
+            if not isinstance(found, Success) or not carried_out(patch, self._document, found.value):
+                status = command_hints.format_zktui("rollout", "status", ensemble.name, namespace=ensemble.namespace)
+                why = f"Whether the change was carried out is not known: {reply.error}. See {status}"
                 raise _Ended(Status.FAILED, why)
             reply = found
         self._document = reply.value
@@ -489,5 +490,5 @@ def _is_current(reading: Snapshot) -> bool:
 
 def hold_of(ports: Ports, ensemble: Ensemble, tell: Callable[[str], object]) -> Holder:
     """The lease for one rolling update; `tell` hears why taking it takes a while."""
-    mine = signed(ports.who, Work.ROLLOUT, new_number(ports.clock.wall()))
+    mine = signed(ports.who, Work.ROLLOUT, new_number(ports.clock.timestamp()))
     return Holder(ports.cluster, ports.clock, ensemble.namespace, mine, tell, ports.seen)

@@ -9,7 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Answer, Refused, Reply, why_not
+from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.blockers import require_acknowledged
 from zktui.maintenance.model.errors import READ_ONLY_REASON, CannotBegin, ReadOnlyError, WordMissing
@@ -63,7 +63,7 @@ class Workloads:
         while to find out who else is at work."""
         objects, verb = self.ports.objects, update.verb
         found = await objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-        if not isinstance(found, Answer):
+        if not isinstance(found, Success):
             return Review(ensemble, update, obstacles=(unread(found, f"StatefulSet {ensemble.name}"),))
         past = look.past if look is not None else None
         ends_update = verb in (Verb.UNDO, Verb.RESUME)
@@ -72,7 +72,7 @@ class Workloads:
         reading = look.reading if look is not None else None
         if reading is None and verb is not Verb.PAUSE:
             reading = await read_steady(ensemble, self.ports)
-        planned = would(update, ensemble, found.value, reading, past, self.ports.clock.wall())
+        planned = would(update, ensemble, found.value, reading, past, self.ports.clock.timestamp())
         if planned.final is not None:
             return planned
         if self.read_only:
@@ -81,7 +81,7 @@ class Workloads:
             return planned  # it only keeps members from being stopped
         against = await obstacles(reading, self.ports, tell, update_may_be_open=ends_update)
         if is_held(found.value) and not ends_update and not is_open(reading):
-            resume = command_hints.zktui("rollout", "resume", ensemble.name, namespace=ensemble.namespace)
+            resume = command_hints.format_zktui("rollout", "resume", ensemble.name, namespace=ensemble.namespace)
             against = (*against, Obstacle(Code.HELD, f"its updates are held: resume them first, with {resume}"))
         findings = await review_replacements(self.ports, reading, original_partition(found.value), planned.revision)
         return replace(planned, obstacles=against, findings=findings)
@@ -124,12 +124,12 @@ class Workloads:
         change = reviewed.change or {}
         reply = await self.ports.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, change)
         seconds = self.ports.clock.now() - begun
-        if isinstance(reply, Answer):
+        if isinstance(reply, Success):
             where = f"{ensemble.name} is held at partition {reviewed.replicas}"
             return End(Status.DONE, f"{where}: no member is replaced by an update.", seconds)
-        if isinstance(reply, Refused):
-            return End(Status.FAILED, reply.message, seconds, forbidden=reply.forbidden)
-        return End(Status.FAILED, f"whether it is held is not known: {why_not(reply)}", seconds)
+        if isinstance(reply, Rejection):
+            return End(Status.FAILED, reply.message, seconds, forbidden=reply.is_forbidden)
+        return End(Status.FAILED, f"whether it is held is not known: {failure_reason(reply)}", seconds)
 
     async def review_deployment(
         self,

@@ -5,11 +5,11 @@ from __future__ import annotations
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.core.interfaces import Clock, Cluster, Executor, LogSource, Members, Objects
+from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.kube.objects import StatefulSet
-from zktui.core.zookeeper.quorum import Health, Quorum
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.separate_data import describe_separate_servers
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, ordinal
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.snapshot.cluster_snapshot import Facts
 from zktui.maintenance.state.lease import Sightings
@@ -21,16 +21,16 @@ LOOKS, LOOK_AGAIN = 3, 0.5
 class Ports(Struct, frozen=True):
     """What changing a workload needs."""
 
-    cluster: Cluster
-    members: Members
-    objects: Objects
+    cluster: KubeClient
+    members: MemberClient
+    objects: DynamicClient
     clock: Clock
     who: str
     """Whom the lease names: `ann@laptop/1`."""
     seen: Sightings = {}
     """Others' leases that were watched."""
     logs: LogSource | None = None
-    executor: Executor | None = None
+    executor: PodExecutor | None = None
 
 
 class Snapshot(Struct, frozen=True):
@@ -40,7 +40,7 @@ class Snapshot(Struct, frozen=True):
     ensemble: Ensemble
     members: tuple[Member, ...]
     """By ordinal; terminating pods included."""
-    quorum: Quorum
+    quorum: QuorumStatus
     facts: Facts
     """The survey that this summarises."""
     why: str = ""
@@ -58,7 +58,7 @@ class Snapshot(Struct, frozen=True):
         return next((m for m in self.members if m.pod.name == name), None)
 
     def serving(self, member: Member) -> bool:
-        return member.report.has_serving_role and not member.pod.terminating
+        return member.report.has_serving_role and not member.pod.is_terminating
 
     def well(self, member: Member) -> bool:
         """Ready, and serving by its own answer."""
@@ -86,7 +86,7 @@ async def take_snapshot(monitor: MemberMonitor, clock: Clock) -> Snapshot:
         )
     if statefulset.value is None or pods.value is None:
         return _nothing(facts, ensemble, statefulset.why or pods.why)
-    members = tuple(sorted(facts.members(ensemble), key=lambda member: ordinal(member.pod.name)))
+    members = tuple(sorted(facts.members(ensemble), key=lambda member: parse_ordinal(member.pod.name)))
     config, quorum = facts.config(ensemble), facts.quorum(ensemble, now)
     # A single standalone server has no configuration to report.
     error = (
@@ -113,4 +113,6 @@ async def read_steady(ensemble: Ensemble, ports: Ports) -> Snapshot:
 
 
 def _nothing(facts: Facts, ensemble: Ensemble, why: str) -> Snapshot:
-    return Snapshot(facts.at, ensemble, (), Quorum(Health.UNKNOWN, 0, 0, why=why), facts, why, failed=True)
+    return Snapshot(
+        facts.at, ensemble, (), QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason=why), facts, why, failed=True
+    )

@@ -9,8 +9,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Answer, Refused, Reply
-from zktui.core.kube.unstructured import Document, get_replicas, mapping, text
+from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.kube.unstructured import Document, get_mapping, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import Finding
 from zktui.operations.rollout.diff import differences
@@ -109,7 +109,7 @@ def would(
             unheld = reading is not None and not is_open(reading) and not is_held(document)
             nothing = (Obstacle(Code.NOTHING, "No update is open"),) if unheld else ()
             sts = reading.statefulset if reading is not None else ensemble.statefulset
-            rollback = is_rollback(sts, past.value if isinstance(past, Answer) else ())
+            rollback = is_rollback(sts, past.value if isinstance(past, Success) else ())
             found = Review(ensemble, update, steps, obstacles=nothing, revision=sts.update_revision, rollback=rollback)
         case Verb.UNDO:
             found = _undo(update, ensemble, past)
@@ -126,12 +126,12 @@ def _ordered(found: Review, reading: Snapshot) -> Review:
 
 
 def _undo(update: Update, ensemble: Ensemble, past: Reply[tuple[Revision, ...]] | None) -> Review:
-    if not isinstance(past, Answer):
+    if not isinstance(past, Success):
         why = Obstacle(Code.UNREAD, "The revisions were not read") if past is None else unread(past, "the revisions")
         return Review(ensemble, update, obstacles=(why,))
     one = chosen(past.value, update.revision)
-    if isinstance(one, Refused):
-        see = command_hints.zktui("rollout", "history", ensemble.name, namespace=ensemble.namespace)
+    if isinstance(one, Rejection):
+        see = command_hints.format_zktui("rollout", "history", ensemble.name, namespace=ensemble.namespace)
         return Review(ensemble, update, obstacles=(Obstacle(Code.CONFLICT, one.message, f"See {see}"),))
     if one is past.value[-1]:
         same = f"The template is that of revision {one.number} already"
@@ -147,7 +147,7 @@ def _changes(revisions: Sequence[Revision], one: Revision) -> Iterator[str]:
 
 def _pause(update: Update, ensemble: Ensemble, document: Document) -> Review:
     nothing = ""
-    if text(document, "spec", "updateStrategy", "type") == "OnDelete":
+    if get_text(document, "spec", "updateStrategy", "type") == "OnDelete":
         nothing = "Under OnDelete no member is replaced automatically"
     elif partition_of(document) >= get_replicas(document):
         nothing = f"It is held already, at partition {partition_of(document)}"
@@ -164,13 +164,13 @@ def _resources(update: Update, ensemble: Ensemble, document: Document) -> Review
         return Review(ensemble, update, obstacles=(why,))
     if container is None:
         return Review(ensemble, update, obstacles=(Obstacle(Code.REQUEST, f"There is no container {name}"),))
-    present = mapping(container, "resources")
+    present = get_mapping(container, "resources")
     parts = (("requests", wish.requests), ("limits", wish.limits))
     asked = [(kind, key, value) for kind, part in parts for key, value in part.items()]
-    steps = tuple(f"{kind} {key}: {text(present, kind, key) or 'not set'} -> {value}" for kind, key, value in asked)
+    steps = tuple(f"{kind} {key}: {get_text(present, kind, key) or 'not set'} -> {value}" for kind, key, value in asked)
     against: tuple[Obstacle, ...] = ()
     if words := objection(container, wish):
         against = (Obstacle(Code.CONFLICT, words, "Choose amounts that fit each other and the heap."),)
-    elif all(mapping(present, kind).get(key) == value for kind, key, value in asked):
+    elif all(get_mapping(present, kind).get(key) == value for kind, key, value in asked):
         against = (Obstacle(Code.NOTHING, "The members have these resources already"),)
     return Review(ensemble, update, steps, patch(name, wish), against)

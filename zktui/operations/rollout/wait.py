@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from zktui.core.interfaces import Answer, Where
-from zktui.core.kube.unstructured import Document, objects, text
+from zktui.core.interfaces import ApiResource, Success
+from zktui.core.kube.unstructured import Document, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.operations.rollout.member_order import quorum_words
@@ -13,7 +13,7 @@ from zktui.operations.rollout.rolling_update import LOOK_EVERY, Told
 from zktui.operations.rollout.snapshot import Ports, Snapshot, take_snapshot
 from zktui.util.text import format_count
 
-PODS = Where("/api/v1", "pods")
+PODS = ApiResource("/api/v1", "pods")
 
 
 def is_whole(reading: Snapshot) -> bool:
@@ -38,17 +38,17 @@ async def until_whole(
     seen: dict[str, str] = {}
     said = ""
     monitor = create_monitor(ports, ensemble)
-    async with monitor.reporting_causes(lambda cause: tell(Told(ports.clock.wall(), cause))):
+    async with monitor.reporting_causes(lambda cause: tell(Told(ports.clock.timestamp(), cause))):
         while True:
             reading = await take_snapshot(monitor, ports.clock)
             for member in reading.members:
                 words = pod_words(member)
                 if seen.get(member.pod.name) != words:
                     seen[member.pod.name] = words
-                    tell(Told(ports.clock.wall(), f"{member.pod.name}  {words}", member.pod.name))
+                    tell(Told(ports.clock.timestamp(), f"{member.pod.name}  {words}", member.pod.name))
             now = quorum_words(reading) if reading.quorum.voters else ""
             if now and now != said:
-                tell(Told(ports.clock.wall(), now))
+                tell(Told(ports.clock.timestamp(), now))
                 said = now
             if (is_whole(reading) and monitor.are_all_back()) or stopped() or ports.clock.now() > end:
                 return reading
@@ -58,7 +58,7 @@ async def until_whole(
 def pod_words(member: Member) -> str:
     """`1/1 Running leader`; a role only once it has one."""
     ready = "1/1" if member.pod.ready else "0/1"
-    role = f"  {member.role.value}" if member.role.serving else ""
+    role = f"  {member.role.value}" if member.role.is_serving else ""
     return f"{ready}  {member.pod.status}{role}"
 
 
@@ -70,22 +70,22 @@ async def hindrances(reading: Snapshot, ports: Ports) -> tuple[str, ...]:
     for member in reading.members:
         if not reading.well(member):
             pod = await ports.objects.read(PODS, member.pod.namespace, member.pod.name)
-            told = waiting_for(pod.value) if isinstance(pod, Answer) else ""
+            told = waiting_for(pod.value) if isinstance(pod, Success) else ""
             found.append(f"{member.pod.name}: {told or member.report.error or member.pod.status}")
     missing = reading.statefulset.replicas - len(reading.members)
     if missing > 0:
         found.append(f"{format_count(missing, 'pod')} of {reading.statefulset.replicas} not made yet")
-    return tuple(found) or (reading.quorum.why or reading.why or "not every voter serves",)
+    return tuple(found) or (reading.quorum.reason or reading.why or "not every voter serves",)
 
 
 def waiting_for(pod: Document) -> str:
     """Why a pod is not running, as its status has it: not scheduled, its image, its last end."""
-    for condition in objects(pod, "status", "conditions"):
-        if text(condition, "type") == "PodScheduled" and text(condition, "status") == "False":
-            return text(condition, "message") or text(condition, "reason")
-    for status in objects(pod, "status", "containerStatuses"):
-        waiting = text(status, "state", "waiting", "reason")
+    for condition in get_objects(pod, "status", "conditions"):
+        if get_text(condition, "type") == "PodScheduled" and get_text(condition, "status") == "False":
+            return get_text(condition, "message") or get_text(condition, "reason")
+    for status in get_objects(pod, "status", "containerStatuses"):
+        waiting = get_text(status, "state", "waiting", "reason")
         if waiting:
-            message = text(status, "state", "waiting", "message")
+            message = get_text(status, "state", "waiting", "message")
             return f"{waiting}: {message}" if message else waiting
     return ""

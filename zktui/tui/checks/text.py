@@ -237,7 +237,7 @@ def chapter_rows(chapter: Chapter, looked: Looked | None, now: float) -> list[Ro
         lines.append(row(" ", [*tally(looked.checks, words=True), age]))
         lines += [BLANK, *_wrong(looked.checks)]
     verbs = (f"check {_name(chapter)}", *VERBS.get(chapter, ()))
-    commands = (command_hints.zktui(*verb.split()) for verb in verbs)
+    commands = (command_hints.format_zktui(*verb.split()) for verb in verbs)
     return [*lines, BLANK, _title("Without a screen"), *(_command(command, Tone.DIM) for command in commands)]
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from textwrap import wrap
 
-from zktui.core.cache.view import EnsembleView, View
-from zktui.core.deltas import Kind
-from zktui.core.interfaces import Place
-from zktui.core.kube.objects import Budget
-from zktui.core.zookeeper.quorum import Health, Quorum
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.deltas import SourceKind
+from zktui.core.interfaces import ClusterContext
+from zktui.core.kube.objects import DisruptionBudget
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.run import Run, RunStatus
 from zktui.tui.ensemble.alerts import Helpers, Trouble, label, worst
 from zktui.tui.ensemble.health_bar import Healths, figures, mark
@@ -25,7 +25,7 @@ SHORTEST = 20
 """Cells that a sentence needs to be broken into lines."""
 
 
-def where(place: Place, ensemble: EnsembleView | None, read_only: bool) -> tuple[Part, ...]:
+def where(place: ClusterContext, ensemble: EnsembleView | None, read_only: bool) -> tuple[Part, ...]:
     """Program, context, namespace and ensemble, and whether anything can be changed from here."""
     names = (place.context, ensemble.ensemble.namespace, ensemble.ensemble.name) if ensemble else (place.context,)
     pieces = [Piece("zktui  ", Tone.KEY)]
@@ -41,9 +41,13 @@ def where(place: Place, ensemble: EnsembleView | None, read_only: bool) -> tuple
     return tuple(parts)
 
 
-def quorum_parts(quorum: Quorum) -> tuple[Part, ...]:
+def quorum_parts(quorum: QuorumStatus) -> tuple[Part, ...]:
     sign, tone = mark(quorum)
-    words = {Health.QUORUM: "quorum", Health.NO_QUORUM: "NO QUORUM", Health.UNKNOWN: "quorum not known"}
+    words = {
+        QuorumHealth.QUORUM: "quorum",
+        QuorumHealth.NO_QUORUM: "NO QUORUM",
+        QuorumHealth.UNKNOWN: "quorum not known",
+    }
     parts = [Part((Piece(f"{sign} {words[quorum.health]}{figures(quorum)}", tone),))]
     if quorum.leader:
         parts.append(Part((Piece(f"★ {quorum.leader}", Tone.LEADER),), 1))
@@ -52,18 +56,18 @@ def quorum_parts(quorum: Quorum) -> tuple[Part, ...]:
     return tuple(parts)
 
 
-def parts_of(budget: Budget, stale: bool, *, long: bool) -> tuple[Part, ...]:
+def parts_of(budget: DisruptionBudget, stale: bool, *, long: bool) -> tuple[Part, ...]:
     """What the budget allows, and its figures: in the tabbed layout they stand nowhere else, and are never dropped."""
     allows = Part((Piece(budget.name), Piece(" allows ", Tone.DIM), allows_piece(budget, stale)))
     if long:
-        words = f"current {budget.current}  desired {budget.desired}  expected {budget.expected}"
+        words = f"current {budget.current_healthy}  desired {budget.desired_healthy}  expected {budget.expected_pods}"
         return (allows, Part((Piece(words, Tone.DIM),)))
-    return (allows, Part((Piece(f"({budget.current} healthy, {budget.desired} needed)", Tone.DIM),), 3))
+    return (allows, Part((Piece(f"({budget.current_healthy} healthy, {budget.desired_healthy} needed)", Tone.DIM),), 3))
 
 
-def budget_parts(view: View, ensemble: EnsembleView, *, long: bool) -> tuple[Part, ...]:
+def budget_parts(view: ClusterView, ensemble: EnsembleView, *, long: bool) -> tuple[Part, ...]:
     """The first two budgets that cover the ensemble, or what is known instead."""
-    stale = Kind.BUDGETS in view.stale()
+    stale = SourceKind.BUDGETS in view.list_stale_sources()
     if ensemble.budgets:
         return tuple(part for budget in ensemble.budgets[:2] for part in parts_of(budget, stale, long=long))
     if unread(view):
@@ -133,9 +137,9 @@ class Banner(Lines):
 
     def paint(
         self,
-        view: View,
+        view: ClusterView,
         ensemble: EnsembleView | None,
-        place: Place,
+        place: ClusterContext,
         helpers: Helpers | None,
         onsets: Onsets,
         *,
@@ -149,7 +153,7 @@ class Banner(Lines):
         """
         run = helpers.run if helpers is not None else None
         here = (*where(place, ensemble, read_only), *run_part(run, unfinished))
-        here += (Part((Piece(timezone.label(view.wall), Tone.DIM),), 2),)
+        here += (Part((Piece(timezone.label(view.timestamp), Tone.DIM),), 2),)
         if ensemble is None:
             self.show(Line(here))
             return

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from zktui.core.cache.view import View
-from zktui.core.zookeeper.quorum import Quorum
+from zktui.core.cache.view import ClusterView
+from zktui.core.zookeeper.quorum import QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import PodRun, Run
 
@@ -24,9 +24,9 @@ def taken_by(run: Run, key: EnsembleKey) -> tuple[PodRun, ...]:
     return tuple(pod for pod in mine if pod.step.maybe_away and pod.pod.name not in observers)
 
 
-def unplanned(run: Run, key: EnsembleKey, quorum: Quorum) -> bool:
+def unplanned(run: Run, key: EnsembleKey, quorum: QuorumStatus) -> bool:
     """No further voter may be lost, and more are missing than this run has taken away. Unknown counts as lost."""
-    return quorum.can_lose == 0 and quorum.voters - quorum.serving > len(taken_by(run, key))
+    return quorum.failure_tolerance == 0 and quorum.voters - quorum.serving > len(taken_by(run, key))
 
 
 class Alarm:
@@ -37,7 +37,7 @@ class Alarm:
         self._since: dict[EnsembleKey, float] = {}
         self._rung: set[EnsembleKey] = set()
 
-    def watch(self, run: Run | None, view: View) -> None:
+    def watch(self, run: Run | None, view: ClusterView) -> None:
         """To be called with each new view; a run that has ended is not watched."""
         if run is None or run.status.ended or run.started_at is None:
             self._since.clear()
@@ -48,7 +48,7 @@ class Alarm:
         if begun:
             self._ring()
 
-    def _becomes(self, run: Run, key: EnsembleKey, quorum: Quorum, now: float) -> bool:
+    def _becomes(self, run: Run, key: EnsembleKey, quorum: QuorumStatus, now: float) -> bool:
         if not unplanned(run, key, quorum):
             self._since.pop(key, None)
             self._rung.discard(key)

@@ -10,11 +10,11 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.core.cache.view import View
-from zktui.core.interfaces import Answer, Objects, Refused, Reply, Where
-from zktui.core.kube.objects import Budget, Node, Pod
-from zktui.core.kube.pdb import budgets_of
-from zktui.core.kube.unstructured import Document, flag, objects, text
+from zktui.core.cache.view import ClusterView
+from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
+from zktui.core.kube.objects import DisruptionBudget, Node, Pod
+from zktui.core.kube.pdb import find_pod_budgets
+from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
 from zktui.maintenance.model.run import RUN_ANNOTATION
 from zktui.session import Session
 from zktui.tui.ensemble.describe import budget_rows, node_rows, pod_rows, whose_cordon, without_noise
@@ -29,11 +29,15 @@ from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.subscriptions import Fed
 from zktui.util.errors import ZktuiError
 
-NODES = Where("/api/v1", "nodes", namespaced=False)
-WHERE = {Pod: Where("/api/v1", "pods"), Node: NODES, Budget: Where("/apis/policy/v1", "poddisruptionbudgets")}
+NODES = ApiResource("/api/v1", "nodes", namespaced=False)
+WHERE = {
+    Pod: ApiResource("/api/v1", "pods"),
+    Node: NODES,
+    DisruptionBudget: ApiResource("/apis/policy/v1", "poddisruptionbudgets"),
+}
 OWNERS = 4
 """How far up a pod's owners are followed."""
-EVENTS = Where("/api/v1", "events")
+EVENTS = ApiResource("/api/v1", "events")
 HOME = "default"
 """Namespace of the Events about nodes."""
 
@@ -50,7 +54,7 @@ class DetailsScreen(Fed, Screen[None]):
         Binding("escape", "dismiss", "Back"),
     ]
 
-    def __init__(self, session: Session, painter: Painter, subject: Pod | Node | Budget) -> None:
+    def __init__(self, session: Session, painter: Painter, subject: Pod | Node | DisruptionBudget) -> None:
         super().__init__()
         self._session = session
         self._painter = painter
@@ -76,7 +80,7 @@ class DetailsScreen(Fed, Screen[None]):
         self.until_removed(self._painter.watch(self._seen))
         self.action_again()
 
-    def _seen(self, view: View) -> None:
+    def _seen(self, view: ClusterView) -> None:
         """The page follows what the screen behind it is told."""
         found = [*view.pods, *view.nodes, *view.budgets]
         version = next((each.resource_version for each in found if each.uid == self._subject.uid), "")
@@ -94,29 +98,29 @@ class DetailsScreen(Fed, Screen[None]):
             self._failed("there is no API server to ask")
             return
         reply = await api.read(WHERE[type(subject)], self._namespace, subject.name)
-        if not isinstance(reply, Answer):
-            gone = isinstance(reply, Refused) and reply.code == 404
-            self._failed("it is gone" if gone else reply.message if isinstance(reply, Refused) else reply.why)
+        if not isinstance(reply, Success):
+            gone = isinstance(reply, Rejection) and reply.code == 404
+            self._failed("it is gone" if gone else reply.message if isinstance(reply, Rejection) else reply.error)
             return
-        if text(reply.value, "metadata", "uid") != subject.uid:
+        if get_text(reply.value, "metadata", "uid") != subject.uid:
             self._failed("it is gone; another one has its name now")
             return
         # The kubelet's Events about a node have its name for a UID.
         uids = {subject.uid} if self._namespace else {subject.uid, subject.name}
         events = await _events(api, self._namespace, uids)
-        now = self._session.clock.wall()
-        if isinstance(subject, Budget):
-            covered = [pod for pod in self._painter.view.pods if budgets_of(pod, (subject,))]
+        now = self._session.clock.timestamp()
+        if isinstance(subject, DisruptionBudget):
+            covered = [pod for pod in self._painter.view.pods if find_pod_budgets(pod, (subject,))]
             self._described = budget_rows(reply.value, events, covered, now)
         elif isinstance(subject, Pod):
-            home = text(reply.value, "spec", "nodeName")
+            home = get_text(reply.value, "spec", "nodeName")
             node = await api.read(NODES, "", home) if home else None
-            where = node.value if isinstance(node, Answer) else None
+            where = node.value if isinstance(node, Success) else None
             owners = await _owners(api, self._namespace, reply.value)
             self._described = pod_rows(without_noise(reply.value), events, where, owners, now)
         else:
-            pods = await self._session.cluster.pods_on(subject.name)
-            on_it = pods.value if isinstance(pods, Answer) else _why(pods)
+            pods = await self._session.cluster.list_pods_on_node(subject.name)
+            on_it = pods.value if isinstance(pods, Success) else _why(pods)
             self._described = node_rows(reply.value, events, on_it, now)
             self._node = reply.value
         self._document = without_noise(reply.value)
@@ -144,7 +148,7 @@ class DetailsScreen(Fed, Screen[None]):
 
     @property
     def _cordoned(self) -> bool:
-        return flag(self._document, "spec", "unschedulable")
+        return get_bool(self._document, "spec", "unschedulable")
 
     def action_cordon(self, closed: bool) -> None:
         """After a question: who has cordoned it may not be done with it."""
@@ -159,8 +163,8 @@ class DetailsScreen(Fed, Screen[None]):
 
     def _whose(self) -> list[Row]:
         assert self._node is not None, "only a node is cordoned"
-        lines = [row(f"It was cordoned {whose_cordon(self._node, self._session.clock.wall())}.")]
-        if text(self._node, "metadata", "annotations", RUN_ANNOTATION):
+        lines = [row(f"It was cordoned {whose_cordon(self._node, self._session.clock.timestamp())}.")]
+        if get_text(self._node, "metadata", "annotations", RUN_ANNOTATION):
             lines.append(row(Piece("That maintenance pauses when it finds it open.", Tone.WAITING)))
         return lines
 
@@ -185,33 +189,35 @@ class DetailsScreen(Fed, Screen[None]):
         self.notify("Copied this page.")
 
 
-async def _owners(api: Objects, namespace: str, owned: Document) -> list[str]:
+async def _owners(api: DynamicClient, namespace: str, owned: Document) -> list[str]:
     """Its controller, that one's, and so on. The chain ends with the first that can't be read."""
     chain: list[str] = []
     for _ in range(OWNERS):
-        owner = next((one for one in objects(owned, "metadata", "ownerReferences") if flag(one, "controller")), None)
+        owner = next(
+            (one for one in get_objects(owned, "metadata", "ownerReferences") if get_bool(one, "controller")), None
+        )
         if owner is None:
             break
-        group, kind, name = (text(owner, key) for key in ("apiVersion", "kind", "name"))
+        group, kind, name = (get_text(owner, key) for key in ("apiVersion", "kind", "name"))
         chain.append(f"{kind} {name}")
         if not re.fullmatch(r"\w[\w.-]*/\w+ \w+ \w[\w.-]*", f"{group} {kind} {name}"):
             break
-        reply = await api.read(Where(f"/apis/{group}", f"{kind.lower()}s"), namespace, name)
-        if not isinstance(reply, Answer) or text(reply.value, "metadata", "uid") != text(owner, "uid"):
+        reply = await api.read(ApiResource(f"/apis/{group}", f"{kind.lower()}s"), namespace, name)
+        if not isinstance(reply, Success) or get_text(reply.value, "metadata", "uid") != get_text(owner, "uid"):
             break
         owned = reply.value
     return chain
 
 
-async def _events(api: Objects, namespace: str, uids: set[str]) -> tuple[Document, ...]:
+async def _events(api: DynamicClient, namespace: str, uids: set[str]) -> tuple[Document, ...]:
     reply = await api.list(EVENTS, namespace or HOME)
-    if not isinstance(reply, Answer):
+    if not isinstance(reply, Success):
         return ({"reason": "NotRead", "type": "Warning", "message": f"Events can't be read: {_why(reply)}"},)
-    return tuple(one for one in reply.value if text(one, "involvedObject", "uid") in uids)
+    return tuple(one for one in reply.value if get_text(one, "involvedObject", "uid") in uids)
 
 
 def _why(reply: Reply[object]) -> str:
-    return reply.message if isinstance(reply, Refused) else getattr(reply, "why", "")
+    return reply.message if isinstance(reply, Rejection) else getattr(reply, "error", "")
 
 
 def _yaml(document: Document) -> str:

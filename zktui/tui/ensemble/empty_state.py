@@ -5,12 +5,12 @@ from __future__ import annotations
 from msgspec import Struct
 
 from zktui.config.settings import Settings
-from zktui.core.cache.view import SourceState, View
-from zktui.core.deltas import Kind
-from zktui.core.interfaces import Place
+from zktui.core.cache.view import ClusterView, SourceState
+from zktui.core.deltas import SourceKind
+from zktui.core.interfaces import ClusterContext
 from zktui.tui.support.theme import Tone
 
-FIRST = (Kind.STATEFULSETS, Kind.PODS, Kind.NODES, Kind.BUDGETS)
+FIRST = (SourceKind.STATEFULSETS, SourceKind.PODS, SourceKind.NODES, SourceKind.BUDGETS)
 """Sources without which the first screen has nothing to show, the most telling first."""
 
 
@@ -22,37 +22,37 @@ class Situation(Struct, frozen=True):
     tone: Tone
 
 
-def situation(view: View, place: Place, settings: Settings) -> Situation | None:
+def situation(view: ClusterView, place: ClusterContext, settings: Settings) -> Situation | None:
     """Why there is no ensemble to show; None when there is one."""
     if view.ensembles:
         return None
     denied = [k for k in FIRST if _state(view, k) is SourceState.DENIED]
-    if Kind.STATEFULSETS in denied or Kind.PODS in denied:
+    if SourceKind.STATEFULSETS in denied or SourceKind.PODS in denied:
         return _denied(view, denied, place, settings)
     lost = [k for k in FIRST if _state(view, k) is SourceState.STALE]
     if lost:
         return _unreachable(view, lost, place)
-    if SourceState.STARTING in (_state(view, Kind.STATEFULSETS), _state(view, Kind.SERVERS)):
+    if SourceState.STARTING in (_state(view, SourceKind.STATEFULSETS), _state(view, SourceKind.OTHER_PODS)):
         return _starting(view, place)
     return _none_found(place, settings)
 
 
-def _state(view: View, kind: Kind) -> SourceState:
+def _state(view: ClusterView, kind: SourceKind) -> SourceState:
     fresh = view.sources.get(kind)
     return fresh.state if fresh is not None else SourceState.STARTING
 
 
-def _where(place: Place, settings: Settings) -> str:
+def _where(place: ClusterContext, settings: Settings) -> str:
     return "in any namespace" if settings.all_namespaces else f"in namespace {place.namespace}"
 
 
-def _denied(view: View, denied: list[Kind], place: Place, settings: Settings) -> Situation:
+def _denied(view: ClusterView, denied: list[SourceKind], place: ClusterContext, settings: Settings) -> Situation:
     names = " and ".join(kind.value for kind in denied)
     who = place.user or "This user"
     return Situation(
         f"{who} is not permitted to list {names} {_where(place, settings)}.",
         (
-            *(view.sources[kind].why for kind in denied),
+            *(view.sources[kind].error for kind in denied),
             "",
             "Ask for a role that may get, list and watch them, or look elsewhere: --namespace, --context.",
             "Nothing was changed.",
@@ -61,12 +61,12 @@ def _denied(view: View, denied: list[Kind], place: Place, settings: Settings) ->
     )
 
 
-def _unreachable(view: View, lost: list[Kind], place: Place) -> Situation:
+def _unreachable(view: ClusterView, lost: list[SourceKind], place: ClusterContext) -> Situation:
     # One cut tells of all of them: the reasons of the first source stand for the rest.
     return Situation(
         f"The API server {place.server} can't be reached.",
         (
-            view.sources[lost[0]].why,
+            view.sources[lost[0]].error,
             "",
             "zktui keeps trying. Check the network, the VPN and the credentials, or choose another --context.",
             "Nothing was changed.",
@@ -75,8 +75,10 @@ def _unreachable(view: View, lost: list[Kind], place: Place) -> Situation:
     )
 
 
-def _starting(view: View, place: Place) -> Situation:
-    waiting = [kind.value for kind in FIRST if _state(view, kind) is SourceState.STARTING] or [Kind.SERVERS.value]
+def _starting(view: ClusterView, place: ClusterContext) -> Situation:
+    waiting = [kind.value for kind in FIRST if _state(view, kind) is SourceState.STARTING] or [
+        SourceKind.OTHER_PODS.value
+    ]
     return Situation(
         f"Connecting to {place.context} …",
         (f"Waiting for {', '.join(waiting)} from {place.server}.",),
@@ -84,7 +86,7 @@ def _starting(view: View, place: Place) -> Situation:
     )
 
 
-def _none_found(place: Place, settings: Settings) -> Situation:
+def _none_found(place: ClusterContext, settings: Settings) -> Situation:
     if settings.ensemble is not None:
         headline = f"There is no ZooKeeper ensemble {settings.ensemble} {_where(place, settings)}."
     else:

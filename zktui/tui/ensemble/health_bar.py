@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from textual.content import Content
 
-from zktui.core.zookeeper.quorum import Health, Quorum
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.tui.support.text import Piece, fit, sanitize, width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import GAP, Line, Part, laid_out
@@ -13,36 +13,36 @@ LONGEST = 32
 """Cells for a name: the worst one always fits."""
 
 
-def mark(quorum: Quorum) -> tuple[str, Tone]:
+def mark(quorum: QuorumStatus) -> tuple[str, Tone]:
     """One sign for the ensemble, and its colour."""
     match quorum.health:
-        case Health.QUORUM:
-            return ("●", Tone.SAFE) if quorum.can_lose else ("▲", Tone.WAITING)
-        case Health.NO_QUORUM:
+        case QuorumHealth.QUORUM:
+            return ("●", Tone.SAFE) if quorum.failure_tolerance else ("▲", Tone.WAITING)
+        case QuorumHealth.NO_QUORUM:
             return "✗", Tone.BLOCKED
-        case Health.UNKNOWN:
+        case QuorumHealth.UNKNOWN:
             return "?", Tone.WAITING
 
 
-def figures(quorum: Quorum) -> str:
+def figures(quorum: QuorumStatus) -> str:
     """` 2/3`: voters that serve, of all; empty where that is not known."""
-    if quorum.health is Health.UNKNOWN:
+    if quorum.health is QuorumHealth.UNKNOWN:
         return ""
-    if quorum.health is Health.NO_QUORUM and quorum.voters and quorum.enough:
+    if quorum.health is QuorumHealth.NO_QUORUM and quorum.voters and quorum.has_enough_voters:
         return " no leader"  # enough of them answer: 2/3 would look like a quorum
     return f" {quorum.serving}/{quorum.voters}" if quorum.voters else ""
 
 
-def rank(quorum: Quorum) -> int:
+def rank(quorum: QuorumStatus) -> int:
     """Orders ensembles, the worst first."""
-    order = (Health.NO_QUORUM, Health.UNKNOWN, Health.QUORUM)
-    return 2 * order.index(quorum.health) + bool(quorum.can_lose)
+    order = (QuorumHealth.NO_QUORUM, QuorumHealth.UNKNOWN, QuorumHealth.QUORUM)
+    return 2 * order.index(quorum.health) + bool(quorum.failure_tolerance)
 
 
 class Healths(Line, frozen=True):
     """`ensembles` are labels and quorums, in their order; `shown` is the label of the one on the screen."""
 
-    ensembles: tuple[tuple[str, Quorum], ...] = ()
+    ensembles: tuple[tuple[str, QuorumStatus], ...] = ()
     shown: str = ""
     keys: bool = True
     """Whether the key that lists them works here, and is named."""
@@ -62,7 +62,7 @@ class Healths(Line, frozen=True):
         more = Part((Piece(f"+{len(worst) - len(shown)} more", Tone.DIM),))
         return laid_out(Line((*shown, more), (key,)), room)
 
-    def _part(self, label: str, quorum: Quorum) -> Part:
+    def _part(self, label: str, quorum: QuorumStatus) -> Part:
         sign, tone = mark(quorum)
         name = sanitize(label)
         name = fit(name, min(LONGEST, width(name)))

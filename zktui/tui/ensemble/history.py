@@ -14,7 +14,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.core.cache.view import EnsembleView, View
+from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.logs.incident.collect import Sources, gather
 from zktui.session import Session
@@ -46,12 +46,12 @@ class Trends:
     def __init__(self) -> None:
         self._samples: dict[tuple[EnsembleKey, str], deque[Sample]] = {}
 
-    def see(self, view: View) -> None:
+    def see(self, view: ClusterView) -> None:
         for ensemble in view.ensembles:
             for member in ensemble.members:
                 report, key = member.report, (ensemble.key, member.pod.name)
                 known = self._samples.get(key)
-                if report.serving(view.at) and not (known and known[-1].at // EVERY == view.at // EVERY):
+                if report.is_serving(view.at) and not (known and known[-1].at // EVERY == view.at // EVERY):
                     figures = (report.latency[1] if report.latency else None, report.outstanding, report.connections)
                     self._samples.setdefault(key, deque(maxlen=int(HOUR / EVERY))).append(Sample(view.at, figures))
         for key in [key for key, known in self._samples.items() if view.at - known[-1].at > HOUR]:
@@ -110,7 +110,7 @@ class HistoryScreen(Fed, Screen[None]):
         self.run_worker(self._load, name="history", exclusive=True)
 
     async def _load(self) -> None:
-        session, now = self._session, self._session.clock.wall()
+        session, now = self._session, self._session.clock.timestamp()
         sources = Sources(session.logs, session.objects, session.settings.state_dir, session.context.server)
         found = await gather(sources, self._ensemble, now - HOUR, now)
         told = [each for each in reversed(found.told) if each.kind in KINDS]
@@ -119,14 +119,14 @@ class HistoryScreen(Fed, Screen[None]):
         self._past = rows or [row("  ", "none in the logs that are kept")]
         self._paint(self._painter.view)
 
-    def _paint(self, view: View) -> None:
-        before, self._ensemble = self._ensemble, view.ensemble(self._ensemble.key) or self._ensemble
+    def _paint(self, view: ClusterView) -> None:
+        before, self._ensemble = self._ensemble, view.get_ensemble(self._ensemble.key) or self._ensemble
         if self._ensemble.quorum.leader not in ("", before.quorum.leader):
             self.action_again()
-        heading = row(Piece(f"Elections and starts of the last hour ({timezone.label(view.wall)})", Tone.STRONG))
+        heading = row(Piece(f"Elections and starts of the last hour ({timezone.label(view.timestamp)})", Tone.STRONG))
         self._page.show([*self._members(view), row(), heading, *self._past])
 
-    def _members(self, view: View) -> Iterator[Row]:
+    def _members(self, view: ClusterView) -> Iterator[Row]:
         """All members on one scale for each figure, so that they can be compared."""
         members, cells = self._ensemble.members, max(10, self.size.width - BESIDE)
         samples = [self._trends.of(self._ensemble.key, member.pod.name) for member in members]
@@ -136,8 +136,8 @@ class HistoryScreen(Fed, Screen[None]):
         tops = [max((value or 0 for line in figure for value in line), default=0) for figure in lines]
         for number, member in enumerate(members):
             pod = member.pod
-            started = pod.started(self._ensemble.ensemble.crew_of(pod).container)
-            up = f"up {format_age(view.wall - started)}, " if started is not None else ""
+            started = pod.get_start_time(self._ensemble.ensemble.get_owner_group(pod).container)
+            up = f"up {format_age(view.timestamp - started)}, " if started is not None else ""
             name = Piece(f"{pod.name}  ", Tone.STRONG)
             yield row([name, role_piece(member, view.at)], f"  {up}{format_count(pod.restarts, 'restart')}")
             for title, figure, top in zip(FIGURES, lines, tops, strict=True):

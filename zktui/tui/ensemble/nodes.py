@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from zktui.core.cache.view import EnsembleView, View
-from zktui.core.deltas import Kind
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.deltas import SourceKind
 from zktui.core.kube.objects import Node
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.ensemble.members import NOT_TOLD, is_stale
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
@@ -41,7 +41,7 @@ def _age_cell(age: str, rank: float | None) -> Cell:
 def members_by_node(ensemble: EnsembleView | None) -> dict[str, Members]:
     found: dict[str, Members] = {}
     for member in ensemble.members if ensemble else ():
-        one = (member.pod.name, member.role is Mode.LEADER)
+        one = (member.pod.name, member.role is ServerMode.LEADER)
         found[member.pod.node] = (*found.get(member.pod.node, ()), one)
     return found
 
@@ -86,19 +86,19 @@ class NodesPane(GridPane):
         self._made: dict[str, tuple[Node, Members, str, bool, Row]] = {}
         """Each row with what it was made of: with thousands of nodes few change from one view to the next."""
 
-    def show(self, view: View, ensemble: EnsembleView | None) -> None:
-        why = view.sources[Kind.NODES].why if Kind.NODES in view.sources else ""
-        if is_stale(view, Kind.NODES) and not view.nodes:
+    def show(self, view: ClusterView, ensemble: EnsembleView | None) -> None:
+        why = view.sources[SourceKind.NODES].error if SourceKind.NODES in view.sources else ""
+        if is_stale(view, SourceKind.NODES) and not view.nodes:
             self.grid.set_empty(f"Nodes can't be listed: {why}")
         self.grid.set_rows(self._rows(view, ensemble))
         cordoned = sum(node.unschedulable for node in view.nodes)
         self.titled("Nodes", Piece(f" · {cordoned} cordoned" if cordoned else "", Tone.WAITING))
 
-    def _rows(self, view: View, ensemble: EnsembleView | None) -> list[Row]:
-        on, stale, before = members_by_node(ensemble), is_stale(view, Kind.NODES), self._made
+    def _rows(self, view: ClusterView, ensemble: EnsembleView | None) -> list[Row]:
+        on, stale, before = members_by_node(ensemble), is_stale(view, SourceKind.NODES), self._made
         self._made = {}
         for node in view.nodes:
-            age = NOT_TOLD if node.created_at is None else format_age(view.wall - node.created_at)
+            age = NOT_TOLD if node.created_at is None else format_age(view.timestamp - node.created_at)
             of = (node, on.get(node.name, ()), age, stale)
             known = before.get(node.uid)
             if known is None or known[0] is not node or known[1] != of[1] or known[3] != stale:

@@ -8,8 +8,8 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
-from zktui.core.cache.view import EnsembleView, View
-from zktui.core.zookeeper.quorum import Health
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.tui.ensemble.health_bar import rank
 from zktui.tui.ensemble.pdb import lose_piece, unread
@@ -23,17 +23,17 @@ from zktui.tui.widgets.subscriptions import Fed
 from zktui.tui.widgets.table import Cell, Grid, TableLayout, cell
 
 
-def _build_members_cell(ensemble: EnsembleView, _view: View) -> Cell:
+def _build_members_cell(ensemble: EnsembleView, _view: ClusterView) -> Cell:
     return cell(str(len(ensemble.members)), rank=len(ensemble.members))
 
 
-def _build_budget_cell(ensemble: EnsembleView, view: View) -> Cell:
+def _build_budget_cell(ensemble: EnsembleView, view: ClusterView) -> Cell:
     if ensemble.budgets:
-        return cell(", ".join(f"{budget.name} allows {budget.allowed}" for budget in ensemble.budgets))
+        return cell(", ".join(f"{budget.name} allows {budget.disruptions_allowed}" for budget in ensemble.budgets))
     return cell("? not known") if unread(view) else cell("⚠ none", Tone.BLOCKED)
 
 
-TABLE = TableLayout[EnsembleView, View](
+TABLE = TableLayout[EnsembleView, ClusterView](
     (Column("NAMESPACE", 9, 24), lambda ensemble, _: cell(ensemble.ensemble.namespace)),
     (Column("ENSEMBLE", 8, 30), lambda ensemble, _: cell(ensemble.ensemble.name, Tone.STRONG)),
     (Column("MEMBERS", 7, align="right"), _build_members_cell),
@@ -42,12 +42,12 @@ TABLE = TableLayout[EnsembleView, View](
 )
 
 
-def _first(view: View, current: EnsembleKey | None) -> EnsembleKey | None:
+def _first(view: ClusterView, current: EnsembleKey | None) -> EnsembleKey | None:
     """Where the cursor begins: at the one on the screen, or at another that has no quorum while that one has."""
-    shown = view.ensemble(current)
-    if shown is None or shown.quorum.health is Health.NO_QUORUM:
+    shown = view.get_ensemble(current)
+    if shown is None or shown.quorum.health is QuorumHealth.NO_QUORUM:
         return current
-    return next((each.key for each in view.ensembles if each.quorum.health is Health.NO_QUORUM), current)
+    return next((each.key for each in view.ensembles if each.quorum.health is QuorumHealth.NO_QUORUM), current)
 
 
 class EnsemblesScreen(Fed, ModalScreen[EnsembleKey | None]):
@@ -82,7 +82,7 @@ class EnsemblesScreen(Fed, ModalScreen[EnsembleKey | None]):
             self._grid.move_to(first.uid)
         self._grid.focus()
 
-    def _paint(self, view: View) -> None:
+    def _paint(self, view: ClusterView) -> None:
         self._keys = {ensemble.key.uid: ensemble.key for ensemble in view.ensembles}
         worst_first = sorted(view.ensembles, key=lambda each: rank(each.quorum))
         self._grid.set_rows([TABLE.build_row(ensemble.key.uid, ensemble, view) for ensemble in worst_first])

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from textual.message import Message
 
-from zktui.core.interfaces import Past
+from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogLine
 from zktui.logs.backfill import with_past
@@ -74,10 +74,10 @@ class Keeping(Pane):
 
     def go_to(self, wanted: str) -> None:
         """Show the first line of that time or later; what is older than what is kept is read first."""
-        first = [line.stamp for line in self._lines.ring.firsts()]
+        first = [line.stamp for line in self._lines.ring.list_first_lines()]
         # Of a member that says much less of the past is kept than of the others.
         if sort_key(wanted) < min(self._back_to, sort_key(max(first, default="~"))):
-            self._fetch(Past(since=wanted), f"reading the logs since {wanted[:19]}Z", wanted)
+            self._fetch(LogRange(since=wanted), f"reading the logs since {wanted[:19]}Z", wanted)
         else:
             self._lines.show_time(wanted)
 
@@ -89,7 +89,7 @@ class Keeping(Pane):
             self.notify(f"No container of {names} was restarted: there is no log before this one.", markup=False)
             return
         self._fetch(
-            Past(previous=True), f"reading the previous log of {join_names([pod.name for pod in pods])}", "", pods
+            LogRange(previous=True), f"reading the previous log of {join_names([pod.name for pod in pods])}", "", pods
         )
 
     def show_run(self, run: str, began: float, journals: Sequence[Path]) -> None:
@@ -99,7 +99,7 @@ class Keeping(Pane):
             steps = await asyncio.to_thread(steps_in, journals)
             markers = [step(run, event.text, event.wall) for event in steps]
             since = stamp(began - BEFORE)
-            self._fetch(Past(since=since), f"reading the logs of {run}", since, markers=markers)
+            self._fetch(LogRange(since=since), f"reading the logs of {run}", since, markers=markers)
 
         self.run_worker(fetch, name="steps of a run", group="run", exclusive=True)
 
@@ -120,7 +120,7 @@ class Keeping(Pane):
 
     def _fetch(
         self,
-        past: Past,
+        past: LogRange,
         words: str,
         wanted: str,
         pods: Sequence[Pod] | None = None,
@@ -131,7 +131,7 @@ class Keeping(Pane):
             return
         self.fetching = f"{words}…"
         self._lines.post_message(self._lines.Changed())
-        containers = [(pod, view.ensemble.crew_of(pod).container) for pod in pods or self._pods()]
+        containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods or self._pods()]
 
         async def fetch() -> None:
             history = History(self._session.logs)
@@ -167,7 +167,7 @@ class Keeping(Pane):
 
     def action_save(self) -> None:
         name = self._view.ensemble.name if self._view is not None else ""
-        self._prompt.ask("save", self._save_label, "a new file", file_name(name, self._session.clock.wall()))
+        self._prompt.ask("save", self._save_label, "a new file", file_name(name, self._session.clock.timestamp()))
 
     @property
     def _save_label(self) -> str:
@@ -184,7 +184,7 @@ class Keeping(Pane):
         if not name.strip():
             return
         lines = self._lines
-        numbered = lines.ring.since(0) if self._whole else lines.shown.lines(0, lines.ring.total)
+        numbered = lines.ring.iter_from(0) if self._whole else lines.shown.lines(0, lines.ring.total)
         chosen = (line for _, line in numbered)  # unpacked by the thread that writes them
         try:
             path = path_of(name)

@@ -78,7 +78,7 @@ class IncidentScreen(Fed, Screen[str | None]):
         self.run_worker(self._load, name="incident", exclusive=True)
 
     async def _load(self) -> None:
-        now = self._session.clock.wall()
+        now = self._session.clock.timestamp()
         since = moment(self._since, now)
         begun = f"{format_datetime(since)} {timezone.label(since)}"
         self._list.titled("What happened ", Piece(f"since {begun}, reading …", Tone.WAITING))
@@ -114,7 +114,7 @@ class IncidentScreen(Fed, Screen[str | None]):
             self.dismiss(stamp(each.wall))
 
     def action_go(self) -> None:
-        self._prompt.ask("since", "since", f"{EXAMPLES} ({timezone.label(self._session.clock.wall())})")
+        self._prompt.ask("since", "since", f"{EXAMPLES} ({timezone.label(self._session.clock.timestamp())})")
 
     def on_prompt_entered(self, event: Prompt.Entered) -> None:
         event.stop()
@@ -122,7 +122,7 @@ class IncidentScreen(Fed, Screen[str | None]):
         if not event.text.strip():
             return
         try:
-            moment(event.text, self._session.clock.wall())
+            moment(event.text, self._session.clock.timestamp())
         except ValueError as error:
             self.notify(f"{error}.", severity="warning", markup=False)
             return

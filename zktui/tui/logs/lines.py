@@ -144,7 +144,7 @@ class LogLines(Fed, LongLines):
         place = self._place
         read = self.ring[place[0]] if place is not None and place[0] >= self.ring.first else None
         shown = with_late(self.shown, lines)
-        now = next((number for number, line in shown.ring.since(0) if line == read), None)
+        now = next((number for number, line in shown.ring.iter_from(0) if line == read), None)
         self.restart(shown, (now, place[1]) if now is not None and place is not None else None)
 
     def restart(self, shown: Shown, place: tuple[int, int] | None = None) -> None:

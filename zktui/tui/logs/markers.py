@@ -7,7 +7,7 @@ from collections.abc import Callable
 from zktui.core.cache.view import EnsembleView
 from zktui.core.diagnosis.late_replies import describe_late_members, list_late_members
 from zktui.core.log_buffer import LogLine
-from zktui.core.zookeeper.quorum import Health
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.logs.markers import step
 from zktui.logs.timestamps import stamp
 from zktui.maintenance.report.log_markers import steps_of
@@ -44,12 +44,12 @@ class Happenings:
                 after = "again" if quorum.leader == self._leader else f"after {self._leader}"
                 self._tell(f"{quorum.leader} was elected leader {after}{f', epoch {new}' if new else ''}")
             self._leader, self._epoch = quorum.leader, new
-        if quorum.health is Health.NO_QUORUM and not self._lost and self._leader:
+        if quorum.health is QuorumHealth.NO_QUORUM and not self._lost and self._leader:
             late = list_late_members(view.members, view.config, self._session.clock.now())
             if not (late and self._late):
                 self._tell(describe_late_members(late) if late else "quorum was lost")
             self._lost, self._late = not late, bool(late)
-        elif quorum.health is Health.QUORUM and (self._lost or self._late):
+        elif quorum.health is QuorumHealth.QUORUM and (self._lost or self._late):
             self._lost = self._late = False
             self._tell(f"quorum again: {quorum.serving} of {quorum.voters} voters serve")
         self._see_run()
@@ -68,4 +68,4 @@ class Happenings:
 
     def _tell(self, text: str) -> None:
         """Something that was noticed just now."""
-        self._note(LogLine("", "", stamp(self._session.clock.wall()), text, marker=True))
+        self._note(LogLine("", "", stamp(self._session.clock.timestamp()), text, marker=True))

@@ -282,7 +282,7 @@ class LogPane(Keeping, Fed, Pane):
             app_of(self).push_screen(IncidentScreen(self._session, self._view), chosen)
 
     def action_go(self) -> None:
-        self._prompt.ask("go", "go to", f"{EXAMPLES} ({timezone.label(self._session.clock.wall())})")
+        self._prompt.ask("go", "go to", f"{EXAMPLES} ({timezone.label(self._session.clock.timestamp())})")
 
     def action_members(self) -> None:
         self._members.open()
@@ -361,7 +361,7 @@ class LogPane(Keeping, Fed, Pane):
         if not text.strip():
             return
         try:
-            wanted = stamp(moment(text, self._session.clock.wall()))
+            wanted = stamp(moment(text, self._session.clock.timestamp()))
         except ValueError as error:
             self.notify(f"{error}.", severity="warning", markup=False)
             return

@@ -36,7 +36,7 @@ class LogsScreen(Contained, Screen[None]):
         self.set_interval(1.0, self.guarded(self._show))
 
     def _show(self) -> None:
-        self.query_one(LogPane).show(self._session.store.view().ensemble(self._key))
+        self.query_one(LogPane).show(self._session.store.get_view().get_ensemble(self._key))
 
     def action_back(self) -> None:
         self.dismiss()

@@ -120,7 +120,7 @@ class RunScreen(WizardScreen[None]):
                 with Vertical(id="right"):
                     yield _page("chart", "Budget")
                     yield _page("ensemble", "Ensemble")
-            yield _page("journal", f"Journal ({timezone.label(self.session.clock.wall())})", follow=True)
+            yield _page("journal", f"Journal ({timezone.label(self.session.clock.timestamp())})", follow=True)
 
     def on_mount(self) -> None:
         super().on_mount()
@@ -162,7 +162,7 @@ class RunScreen(WizardScreen[None]):
         if self.leaving:
             return
         run, now = self._engine.run, self.session.clock.now()
-        view = self.session.store.view().ensemble(self._key)
+        view = self.session.store.get_view().get_ensemble(self._key)
         members = pdb.newest(view, self._engine.members)
         quorum = pdb.quorum(view, members, now)
         self._head(run, now)
@@ -202,7 +202,7 @@ class RunScreen(WizardScreen[None]):
 
     def _begun(self, run: Run, now: float) -> float:
         """When the run began, in seconds since the epoch."""
-        return self.session.clock.wall() - (now - (run.started_at if run.started_at is not None else now))
+        return self.session.clock.timestamp() - (now - (run.started_at if run.started_at is not None else now))
 
     def _head(self, run: Run, now: float) -> None:
         number = len(run.nodes or run.plan.nodes)

@@ -11,10 +11,10 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 from textual.worker import Worker
 
-from zktui.core.cache.view import View
+from zktui.core.cache.view import ClusterView
 from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Node
-from zktui.core.zookeeper.types import EnsembleKey, Member, Mode
+from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import CannotBegin
 from zktui.session import Session
@@ -107,7 +107,7 @@ class ChooseScreen(WizardScreen[None]):
         self.run_worker(self._watch, name="wizard: choose", exclusive=True)
 
     async def _watch(self) -> None:
-        async with self.session.store.changes() as changed:
+        async with self.session.store.subscribe() as changed:
             while True:
                 with self.containing("paint"):
                     self._paint()
@@ -120,12 +120,12 @@ class ChooseScreen(WizardScreen[None]):
                 await asyncio.sleep(EVERY)
 
     def _paint(self) -> None:
-        view = self.session.store.refreshed()
+        view = self.session.store.rebuild_view()
         self.query_one(Grid).set_rows([TABLE.build_row(node.uid, node, view, self._key) for node in view.nodes])
         self._tell(view)
         self.painted = view.revision
 
-    def _tell(self, view: View) -> None:
+    def _tell(self, view: ClusterView) -> None:
         marks = self.query_one(Grid).marks
         chosen = [node for node in view.nodes if node.uid in marks]
         wrong = [row([Piece(" ! ", Tone.WAITING)], [Piece(self._wrong)]), row()] if self._wrong else []
@@ -135,7 +135,7 @@ class ChooseScreen(WizardScreen[None]):
         self.query_one("#told", Page).show([*wrong, *_told(chosen, view, self._key, self._taking)])
 
     def on_grid_marked(self) -> None:
-        self._tell(self.session.store.view())
+        self._tell(self.session.store.get_view())
 
     def on_grid_chosen(self) -> None:
         self.action_review()
@@ -156,10 +156,10 @@ class ChooseScreen(WizardScreen[None]):
 
     def action_ensemble(self) -> None:
         """Every node on which a member of the ensemble runs, of any where none was chosen; then what else it needs."""
-        view = self.session.store.view()
+        view = self.session.store.get_view()
         mine = [e for e in view.ensembles if self._key in (None, e.key)]
         pods = [member.pod for ensemble in mine for member in ensemble.members]
-        carrying = frozenset(pod.node for pod in pods if pod.node and not pod.finished)
+        carrying = frozenset(pod.node for pod in pods if pod.node and not pod.is_finished)
         self._reading = bool(carrying)
         self._mark({node.uid for node in view.nodes if node.name in carrying}, "No node carries a member now.")
         if carrying:
@@ -178,7 +178,7 @@ class ChooseScreen(WizardScreen[None]):
                 wrong = f"{wrong} {refused.message}"
         self._reading = False
         self._taking |= names
-        uids = {node.uid for node in self.session.store.view().nodes if node.name in names}
+        uids = {node.uid for node in self.session.store.get_view().nodes if node.name in names}
         self._before |= uids
         self._mark(uids, wrong)
         if self._asked and not wrong:
@@ -216,7 +216,7 @@ class ChooseScreen(WizardScreen[None]):
         except ValueError as error:
             self._mark(set(), f"{str(error).capitalize()}.")
             return
-        nodes = self.session.store.view().nodes
+        nodes = self.session.store.get_view().nodes
         self._mark({node.uid for node in nodes if wanted.matches(node.labels)}, f"No node has the labels {text}.")
 
     def _mark(self, uids: set[str], none: str) -> None:
@@ -224,7 +224,7 @@ class ChooseScreen(WizardScreen[None]):
         nodes = self.query_one(Grid)
         self._wrong = "" if uids else none
         nodes.set_marks(nodes.marks | uids)
-        self._tell(self.session.store.view())
+        self._tell(self.session.store.get_view())
 
     # -- what comes next
 
@@ -232,12 +232,12 @@ class ChooseScreen(WizardScreen[None]):
         """Names of the marked nodes, or of the one under the cursor."""
         nodes = self.query_one(Grid)
         marks = nodes.marks or {nodes.cursor_uid}
-        return [node.name for node in self.session.store.view().nodes if node.uid in marks]
+        return [node.name for node in self.session.store.get_view().nodes if node.uid in marks]
 
     def action_review(self) -> None:
         if self._reading:
             self._asked = True
-            self._tell(self.session.store.view())
+            self._tell(self.session.store.get_view())
         elif names := self.chosen():
             app_of(self).push_screen(ReviewScreen(self.session, names, self._wanted), self._reviewed)
 
@@ -255,30 +255,30 @@ def _status(node: Node) -> Cell:
     return table.cell("NotReady" if node.ready is False else "Unknown", Tone.BLOCKED)
 
 
-def _on(node: Node, view: View) -> list[tuple[EnsembleKey, Member]]:
-    return [(each.key, member) for each in view.ensembles for member in each.on_node(node.name)]
+def _on(node: Node, view: ClusterView) -> list[tuple[EnsembleKey, Member]]:
+    return [(each.key, member) for each in view.ensembles for member in each.list_members_on(node.name)]
 
 
-def _members(node: Node, view: View, mine: EnsembleKey | None) -> list[Piece]:
+def _members(node: Node, view: ClusterView, mine: EnsembleKey | None) -> list[Piece]:
     found: list[Piece] = []
     for key_, member in _on(node, view):
         if found:
             found.append(Piece(", "))
         other = "" if mine is None or key_ == mine else f"{key_.namespace}/"
         found.append(Piece(f"{other}{member.pod.name} "))
-        fresh = member.report.fresh(view.at)
-        if fresh and member.role is Mode.LEADER:
+        fresh = member.report.is_fresh(view.at)
+        if fresh and member.role is ServerMode.LEADER:
             found.append(Piece(f"{LEADER_SIGN} leader", Tone.LEADER))
         else:
             word = member.role.value if fresh else "not known"
-            serving = fresh and member.role.serving
+            serving = fresh and member.role.is_serving
             found.append(Piece(word, Tone.DIM if serving else Tone.BLOCKED))
         if not member.pod.ready:
             found.append(Piece(" not ready", Tone.WAITING))
     return found or [Piece("–", Tone.DIM)]
 
 
-def _told(chosen: Sequence[Node], view: View, mine: EnsembleKey | None, taking: frozenset[str]) -> list[Row]:
+def _told(chosen: Sequence[Node], view: ClusterView, mine: EnsembleKey | None, taking: frozenset[str]) -> list[Row]:
     """What marking these nodes means, before any review; `taking` are empty ones that have to take a member."""
     if not chosen:
         return [
@@ -295,7 +295,7 @@ def _told(chosen: Sequence[Node], view: View, mine: EnsembleKey | None, taking: 
         row(" ", [Piece(f"{format_count(len(chosen), 'node')}, {format_count(len(members), 'member')} to move.")]),
     ]
     for _, member in members:
-        if member.role is Mode.LEADER:
+        if member.role is ServerMode.LEADER:
             text = f"{member.pod.name} leads: at least one election, and it is evicted last."
             lines.append(row([Piece(f" {LEADER_SIGN} ", Tone.LEADER)], [Piece(text)]))
     for node in chosen:
@@ -308,9 +308,9 @@ def _told(chosen: Sequence[Node], view: View, mine: EnsembleKey | None, taking: 
         if node.unschedulable:
             text = f"{node.name} was cordoned by someone else and stays cordoned."
             lines.append(row([Piece(" ! ", Tone.WAITING)], [Piece(text)]))
-    here = view.ensemble(mine)
+    here = view.get_ensemble(mine)
     if here is not None:
-        lines += [row(), row(" ", [Piece(f"{here.ensemble.name} {here.quorum.phrase()}.", Tone.DIM)])]
+        lines += [row(), row(" ", [Piece(f"{here.ensemble.name} {here.quorum.describe()}.", Tone.DIM)])]
     return lines
 
 
@@ -318,7 +318,7 @@ def _build_scheduling_cell(node: Node) -> Cell:
     return table.cell("cordoned", Tone.WAITING) if node.unschedulable else table.cell("open", Tone.DIM)
 
 
-TABLE = TableLayout[Node, View, EnsembleKey | None](
+TABLE = TableLayout[Node, ClusterView, EnsembleKey | None](
     (Column("NODE", 10, 40), lambda node, _, __: table.cell(node.name, Tone.STRONG)),
     (Column("STATUS", 8, 20), lambda node, _, __: _status(node)),
     (Column("SCHEDULING", 10, 24, priority=1), lambda node, _, __: _build_scheduling_cell(node)),

@@ -91,7 +91,7 @@ class UnfinishedScreen(WizardScreen[None]):
         self._paint()
 
     def _paint(self) -> None:
-        now = self.session.clock.wall()
+        now = self.session.clock.timestamp()
         self.query_one("#all", Grid).set_rows([TABLE.build_row(_uid(run), run, now) for run in self.found])
         self.query_one("#all").display = len(self.found) > 1
         number = len(self.found)

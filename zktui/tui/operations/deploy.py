@@ -48,7 +48,7 @@ class DeployWork:
             done = await self._workloads.deploy(
                 planned,
                 typed,
-                lambda outcome: tell(clock.wall(), outcome.words),
+                lambda outcome: tell(clock.timestamp(), outcome.words),
                 lambda told: tell(told.wall, told.text),
                 lambda: self._stopped,
                 waivers=Waivers(acknowledged=list_stop_codes(planned.findings)),

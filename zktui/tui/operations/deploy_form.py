@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from zktui.core.kube.quantity import amount
+from zktui.core.kube.quantity import parse_quantity
 from zktui.operations.rollout.manifest import NAME, Wanted, objection_to
 from zktui.tui.widgets.form import Entry, Form, Given
 
@@ -30,7 +30,7 @@ def wanted_of(namespace: str, given: Given) -> Wanted | str:
     members = given["members"] or "3"
     if not members.isdecimal() or int(members) % 2 == 0:
         return "the number of members is odd: an even one adds a member and no tolerance"
-    if given["size"] and amount(given["size"]) is None:
+    if given["size"] and parse_quantity(given["size"]) is None:
         return f"{given['size']} is not an amount such as 10Gi"
     wanted = Wanted(namespace, given["name"] or NAME, int(members), given["class"], given["size"], given["image"])
     return objection_to(wanted) or wanted

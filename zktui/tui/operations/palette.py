@@ -53,7 +53,7 @@ def _deployment(app: App[object], session: Session, open_work: Callable[[Work | 
 
     return SystemCommand(
         "Deploy an ensemble",
-        f"{command_hints.zktui('deploy')}: shows what would be created first",
+        f"{command_hints.format_zktui('deploy')}: shows what would be created first",
         lambda: app.push_screen(DeployForm(session.context.namespace), filled_in),
     )
 
@@ -82,7 +82,7 @@ def _rollouts(
         return lambda: change(verb)
 
     def line(*words: str) -> str:
-        return command_hints.zktui(*words, namespace=ensemble.namespace)
+        return command_hints.format_zktui(*words, namespace=ensemble.namespace)
 
     yield SystemCommand(HISTORY, f"{line('rollout', 'status')}, {line('rollout', 'history')}", look)
     for verb in Verb:
@@ -109,10 +109,10 @@ def _drills(drills: Drills, view: EnsembleView, open_work: Callable[[Work | None
     for member in view.members:
         name = member.pod.name
         work = partial(ProcessWork, drills, view.ensemble, name)
-        command = f"{command_hints.zktui('drill', 'process', name, namespace=view.ensemble.namespace)}: {told}"
+        command = f"{command_hints.format_zktui('drill', 'process', name, namespace=view.ensemble.namespace)}: {told}"
         yield SystemCommand(f"Drill: end the server of {name}", command, lambda made=work: open_work(made()))
     for orphan, what in ((True, "keep its pods"), (False, "and its pods, an outage")):
         work = partial(StorageWork, drills, view.ensemble, orphan=orphan)
         title = f"Drill: delete the StatefulSet, {what}"
-        command = f"{command_hints.zktui('drill', 'storage', namespace=view.ensemble.namespace)}: {told}"
+        command = f"{command_hints.format_zktui('drill', 'storage', namespace=view.ensemble.namespace)}: {told}"
         yield SystemCommand(title, command, lambda made=work: open_work(made()))

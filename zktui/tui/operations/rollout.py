@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from zktui.core.interfaces import Answer, Reply, why_not
+from zktui.core.interfaces import Reply, Success, failure_reason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import CannotBegin
 from zktui.operations.rollout.member_order import member_words, quorum_words
@@ -129,8 +129,8 @@ def _state(reading: Snapshot) -> list[Row]:
 
 def _history(past: Reply[tuple[Revision, ...]], reading: Snapshot) -> list[Row]:
     """The newest first, with what each changed."""
-    if not isinstance(past, Answer):
-        return [build_heading("History"), build_indented_row(f"the revisions: {why_not(past)}", Tone.WAITING)]
+    if not isinstance(past, Success):
+        return [build_heading("History"), build_indented_row(f"the revisions: {failure_reason(past)}", Tone.WAITING)]
     lines = [build_heading("History")]
     for one in reversed(past.value):
         members = ", ".join(m.pod.name for m in reading.members if m.pod.revision == one.name)

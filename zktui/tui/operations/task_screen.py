@@ -9,7 +9,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.core.cache.view import View
+from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import Finding
 from zktui.maintenance.model.unknown_servers import word_of
@@ -97,9 +97,9 @@ class WorkScreen(Fed, Screen[None]):
 
     # -- painting
 
-    def _view(self, view: View) -> None:
+    def _view(self, view: ClusterView) -> None:
         """Quorum and budget beside it, as they are now."""
-        ensemble = view.ensemble(self._key) or next(iter(view.ensembles), None)
+        ensemble = view.get_ensemble(self._key) or next(iter(view.ensembles), None)
         read_only = self._session.settings.read_only
         self._onsets.see(view)
         self._banner.paint(view, ensemble, self._session.context, None, self._onsets, read_only=read_only, tabbed=False)

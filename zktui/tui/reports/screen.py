@@ -15,7 +15,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.core.kube.unstructured import texts
+from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.report import outline as outlined
 from zktui.maintenance.report.archive import BROKEN, RUNNING, PastRun, list_runs
 from zktui.maintenance.report.model import UNATTENDED, Report
@@ -65,7 +65,7 @@ def _build_status_cell(run: PastRun) -> grid.Cell:
 
 
 def _build_nodes_cell(report: Report) -> grid.Cell:
-    return grid.cell(", ".join(texts(report.plan, "nodes")) or "–")
+    return grid.cell(", ".join(get_strings(report.plan, "nodes")) or "–")
 
 
 def _build_moved_cell(report: Report) -> grid.Cell:
@@ -175,7 +175,7 @@ def _left(told: Report) -> list[Row]:
     perhaps = ", as far as its journal goes" if told.status == UNATTENDED else ""
     lines = [row([Piece(" ! ", Tone.WAITING)], [Piece(f"Left cordoned by this run{perhaps}:", Tone.WAITING)])]
     # It may be a run of another cluster than the one on the screen.
-    undo = reach_of(place_in(told.plan)).kubectl("uncordon", *told.cordoned)
+    undo = reach_of(place_in(told.plan)).format_kubectl("uncordon", *told.cordoned)
     return [*lines, row("   ", [Piece(undo, Tone.KEY)])]
 
 

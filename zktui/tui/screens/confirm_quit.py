@@ -55,7 +55,9 @@ class LeaveScreen(Contained, ModalScreen[Leaving | None]):
             Content(""),
             _way("l", "leave the screen; the run continues in this terminal, as text"),
             _way("w", "leave it unattended: the request already sent will finish, then"),
-            _way("", "nothing more is done. To resume it:", Piece(f" {command_hints.zktui('resume')}", Tone.KEY)),
+            _way(
+                "", "nothing more is done. To resume it:", Piece(f" {command_hints.format_zktui('resume')}", Tone.KEY)
+            ),
             _way("a", "abort the run and leave; the request already sent will finish"),
             _way("esc", "stay"),
         ]

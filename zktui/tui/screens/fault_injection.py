@@ -8,7 +8,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
-from zktui.core.interfaces import Breakage, Breaker
+from zktui.core.interfaces import FaultChoice, FaultInjector
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
@@ -18,14 +18,14 @@ from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.table import Grid, Row, TableLayout, cell
 from zktui.util.errors import ZktuiError
 
-TABLE = TableLayout[Breakage](
+TABLE = TableLayout[FaultChoice](
     (Column("WHAT", 13), lambda choice: cell(choice.name, Tone.STRONG)),
     (Column("OF", 8, 24), lambda choice: cell(choice.target)),
-    (Column("THAT IS TO SAY", 20, 80, priority=1), lambda choice: cell(choice.words)),
+    (Column("THAT IS TO SAY", 20, 80, priority=1), lambda choice: cell(choice.description)),
 )
 
 
-def row_of(choice: Breakage) -> Row:
+def row_of(choice: FaultChoice) -> Row:
     return TABLE.build_row(f"{choice.name}={choice.target}", choice)
 
 
@@ -43,10 +43,10 @@ class BreakScreen(Contained, ModalScreen[None]):
     BreakScreen > GridPane { width: 95%; max-width: 120; height: 80%; border: solid $primary; }
     """
 
-    def __init__(self, breaker: Breaker) -> None:
+    def __init__(self, breaker: FaultInjector) -> None:
         super().__init__()
         self._breaker = breaker
-        self._choices: dict[str, Breakage] = {}
+        self._choices: dict[str, FaultChoice] = {}
         self._grid = Grid(TABLE.columns, empty="Asking the rehearsal cluster …")
         self._pane = GridPane(self._grid)
 
@@ -65,7 +65,7 @@ class BreakScreen(Contained, ModalScreen[None]):
 
     async def _look(self) -> None:
         try:
-            found, broken = await self._breaker.choices()
+            found, broken = await self._breaker.list_choices()
         except ZktuiError as why:
             self._grid.set_empty(str(why))
             self._grid.set_rows(())
@@ -84,9 +84,9 @@ class BreakScreen(Contained, ModalScreen[None]):
         if choice is not None:
             self.run_worker(self._carry_out(choice), name="break", exclusive=True)
 
-    async def _carry_out(self, choice: Breakage) -> None:
+    async def _carry_out(self, choice: FaultChoice) -> None:
         try:
-            done = await self._breaker.carry_out(choice)
+            done = await self._breaker.apply(choice)
         except ZktuiError as why:
             self.notify(str(why), severity="warning", markup=False)
         else:

@@ -14,10 +14,10 @@ from textual.screen import Screen
 from textual.widgets import Static
 
 from zktui.core import command_hints
-from zktui.core.cache.view import EnsembleView, View
-from zktui.core.interfaces import Breaker
-from zktui.core.kube.objects import Budget, Node, Pod
-from zktui.core.zookeeper.types import EnsembleKey, Mode
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.interfaces import FaultInjector
+from zktui.core.kube.objects import DisruptionBudget, Node, Pod
+from zktui.core.zookeeper.types import EnsembleKey, ServerMode
 from zktui.maintenance.model.run import Unfinished
 from zktui.operations.checks.model import Chapter
 from zktui.session import Session
@@ -116,7 +116,7 @@ class MainScreen(Fed, Screen[None]):
     }
     """
 
-    def __init__(self, session: Session, painter: Painter, works: Works, breaker: Breaker | None = None) -> None:
+    def __init__(self, session: Session, painter: Painter, works: Works, breaker: FaultInjector | None = None) -> None:
         super().__init__()
         self._session = session
         self._works = works
@@ -194,9 +194,9 @@ class MainScreen(Fed, Screen[None]):
         self._chosen = key
         self._paint(self._painter.view)
 
-    def _pick(self, view: View) -> EnsembleView | None:
+    def _pick(self, view: ClusterView) -> EnsembleView | None:
         """The chosen one; the same name when it was deleted and recreated; else the first."""
-        found = view.ensemble(self._chosen)
+        found = view.get_ensemble(self._chosen)
         if found is None and self._chosen is not None:
             name = self._chosen[:2]
             found = next((e for e in view.ensembles if e.key[:2] == name), None)
@@ -204,7 +204,7 @@ class MainScreen(Fed, Screen[None]):
 
     # -- painting
 
-    def _paint(self, view: View) -> None:
+    def _paint(self, view: ClusterView) -> None:
         ensemble = self._pick(view)
         if ensemble is not None and ensemble.key != self._chosen:
             self._chosen = ensemble.key
@@ -244,7 +244,7 @@ class MainScreen(Fed, Screen[None]):
                 checked = {chapter: looked.at for chapter, looked in self._checks_pane.findings.items()}
                 self._lessons.see(self._painter.view, ensemble, top, checked, self._znode_pane.value)
 
-    def _paint_banner(self, view: View, ensemble: EnsembleView | None) -> None:
+    def _paint_banner(self, view: ClusterView, ensemble: EnsembleView | None) -> None:
         session = self._session
         engine = session.engine
         self._onsets.see(view)
@@ -276,7 +276,7 @@ class MainScreen(Fed, Screen[None]):
         elif self.focused is None:
             self._ensemble_pane.grid.focus()
 
-    def _fit_top(self, view: View) -> None:
+    def _fit_top(self, view: ClusterView) -> None:
         """The upper panes take what their rows need, within a third of the screen."""
         rows = max(self._ensemble_pane.lines_needed, len(view.nodes) + 2)
         height = max(8, min(rows, max(9, self.size.height // 3)))
@@ -400,7 +400,7 @@ class MainScreen(Fed, Screen[None]):
         yield SystemCommand("Run all checks", "the tutorial's chapters, member by member", self._checking())
         for chapter in Chapter:
             name = f"Run checks: {int(chapter)} {chapter.title}"
-            yield SystemCommand(name, command_hints.zktui("check", str(int(chapter))), self._checking(chapter))
+            yield SystemCommand(name, command_hints.format_zktui("check", str(int(chapter))), self._checking(chapter))
 
         yield from work_commands(app_of(self), self._session, self._painter, self._works, self.ensemble)
 
@@ -474,7 +474,7 @@ class MainScreen(Fed, Screen[None]):
         for budget in reversed(self.ensemble.budgets if self.ensemble is not None else ()):
             self._open(budget)
 
-    def _open(self, subject: Pod | Node | Budget) -> None:
+    def _open(self, subject: Pod | Node | DisruptionBudget) -> None:
         from zktui.tui.ensemble.details import DetailsScreen  # noqa: PLC0415  # likewise
 
         app_of(self).push_screen(DetailsScreen(self._session, self._painter, subject))
@@ -490,7 +490,7 @@ class MainScreen(Fed, Screen[None]):
             self._lessons.obey(what)
 
     def action_zone(self) -> None:
-        wall, own = self._painter.view.wall, self._session.config.screen.time_zone
+        wall, own = self._painter.view.timestamp, self._session.config.screen.time_zone
         timezone.use(timezone.UTC if timezone.label(wall) != timezone.UTC else "" if own == timezone.UTC else own)
         self._log_pane.lines.repaint()
         self._paint(self._painter.view)
@@ -500,5 +500,6 @@ class MainScreen(Fed, Screen[None]):
 def _asked(ensemble: EnsembleView) -> bool:
     """Each member that runs has answered, or it is known why not."""
     return not any(
-        m.pod.phase == "Running" and m.report.mode is Mode.UNKNOWN and not m.report.error for m in ensemble.members
+        m.pod.phase == "Running" and m.report.mode is ServerMode.UNKNOWN and not m.report.error
+        for m in ensemble.members
     )

@@ -80,7 +80,7 @@ def _standing(session: Session) -> list[Content]:
     from zktui.tui.maintenance.panels.safety import answer, safety  # noqa: PLC0415
     from zktui.tui.maintenance.panels.status_banner import TONES  # noqa: PLC0415  # the first paint does not pay for it
 
-    view = session.store.refreshed()
+    view = session.store.rebuild_view()
     engine = session.engine
     run = engine.run if engine is not None and not engine.run.status.ended else None
     lines: list[Content] = []
@@ -90,7 +90,7 @@ def _standing(session: Session) -> list[Content]:
         if run is not None and each.key in run.plan.ensembles:
             judged = safety(run, each.key, quorum)
             sign, tone = f"{judged.sign} {judged.word}", TONES[judged.light]
-        lines.append(content(Piece(sign, tone), Piece(f"  {each.ensemble.name} {quorum.phrase()}")))
+        lines.append(content(Piece(sign, tone), Piece(f"  {each.ensemble.name} {quorum.describe()}")))
     if run is not None:
         first = next((e.quorum for e in view.ensembles if e.key in run.plan.ensembles), None)
         told = answer(run, first, session.clock.now())

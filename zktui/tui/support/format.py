@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.support.text import Align, Piece, sanitize, width
 from zktui.tui.support.theme import Tone
 
@@ -41,12 +41,12 @@ def bar(done: float, needed: float, cells: int = 8) -> str:
     return "▰" * full + "▱" * (cells - full)
 
 
-def role(mode: Mode) -> list[Piece]:
+def role(mode: ServerMode) -> list[Piece]:
     """A member's role in one word, the leader with its sign."""
     match mode:
-        case Mode.LEADER:
+        case ServerMode.LEADER:
             return [Piece(f"{LEADER_SIGN} leader", Tone.LEADER)]
-        case Mode.FOLLOWER | Mode.OBSERVER | Mode.STANDALONE:
+        case ServerMode.FOLLOWER | ServerMode.OBSERVER | ServerMode.STANDALONE:
             return [Piece(mode.value)]
         case _:
             return [Piece(mode.value, Tone.BLOCKED)]

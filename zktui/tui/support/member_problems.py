@@ -12,11 +12,11 @@ from itertools import groupby
 
 from msgspec import Struct
 
-from zktui.core.cache.view import EnsembleView, SourceState, View
+from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.quorum import Health, without_pod
+from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod
 from zktui.core.zookeeper.separate_data import describe_separate_data
-from zktui.core.zookeeper.types import Member, Mode
+from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.util.text import format_count, format_time, join_names
 
 """Told last: they do it because of what is told before."""
@@ -46,7 +46,7 @@ class Missing(Struct, frozen=True):
 
 
 def missing(
-    ensemble: EnsembleView, view: View, taken: Collection[str] = (), left: Collection[str] = ()
+    ensemble: EnsembleView, view: ClusterView, taken: Collection[str] = (), left: Collection[str] = ()
 ) -> tuple[Missing, ...]:
     """Members that are out, and voters without a pod.
 
@@ -54,7 +54,7 @@ def missing(
     """
     found: list[Missing] = []
     for name, member in seats(ensemble):
-        if member is not None and member.report.mode.serving:
+        if member is not None and member.report.mode.is_serving:
             continue
         if name in taken:
             found.append(Missing(name, "is out for maintenance", "are out for maintenance", Help.MAINTENANCE))
@@ -70,30 +70,30 @@ def seats(ensemble: EnsembleView) -> Iterator[tuple[str, Member | None]]:
     """Every member by its pod's name, the newest of one name; then the voters that have no pod anywhere."""
     members = {member.pod.name: member for member in ensemble.members}
     yield from members.items()
-    elsewhere = {each.server.myid for each in ensemble.afar}
-    for server in without_pod(ensemble.members, ensemble.config):
+    elsewhere = {each.server.myid for each in ensemble.remote_voters}
+    for server in find_voters_without_pod(ensemble.members, ensemble.config):
         if server.myid in elsewhere:
             continue
         yield server.host.partition(".")[0], None
 
 
-def _why(name: str, member: Member | None, view: View) -> Missing:
+def _why(name: str, member: Member | None, view: ClusterView) -> Missing:
     if member is None:
         return Missing(name, "has no pod", "have no pods", Help.NODES)
     pod = member.pod
     if not pod.node:
         return Missing(name, "waits for a node", "wait for a node", Help.NODES)
-    node = view.node(pod.node)
+    node = view.get_node(pod.node)
     if node is not None and not node.ready:
         return Missing(name, "is not ready", "are not ready", Help.NODES, node.name)
     if not _runs(pod):
         return Missing(name, f"does not run: {pod.status}", f"do not run: {pod.status}")
     match member.role:
-        case Mode.LOOKING:
+        case ServerMode.LOOKING:
             return Missing(name, "is looking for a leader", "are looking for a leader", looks=True)
-        case Mode.READ_ONLY:
+        case ServerMode.READ_ONLY:
             return Missing(name, "is read-only", "are read-only")
-        case Mode.UNKNOWN:
+        case ServerMode.UNKNOWN:
             return Missing(name, "can't be asked", "can't be asked")
         case _:
             return Missing(name, "is silent", "are silent")
@@ -149,7 +149,7 @@ class Onsets:
     def __init__(self) -> None:
         self._known: dict[Hashable, Onset | None] = {}
 
-    def see(self, view: View) -> None:
+    def see(self, view: ClusterView) -> None:
         """Look at a view. What is in it no more is forgotten."""
         before, self._known = self._known, {}
 
@@ -157,17 +157,21 @@ class Onsets:
             onset = before.get(subject)
             if not well and onset is None:
                 at = view.at if last_word is None else last_word
-                onset = Onset(at, view.wall - (view.at - at), subject in before or last_word is not None)
+                onset = Onset(at, view.timestamp - (view.at - at), subject in before or last_word is not None)
             self._known[subject] = None if well else onset
 
         for kind, fresh in view.sources.items():
-            note(kind, fresh.state is SourceState.LIVE, fresh.heard_at if fresh.heard_at > float("-inf") else None)
+            note(
+                kind,
+                fresh.state is SourceState.LIVE,
+                fresh.last_seen_at if fresh.last_seen_at > float("-inf") else None,
+            )
         for ensemble in view.ensembles:
-            note(ensemble.key, ensemble.quorum.health is Health.QUORUM)
-            note((ensemble.key, COUNTS), not ensemble.differences)
+            note(ensemble.key, ensemble.quorum.health is QuorumHealth.QUORUM)
+            note((ensemble.key, COUNTS), not ensemble.voter_conflicts)
             note((ensemble.key, SEPARATE_DATA), not describe_separate_data(ensemble.members))
             for name, member in seats(ensemble):
-                note((ensemble.key, name), member is not None and member.report.mode.serving)
+                note((ensemble.key, name), member is not None and member.report.mode.is_serving)
 
     def of(self, subject: Hashable) -> Onset | None:
         """Since when it is not well; None while it is."""

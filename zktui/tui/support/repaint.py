@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 
 from zktui.core.cache.store import Store
-from zktui.core.cache.view import View
+from zktui.core.cache.view import ClusterView
 
 EVERY = 0.1
 """Seconds between two paints while changes keep coming."""
@@ -25,14 +25,14 @@ class Painter:
         """Each painting is done `within` that, which may take what fails: the next one is then tried all the same."""
         self._store = store
         self._within = within
-        self._watchers: list[Callable[[View], None]] = []
+        self._watchers: list[Callable[[ClusterView], None]] = []
         self._painted = asyncio.Event()
-        self.view = store.view()
+        self.view = store.get_view()
         """What was painted last."""
         self.revision = -1
         """The store's revision that was painted last; -1 before the first paint."""
 
-    def watch(self, paint: Callable[[View], None]) -> Callable[[], None]:
+    def watch(self, paint: Callable[[ClusterView], None]) -> Callable[[], None]:
         """Call `paint` with each view, beginning with the one that stands now. Returns the way to stop it."""
         self._watchers.append(paint)
         paint(self.view)
@@ -44,24 +44,24 @@ class Painter:
 
     async def run(self) -> None:
         """Paint until cancelled. An error that nobody takes ends it, so that it is seen."""
-        async with self._store.changes() as changed:
-            self._paint(self._store.view)
+        async with self._store.subscribe() as changed:
+            self._paint(self._store.get_view)
             while True:
                 try:
                     async with asyncio.timeout(REJUDGE):
                         await changed.wait()
                 except TimeoutError:
-                    self._paint(self._store.refreshed)
+                    self._paint(self._store.rebuild_view)
                     continue
                 changed.clear()
-                self._paint(self._store.view)
+                self._paint(self._store.get_view)
                 await asyncio.sleep(EVERY)
 
-    def _paint(self, judge: Callable[[], View]) -> None:
+    def _paint(self, judge: Callable[[], ClusterView]) -> None:
         with self._within():
             self.paint(judge())
 
-    def paint(self, view: View) -> None:
+    def paint(self, view: ClusterView) -> None:
         self.view = view
         for watcher in tuple(self._watchers):
             watcher(view)

@@ -8,8 +8,8 @@ from typing import Literal, NamedTuple
 from msgspec import Struct
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.zookeeper.quorum import Health
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.checks.model import Chapter
 
 Cause = Literal["kill", "freeze-leader", "stop-node", "drain", "freeze-majority", "repair"]
@@ -190,7 +190,7 @@ LESSONS = (
             Step(
                 "Press `!` to power off a follower's node.",
                 "get nodes,pdb",
-                lambda seen: any(not m.role.serving and m.role is not Mode.LOOKING for m in seen.now.members),
+                lambda seen: any(not m.role.is_serving and m.role is not ServerMode.LOOKING for m in seen.now.members),
                 "stop-node",
             ),
             _REPAIR,
@@ -221,7 +221,7 @@ LESSONS = (
             Step(
                 "Press `!` to freeze a majority, and read the red banner.",
                 _WATCH,
-                lambda seen: seen.now.quorum.health is Health.NO_QUORUM,
+                lambda seen: seen.now.quorum.health is QuorumHealth.NO_QUORUM,
                 "freeze-majority",
             ),
             Step(

@@ -11,9 +11,9 @@ from textual.content import Content
 from textual.widgets import Static
 
 from zktui.core import command_hints
-from zktui.core.cache.view import EnsembleView, View
-from zktui.core.interfaces import Answer, Breakage, Breaker
-from zktui.core.zookeeper.types import Mode
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.interfaces import FaultChoice, FaultInjector, Success
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import RunStatus
 from zktui.operations.checks.model import Chapter
 from zktui.session import Session
@@ -38,7 +38,7 @@ class LessonPanel(Fed, Pane):
     LessonPanel > Static { height: auto; }
     """
 
-    def __init__(self, session: Session, breaker: Breaker) -> None:
+    def __init__(self, session: Session, breaker: FaultInjector) -> None:
         self._words = Static()
         super().__init__(self._words)
         self._session, self._breaker = session, breaker
@@ -60,7 +60,7 @@ class LessonPanel(Fed, Pane):
 
     def see(
         self,
-        view: View,
+        view: ClusterView,
         ensemble: EnsembleView,
         place: str,
         checked: Mapping[Chapter, float],
@@ -104,20 +104,20 @@ class LessonPanel(Fed, Pane):
     @property
     def _kubectl(self) -> str:
         """It leads to the rehearsal cluster, whatever the learner's current context is."""
-        return command_hints.kubectl(*(self.step or LESSONS[self._number].steps[-1]).kubectl.split())
+        return command_hints.format_kubectl(*(self.step or LESSONS[self._number].steps[-1]).kubectl.split())
 
     def _begin(self) -> None:
         step, now = self.step, self._now
         if step is None or step.cause is None or now is None or self._caused or not self.display:
             return
-        if step.cause != "repair" and not (whole(now) and now.quorum.can_lose):
+        if step.cause != "repair" and not (whole(now) and now.quorum.failure_tolerance):
             self.notify("Wait until all members serve. b, then enter, repairs what is broken.", severity="warning")
             return
         self._caused, self._before = True, now
         self.run_worker(partial(self._cause, step.cause, now), name="cause it")
 
     async def _cause(self, cause: Cause, now: EnsembleView) -> None:
-        followers = [member.pod for member in now.members if member.role is Mode.FOLLOWER]
+        followers = [member.pod for member in now.members if member.role is ServerMode.FOLLOWER]
         faults = {
             "kill": [("kill-member", pod.name) for pod in followers[:1]],
             "stop-node": [("stop-node", pod.node) for pod in followers[:1]],
@@ -127,12 +127,12 @@ class LessonPanel(Fed, Pane):
         }
         try:
             for name, target in faults.get(cause, ()):
-                self.notify(await self._breaker.carry_out(Breakage(name, target, "")), markup=False, timeout=3)
+                self.notify(await self._breaker.apply(FaultChoice(name, target, "")), markup=False, timeout=3)
             if cause == "drain":
                 cluster, pod = self._session.cluster, followers[0]
-                node = await cluster.node(pod.node)
-                closed = isinstance(node, Answer) and isinstance(await cluster.cordon(node.value, True), Answer)
-                if not closed or not isinstance(await cluster.evict(pod.key), Answer):
+                node = await cluster.get_node(pod.node)
+                closed = isinstance(node, Success) and isinstance(await cluster.cordon(node.value, True), Success)
+                if not closed or not isinstance(await cluster.evict(pod.key), Success):
                     raise ZktuiError(f"The API server refused to drain {pod.node}.")
         except ZktuiError as error:
             self._caused = False

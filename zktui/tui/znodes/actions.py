@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.interfaces.znodes import Link, LinkLost
+from zktui.core.interfaces.znodes import ConnectionLostError, ZnodeClient
 from zktui.session import Session
 from zktui.tui.support.app_access import app_of
 from zktui.tui.widgets.columns import Column
@@ -37,7 +37,7 @@ class Tools:
         """`show` gets the path to go to afterwards, and whether the route is another one."""
         self._session, self._router, self._prompt, self._value, self._show = session, router, prompt, value, show
         self._app = app_of(value)
-        self._held: list[Link] = []
+        self._held: list[ZnodeClient] = []
         """Sessions of the ephemeral znodes that were created here."""
         self._command = ""
         self.answered: Callable[[str], None] = lambda _: None
@@ -52,7 +52,7 @@ class Tools:
             return
         work, run = self._over(view), partial(self._run, path)
         file = "~/" + (re.sub(r"[^\w.-]+", "_", name_of(path)).lstrip(".") or "root")
-        reach = partial(self._reach, view, self._session.store.view().ensembles, self._router.route)
+        reach = partial(self._reach, view, self._session.store.get_view().ensembles, self._router.route)
         compare = partial(work.compare, path, reach=reach, read_only=self._session.settings.read_only)
 
         def ask(label: str, hint: str, text: str, then: Callable[[str], Outcome], offers: Sequence[str] = ()) -> None:
@@ -74,7 +74,7 @@ class Tools:
             case "import":
                 ask(f"import into {path}", "an export's file", "", lambda typed: compare(f"file:{typed}"))
             case "compare":
-                others = [_name(each) for each in self._session.store.view().ensembles if each.key != view.key]
+                others = [_name(each) for each in self._session.store.get_view().ensembles if each.key != view.key]
                 offers = [f"{side}:{path}" for side in (*(pod.name for pod in preferred(view)), *others)]
                 ask("compare with", "/path, MEMBER:/path, a file; ↑", "", compare, offers)
             case "copy" | "move":
@@ -105,12 +105,12 @@ class Tools:
         access = None if settings.read_only else WriteAccess(opener(route.as_writable()), settings.state_dir)
         return Carrying(self._app, opener(route), access)
 
-    def _reach(self, view: EnsembleView, known: Sequence[EnsembleView], route: Route, name: str) -> Link:
+    def _reach(self, view: EnsembleView, known: Sequence[EnsembleView], route: Route, name: str) -> ZnodeClient:
         """Through a member, or through `NAMESPACE/ENSEMBLE`, which is not sent this one's login. It blocks."""
         if "/" not in name:
             return self._router.opener(view.ensemble, preferred(view), route._replace(member=name))()
         if (other := next((each for each in known if _name(each) == name), None)) is None:
-            raise LinkLost(f"There is no ensemble {name} in view")
+            raise ConnectionLostError(f"There is no ensemble {name} in view")
         return self._router.opener(other.ensemble, preferred(other), Route())()
 
     async def _connect(self, view: EnsembleView, path: str) -> None:

@@ -8,7 +8,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from zktui.core.kube.unstructured import Document, parse_object, texts
+from zktui.core.kube.unstructured import Document, get_strings, parse_object
 
 FILE = "bookmarks.json"
 WAY = 100
@@ -60,7 +60,7 @@ class Places:
     @property
     def _bookmarks(self) -> list[str]:
         if self._marks is None:
-            paths = texts(self._read(), f"{self._cluster} {self._ensemble}")
+            paths = get_strings(self._read(), f"{self._cluster} {self._ensemble}")
             self._marks = [path for path in paths if path.startswith("/")]
         return self._marks
 

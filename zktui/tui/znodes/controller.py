@@ -8,7 +8,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.interfaces import TreeError, Znode
+from zktui.core.interfaces import BrowserError, Znode
 from zktui.core.zookeeper.types import Stat
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.watch import Watching
@@ -45,7 +45,7 @@ class Browser:
         self,
         reader: Reader,
         tree: ZnodeTree,
-        on_data: Callable[[str, Znode | TreeError], None],
+        on_data: Callable[[str, Znode | BrowserError], None],
         on_fault: Callable[[Exception], object],
         owners: Owners,
         on_known: Callable[[str, Sequence[str]], None],
@@ -78,7 +78,7 @@ class Browser:
 
     @property
     def through(self) -> str:
-        return self._reader.through
+        return self._reader.member_name
 
     def aim(self, view: EnsembleView | None, *, other: bool) -> None:
         """Browse this ensemble; `other`: it is not the one browsed before, or is reached by another route."""
@@ -93,7 +93,7 @@ class Browser:
         self._reader.aim(view)
         self._owners.aim(view)
         self._watching.aim(view)
-        serving = view is not None and any(member.role.serving for member in view.members)
+        serving = view is not None and any(member.role.is_serving for member in view.members)
         # A route was tried when it was chosen: its member may answer reads without a quorum.
         if (serving or self._router.route != Route()) and not self._begun:
             self._begun = True
@@ -185,10 +185,10 @@ class Browser:
             names: Iterable[str] = (name for name in branch.names if name not in branch.gone)
         else:
             try:
-                if (await self._reader.stat(above or "/")).stat.children > MANY:
+                if (await self._reader.stat(above or "/")).stat.num_children > MANY:
                     return []
-                names = (await self._reader.children(above or "/")).names
-            except TreeError:
+                names = (await self._reader.get_children(above or "/")).names
+            except BrowserError:
                 return []
         return [f"{above}/{name}/" for name in names if name.startswith(begun)]
 
@@ -216,10 +216,10 @@ class Browser:
             async with self._room:
                 begun = time.monotonic()
                 stat = (await self._reader.stat(path)).stat
-                if stat.children > MANY and not every and branch.state is not State.LISTED:
+                if stat.num_children > MANY and not every and branch.state is not State.LISTED:
                     branch.settle(State.TOO_MANY, stat=stat)
                 else:
-                    children = await self._reader.children(path)
+                    children = await self._reader.get_children(path)
                     stat = children.stat
                     if branch.state is State.LISTED and len(children.names) <= MANY:
                         came = set(children.names).difference(branch.names)
@@ -228,8 +228,8 @@ class Browser:
                     self._note_gone(branch)
                 now = time.monotonic()
                 self._rest[path] = now + REST * (now - begun)
-        except TreeError as error:
-            if error.gone and path != "/":
+        except BrowserError as error:
+            if error.not_found and path != "/":
                 self._lost(path)
                 return
             branch.settle(State.FAILED, why=error.reason)
@@ -241,8 +241,8 @@ class Browser:
         # It waits for no room: what was chosen goes before what is only looked at.
         try:
             answer = await self._reader.get(path)
-        except TreeError as error:
-            if error.gone and path != "/":
+        except BrowserError as error:
+            if error.not_found and path != "/":
                 self._lost(path)
             self._on_data(path, error)
             return
@@ -261,11 +261,11 @@ class Browser:
         try:
             async with self._room:
                 stat = (await self._reader.stat(path)).stat
-        except TreeError as error:
+        except BrowserError as error:
             if error.denied:
                 self._denied.add(path)
             # Other errors stand where they matter: in the branch, and in place of the data.
-            if error.gone and path != "/":
+            if error.not_found and path != "/":
                 self._lost(path)
             return
         self._denied.discard(path)
@@ -306,9 +306,9 @@ class Browser:
         path = join(branch.path, name)
         try:
             await self._reader.stat(path)
-        except TreeError as error:
+        except BrowserError as error:
             if not error.denied:  # a denial proves that the znode exists
-                return f"{path} does not exist" if error.gone else error.reason
+                return f"{path} does not exist" if error.not_found else error.reason
         if branch.state is not State.LISTED:
             branch.pin(name)
         return None if name in branch.names else f"{path} came and went"
@@ -336,7 +336,7 @@ class Browser:
         for path in {join(branch.path, name) for name in branch.gone} - self._gone.keys():
             self._gone[path] = time.monotonic()
             if f"{self._chosen}/".startswith(f"{path}/"):
-                self._on_data(self._chosen, TreeError(f"{self._chosen} does not exist any more", gone=True))
+                self._on_data(self._chosen, BrowserError(f"{self._chosen} does not exist any more", not_found=True))
 
     def _back(self, path: str) -> None:
         """It is there. One that was deleted has been made again."""
@@ -375,4 +375,4 @@ def _lists_other(branch: Branch, stat: Stat) -> bool:
         return True
     if branch.stat is None or branch.state is State.READING:
         return False
-    return branch.stat.cversion != stat.cversion or branch.stat.children != stat.children
+    return branch.stat.cversion != stat.cversion or branch.stat.num_children != stat.num_children

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from textual.app import App
 
-from zktui.core.interfaces.znodes import Link
+from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.external_editor import in_editor, keeps
@@ -39,16 +39,16 @@ HEX = "# Not plain text: its bytes, in hex."
 class Changes:
     """Changes the znodes of one ensemble. The methods wait for the user, so they must run in workers."""
 
-    def __init__(self, app: App[object], open_link: Callable[[], Link], access: WriteAccess | None) -> None:
+    def __init__(self, app: App[object], open_link: Callable[[], ZnodeClient], access: WriteAccess | None) -> None:
         """`open_link` opens a read-only session and may block. `access` is None if zktui is read-only."""
         self._app = app
         self._open = open_link
         self._access = access
 
     async def reachable(self) -> bool:
-        return await self._read("Connecting", lambda link, _: link.through) is not None
+        return await self._read("Connecting", lambda link, _: link.member_name) is not None
 
-    async def create(self, parent: str, held: list[Link]) -> str:
+    async def create(self, parent: str, held: list[ZnodeClient]) -> str:
         """Return the new znode's path, or "". The session of an ephemeral znode is added to `held`."""
         znode = await self._app.push_screen_wait(create_form(parent))
         if znode is None:
@@ -132,7 +132,7 @@ class Changes:
         """Undo the last change of this ensemble that is not undone."""
         if (access := self._access) is None:
             return False
-        backups = await self._read("Reading", lambda link, _: [find_last_change(access.state, link.place)])
+        backups = await self._read("Reading", lambda link, _: [find_last_change(access.state, link.ensemble_id)])
         if backups is None:
             return False
         if (backup := backups[0]) is None:
@@ -141,7 +141,7 @@ class Changes:
         question = Question(f"Undo the last change? ({format_time(backup.created_at)})", "undo it")
         return self._report(await self._execute(undo(backup), question), lambda _: f"Undone: {backup.description}")
 
-    async def _read(self, label: str, work: Callable[[Link, Pace], T]) -> T | None:
+    async def _read(self, label: str, work: Callable[[ZnodeClient, Pace], T]) -> T | None:
         """Return the result of `work` on a read-only session, or None after showing its error."""
 
         def run(task: Task) -> T:
@@ -150,7 +150,7 @@ class Changes:
 
         return await self._run(label, run)
 
-    async def _execute(self, edit: Edit, question: Question, held: list[Link] | None = None) -> Execution | None:
+    async def _execute(self, edit: Edit, question: Question, held: list[ZnodeClient] | None = None) -> Execution | None:
         """Return what became of the edit, or None after showing why it was refused."""
         access = self._access and self._access._replace(hold=None if held is None else held.append)
 

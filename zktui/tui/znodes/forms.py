@@ -5,22 +5,22 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from zktui.core.interfaces.znodes import PASSWORD, Access, Acl, Login, Mode, Tls
+from zktui.core.interfaces.znodes import PASSWORD_ENV_VAR, AclEntry, ClientCredentials, CreateMode, Login, TlsFiles
 from zktui.tui.widgets.form import Entry, Form, Given
 from zktui.znodes.acl import OPEN, InvalidAcl, format_entry, parse_acl
 from zktui.znodes.connection import Route
 from zktui.znodes.edit.operations import CreateZnode
 from zktui.znodes.paths import problem
 
-MODES = {mode.name.lower().replace("_", " "): mode for mode in Mode}
+MODES = {mode.name.lower().replace("_", " "): mode for mode in CreateMode}
 
 
 def route_form(route: Route, members: Sequence[str]) -> Form[Route]:
-    login, tls, port = route.access.login, route.access.tls or Tls(), route.access.port
+    login, tls, port = route.access.login, route.access.tls or TlsFiles(), route.access.port
     entries = (
         Entry("member", "member", f"any of {', '.join(members)}", route.member),
         Entry("user", "user", "none; digest:USER or sasl:USER", f"{login.scheme}:{login.user}" if login else ""),
-        Entry("password", "password", f"${PASSWORD}", login.password if login else "", secret=True),
+        Entry("password", "password", f"${PASSWORD_ENV_VAR}", login.password if login else "", secret=True),
         Entry("address", "address", "port-forward; or HOST:PORT,…/chroot", route.address),
         Entry("port", "port", "the ensemble's client port", str(port or "")),
         Entry("tls", "TLS", "no; yes, or the CA's file", (tls.ca or "yes") if route.access.tls else ""),
@@ -37,14 +37,14 @@ def _route(given: Given) -> Route | str:
         scheme, _, user = given["user"].partition(":")
         if scheme not in ("digest", "sasl") or not user or ":" in user:
             return "the user is digest:USER or sasl:USER"
-        login = Login(scheme, user, given["password"] or os.environ.get(PASSWORD, ""))
+        login = Login(scheme, user, given["password"] or os.environ.get(PASSWORD_ENV_VAR, ""))
     if port and not (port.isdecimal() and len(port) < 6 and 0 < int(port) < 65536):
         return "the port is a number from 1 to 65535"
     if given["tls"] not in ("", "no") or given["cert"]:
         ca = "" if given["tls"] in ("yes", "no") else given["tls"]
         ca, cert, key = map(os.path.expanduser, (ca, given["cert"], given["key"]))
-        tls = Tls(ca, cert, key, given["phrase"])
-    return Route(given["member"], given["address"], Access(login, tls, int(port) if port else None))
+        tls = TlsFiles(ca, cert, key, given["phrase"])
+    return Route(given["member"], given["address"], ClientCredentials(login, tls, int(port) if port else None))
 
 
 def create_form(parent: str) -> Form[CreateZnode]:
@@ -72,10 +72,10 @@ def _created(given: Given) -> CreateZnode | str:
     return CreateZnode(given["path"], given["value"].encode() or None, acl or OPEN, mode, int(ttl or 0) * 1000)
 
 
-def acl_form(path: str, now: Sequence[Acl]) -> Form[tuple[tuple[Acl, ...], bool]]:
+def acl_form(path: str, now: Sequence[AclEntry]) -> Form[tuple[tuple[AclEntry, ...], bool]]:
     """Ends with the entries, and whether they are for the whole subtree."""
 
-    def read(given: Given) -> tuple[tuple[Acl, ...], bool] | str:
+    def read(given: Given) -> tuple[tuple[AclEntry, ...], bool] | str:
         acl = _acl(given["acl"]) or "an ACL needs at least one entry"
         if given["below"] not in ("", "no", "yes"):
             return "recursive is yes or no"
@@ -88,7 +88,7 @@ def acl_form(path: str, now: Sequence[Acl]) -> Form[tuple[tuple[Acl, ...], bool]
     return Form(f"ACL of {path}", entries, "review it", read)
 
 
-def _acl(text: str) -> tuple[Acl, ...] | str:
+def _acl(text: str) -> tuple[AclEntry, ...] | str:
     """Semicolons part the entries: the ids of x509 have commas and blanks."""
     try:
         return parse_acl(filter(None, map(str.strip, text.split(";"))))

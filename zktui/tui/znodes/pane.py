@@ -11,7 +11,7 @@ from textual.containers import Horizontal
 from textual.timer import Timer
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.interfaces import TreeError, Znode
+from zktui.core.interfaces import BrowserError, Znode
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.session import Session
 from zktui.tui.support.app_access import app_of
@@ -97,7 +97,7 @@ class ZnodePane(Fed, Horizontal):
         self._tree = ZnodeTree()
         self._prompt = Prompt()
         self._left = Pane(id="znode-tree")
-        self._value = ValuePane(session.clock.wall, id="znode-data")
+        self._value = ValuePane(session.clock.timestamp, id="znode-data")
         self._router = Router(session.browser_connector, lambda: session.znode_connector)
         self._browser = Browser(
             Reader(self._router, self._misread),
@@ -168,7 +168,7 @@ class ZnodePane(Fed, Horizontal):
             self._places.aim(f"{key.namespace}/{key.name}" if key else "")
             self._value.say(_WAITING if view else "There is no ensemble to browse.")
         self._browser.aim(view, other=other)
-        served = view is not None and any(member.role.serving for member in view.members)
+        served = view is not None and any(member.role.is_serving for member in view.members)
         if served != self._served:
             self._served = served
             self._say_late()
@@ -189,7 +189,7 @@ class ZnodePane(Fed, Horizontal):
     def _misread(self, error: Exception) -> None:
         self.failed(READ, error)
 
-    def _read(self, path: str, answer: Znode | TreeError) -> None:
+    def _read(self, path: str, answer: Znode | BrowserError) -> None:
         if path != self._tree.cursor:
             return  # the cursor has gone on, and that znode is asked for
         self._arrived()

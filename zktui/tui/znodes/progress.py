@@ -15,7 +15,7 @@ from textual.message import Message
 from textual.screen import ModalScreen, Screen
 from textual.widgets import Static
 
-from zktui.core.interfaces import TreeError
+from zktui.core.interfaces import BrowserError
 from zktui.tui.support.app_access import app_of
 from zktui.tui.support.text import Piece, content
 from zktui.tui.support.theme import Tone
@@ -120,7 +120,7 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
             self.dismiss(str(error))
         except OSError as error:
             self.dismiss(f"{error.filename or 'A file'}: {error.strerror or error}.")
-        except TreeError as error:
+        except BrowserError as error:
             self.dismiss(f"{error.reason}.")
         except Exception as error:  # noqa: BLE001  # whatever it is, nobody may be left in front of a work that is over
             self.dismiss(f"zktui failed ({type(error).__name__}). {self.keep(error)}")

@@ -12,8 +12,8 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.core.interfaces import TreeError
-from zktui.core.interfaces.znodes import Link
+from zktui.core.interfaces import BrowserError
+from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
@@ -108,7 +108,9 @@ class WalkScreen(Fed, Screen[str]):
         Binding("escape", "leave", "Back"),
     ]
 
-    def __init__(self, what: str, columns: Sequence[Column], rows: Rows, top: str, through: Callable[[], Link]) -> None:
+    def __init__(
+        self, what: str, columns: Sequence[Column], rows: Rows, top: str, through: Callable[[], ZnodeClient]
+    ) -> None:
         """`what` is looked for below `top`; `through` opens the session, and may block."""
         super().__init__()
         self._what, self._top = what, top
@@ -136,7 +138,7 @@ class WalkScreen(Fed, Screen[str]):
         self._tell()
 
     async def _run(self) -> None:
-        link: Link | None = None
+        link: ZnodeClient | None = None
         try:
             link = await self._threads.run(self._opened)
             begin = partial(self._begin, link)
@@ -149,7 +151,7 @@ class WalkScreen(Fed, Screen[str]):
             self._ended = self._ended or "all read"
         except Stopped:
             self._ended = "stopped"
-        except TreeError as error:
+        except BrowserError as error:
             self._ended = f"⚠ {error.reason}"
         finally:
             if link is not None:
@@ -160,7 +162,7 @@ class WalkScreen(Fed, Screen[str]):
         self._tell()
         self.refresh_bindings()
 
-    def _opened(self) -> Link:
+    def _opened(self) -> ZnodeClient:
         """In a thread. Nobody waits for a session that stands only after the screen was left."""
         link = self._open()
         if self._pace.stop.is_set():
@@ -168,7 +170,7 @@ class WalkScreen(Fed, Screen[str]):
             raise Stopped
         return link
 
-    def _begin(self, link: Link) -> Iterator[Row]:
+    def _begin(self, link: ZnodeClient) -> Iterator[Row]:
         return self._make(walk(link, self._top, self._pace, values=self._grid.columns == HITS.columns))
 
     def _tell(self) -> None:

@@ -11,7 +11,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.core.interfaces.znodes import Link
+from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
@@ -53,7 +53,7 @@ class Carrying(Changes):
         return self._report(execution, lambda _: f"{'Moved' if move else 'Copied'} {copied} to {target}")
 
     async def export(self, path: str, name: str) -> bool:
-        def write(link: Link, pace: Pace) -> Export:
+        def write(link: ZnodeClient, pace: Pace) -> Export:
             if (file := _file(name)).exists():
                 raise ChangeRefused(f"{name} already exists.", "Choose another name.")
             lines = Export(link, path, pace)
@@ -70,10 +70,10 @@ class Carrying(Changes):
             self._say(f"{message} It is incomplete: {gaps}. Press L to log in.")
         return False
 
-    async def compare(self, path: str, other: str, reach: Callable[[str], Link], *, read_only: bool) -> bool:
+    async def compare(self, path: str, other: str, reach: Callable[[str], ZnodeClient], *, read_only: bool) -> bool:
         """`reach` opens a session through the member or the ensemble of a name."""
 
-        def look(link: Link, pace: Pace) -> Comparison:
+        def look(link: ZnodeClient, pace: Pace) -> Comparison:
             with ExitStack() as stack:
                 theirs: Iterable[Record]
                 if (side := side_of(other)) is None:
@@ -164,8 +164,8 @@ def _text(record: Record | None) -> str:
     return record.problem or f"{about}\n{data[:SHOWN].decode('utf-8', 'backslashreplace')}{rest}"
 
 
-def _synced(link: Link) -> Link:
-    if not link.read_only:
+def _synced(link: ZnodeClient) -> ZnodeClient:
+    if not link.is_read_only:
         link.sync()
     return link
 

@@ -211,7 +211,7 @@ class ZnodeTree(LongLines):
             words, tone = self._said(spot.branch)
             return [Segment(f"{indent}{words}", tones[tone])]
         stat = self._stats.get(spot.path)
-        mark = "▾" if spot.branch is not None else "·" if stat is None else "▸" if stat.children else " "
+        mark = "▾" if spot.branch is not None else "·" if stat is None else "▸" if stat.num_children else " "
         said = self._facts(spot, stat)
         fresh = spot.path in self._fresh and not spot.gone
         head = f"{indent[1:]}{' ' if spot.gone else mark} "
@@ -236,11 +236,13 @@ class ZnodeTree(LongLines):
         if stat is None:
             return []
         said: list[tuple[str, Tone]] = []
-        if stat.children:
+        if stat.num_children:
             branch = spot.branch
-            listed = len(branch.names) - len(branch.gone) if branch and branch.state is State.LISTED else stat.children
-            old = f", {listed:,} listed" if listed != stat.children else ""
-            said.append((f" ({stat.children:,}{old})", Tone.DIM))
+            listed = (
+                len(branch.names) - len(branch.gone) if branch and branch.state is State.LISTED else stat.num_children
+            )
+            old = f", {listed:,} listed" if listed != stat.num_children else ""
+            said.append((f" ({stat.num_children:,}{old})", Tone.DIM))
         if stat.ephemeral_owner:
             said.append((f"  {owner(stat).partition(' 0x')[0]}", Tone.WAITING))
         if stat.data_length:
@@ -248,7 +250,7 @@ class ZnodeTree(LongLines):
         return said
 
     def _said(self, branch: Branch) -> tuple[str, Tone]:
-        count = f"{branch.stat.children:,}" if branch.stat is not None else "many"
+        count = f"{branch.stat.num_children:,}" if branch.stat is not None else "many"
         match branch.state:
             case State.UNREAD | State.READING:
                 return "reading…", Tone.WAITING
@@ -299,7 +301,7 @@ class ZnodeTree(LongLines):
 
     def _unfold(self, path: str) -> None:
         stat = self._stats.get(path)
-        if stat is not None and not stat.children and path != "/":
+        if stat is not None and not stat.num_children and path != "/":
             self.post_message(self.Unknown([path]))
             return
         above = self.shape.branch(parent_of(path))

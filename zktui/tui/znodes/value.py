@@ -19,7 +19,7 @@ from textual.binding import Binding, BindingType
 from textual.content import Content
 from textual.widgets import Static
 
-from zktui.core.interfaces import TreeError, Znode
+from zktui.core.interfaces import BrowserError, Znode
 from zktui.tui.support.app_access import app_of
 from zktui.tui.support.text import Piece, content, fit, middle, sanitize, width
 from zktui.tui.support.theme import Tone
@@ -226,17 +226,17 @@ class ValuePane(Pane):
             self.data.show_notice(f"⚠ No answer for {waited:.0f} s; still trying.", Tone.BLOCKED)
         self._retitle()
 
-    def show(self, path: str, answer: Znode | TreeError, last: Znode | None = None) -> None:
+    def show(self, path: str, answer: Znode | BrowserError, last: Znode | None = None) -> None:
         """The znode, or why it can't be read. Of one that was deleted its `last` value is shown."""
         again = self.path == path and self._znode is not None
-        if not again or (isinstance(answer, TreeError) and answer.gone):
+        if not again or (isinstance(answer, BrowserError) and answer.not_found):
             self.explain(self.path, ())
         self.path, self._since = path, 0.0
-        self._gone = isinstance(answer, TreeError) and answer.gone
+        self._gone = isinstance(answer, BrowserError) and answer.not_found
         self._znode = last if self._gone else answer if isinstance(answer, Znode) else None
         if self._znode is not None:
             self._paint(again=again)
-        elif isinstance(answer, TreeError):
+        elif isinstance(answer, BrowserError):
             more = " Its value was not read before." if self._gone else ""
             self.data.show_notice(f"⚠ {answer.reason}{'.' if more else ''}{more}", Tone.BLOCKED)
             if answer.denied:

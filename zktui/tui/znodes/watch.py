@@ -9,8 +9,8 @@ from contextlib import suppress
 from functools import partial
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.interfaces import TreeError
-from zktui.core.interfaces.znodes import Happening, Link
+from zktui.core.interfaces import BrowserError
+from zktui.core.interfaces.znodes import WatchEventType, ZnodeClient
 from zktui.util.concurrency import DaemonThreadPool, spawn_task
 from zktui.znodes.connection import Router
 from zktui.znodes.reader import preferred
@@ -42,7 +42,7 @@ class Watching:
         self._on_fault = on_fault
         self._threads = DaemonThreadPool("znode-watch", 1)
         self._view: EnsembleView | None = None
-        self._link: Link | None = None
+        self._link: ZnodeClient | None = None
         self._tops: set[str] = set()
         """Branches that are listened to."""
         self._deaf: set[str] = set()
@@ -63,11 +63,11 @@ class Watching:
 
     def hears(self, path: str) -> bool:
         """Whatever happens to this znode is told."""
-        return self._link is not None and self._link.alive and _top(path) in self._tops
+        return self._link is not None and self._link.is_alive and _top(path) in self._tops
 
     def cover(self, paths: Collection[str]) -> None:
         """Listen to the top-level branches that these are in, from soon on."""
-        if self._link is not None and not self._link.alive:
+        if self._link is not None and not self._link.is_alive:
             self._drop()
         wanted = {top for path in paths if (top := _top(path)) != "/"} - self._tops - self._deaf
         idle = self._work is None or self._work.done()
@@ -111,30 +111,30 @@ class Watching:
                 self._tops.add(top)
                 # What happened before the watch stood is looked at once more.
                 self._on_change({top})
-        except TreeError:
+        except BrowserError:
             # An older server knows no such watch; the ACL of a branch keeps others from it.
             self._deaf |= tops - self._tops
             self._again = time.monotonic() + AGAIN
-            if self._link is not None and not self._link.alive:
+            if self._link is not None and not self._link.is_alive:
                 self._drop()
 
-    def _opened(self, opener: Callable[[], Link]) -> Link:
+    def _opened(self, opener: Callable[[], ZnodeClient]) -> ZnodeClient:
         """In a thread. Nobody waits for a session that stands only after `close`."""
         link = opener()
         if self._closed:
             link.close()
         return link
 
-    def _happened(self, link: Link, what: Happening, path: str) -> None:
+    def _happened(self, link: ZnodeClient, what: WatchEventType, path: str) -> None:
         """In a thread of the session's."""
         if self._loop is not None:
             with suppress(RuntimeError):  # the loop is closed: the program ends
                 self._loop.call_soon_threadsafe(self._gather, link, what, path)
 
-    def _gather(self, link: Link, what: Happening, path: str) -> None:
+    def _gather(self, link: ZnodeClient, what: WatchEventType, path: str) -> None:
         if link is not self._link:
             return
-        if what is Happening.LOST:
+        if what is WatchEventType.SESSION_LOST:
             self._again = time.monotonic() + AGAIN / 10
             self._drop()
             return
@@ -149,7 +149,7 @@ class Watching:
             self._again = now + AGAIN
             return
         self._changed.add(path)
-        if what in (Happening.CREATED, Happening.DELETED):
+        if what in (WatchEventType.CREATED, WatchEventType.DELETED):
             self._changed.add(parent_of(path))
         if not self._gathering:
             self._gathering = True

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from zktui.core.interfaces.znodes import Link
+from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.znodes.acl import is_masked
 from zktui.znodes.edit.merge import Pairing, import_acl_choice, merge_znode
 from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanItem
@@ -89,7 +89,7 @@ def selection_problem(comparison: Comparison, chosen: Collection[str]) -> str:
 def apply_diff(top: str, chosen: Sequence[Difference]) -> Edit:
     """Make the local side equal to the other one, provided that it is still as it was compared."""
 
-    def compute(_link: Link, _pace: Pace) -> Iterator[PlanItem]:
+    def compute(_link: ZnodeClient, _pace: Pace) -> Iterator[PlanItem]:
         for difference in chosen:
             path, left, right = moved(difference.path, top), difference.left, difference.right
             local = None if left is None or left.stat is None else ZnodeState(path, left.stat, left.data, left.acl)

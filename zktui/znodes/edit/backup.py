@@ -17,7 +17,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from zktui.core.interfaces.znodes import Acl
+from zktui.core.interfaces.znodes import AclEntry
 from zktui.znodes.acl import format_entry
 from zktui.znodes.edit.actions import Action, Skip
 from zktui.znodes.errors import StorageError
@@ -65,7 +65,7 @@ def data_fingerprint(data: bytes | None) -> str:
     return "null" if data is None else hashlib.sha256(data).hexdigest()
 
 
-def acl_fingerprint(acl: Iterable[Acl]) -> str:
+def acl_fingerprint(acl: Iterable[AclEntry]) -> str:
     return " ".join(sorted(map(format_entry, acl)))
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.core.interfaces.znodes import Link, Why, ZnodeError
+from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.znodes.edit.actions import Skip
 from zktui.znodes.edit.merge import AclChoice, Pairing, Verdict, merge_znode, pair_with_targets, verdict_of
 from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanItem, UpdateZnode
@@ -20,7 +20,7 @@ from zktui.znodes.walk import walk
 def copy(source: str, target: str, *, move: bool = False, overwrite: bool = False, acl: AclChoice = None) -> Edit:
     """Copy a subtree. A move deletes exactly the versions that it copies, and is refused unless it copies them all."""
 
-    def compute(link: Link, pace: Pace) -> Iterator[PlanItem]:
+    def compute(link: ZnodeClient, pace: Pace) -> Iterator[PlanItem]:
         _check_paths(link, source, target, move=move, overwrite=overwrite)
         znodes = walk(link, source, pace, values=True, acls=True)
         records = (to_record(znode, under(znode.path, source)) for znode in znodes)
@@ -40,7 +40,7 @@ def copy(source: str, target: str, *, move: bool = False, overwrite: bool = Fals
     return Edit(f"{'mv' if move else 'cp'} {source} {target}", compute, advances_counters=True)
 
 
-def _check_paths(link: Link, source: str, target: str, *, move: bool, overwrite: bool) -> None:
+def _check_paths(link: ZnodeClient, source: str, target: str, *, move: bool, overwrite: bool) -> None:
     if inside(target, source) or (move and inside(source, target)):
         raise ChangeRefused(f"The source {source} and the target {target} overlap.", "Choose a separate target.")
     if is_reserved(link.chroot, target):
@@ -53,7 +53,7 @@ def _check_paths(link: Link, source: str, target: str, *, move: bool, overwrite:
 def _delete_source(path: str, pairing: Pairing) -> DeleteZnode:
     source, target = pairing.source, pairing.target
     if source.problem:
-        raise ZnodeError(path, Why.DENIED, "nothing was moved")
+        raise ZnodeError(path, ZnodeErrorReason.NO_AUTH, "nothing was moved")
     if pairing.exclusion:
         raise ChangeRefused(
             f"{path} cannot be moved to {pairing.path}: it is {pairing.exclusion}.", "A copy would leave it out."

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.core.interfaces.znodes import Link, Why, ZnodeError
+from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.util.text import format_count
 from zktui.znodes.edit.basic import require_version
 from zktui.znodes.edit.operations import Blocker, DeleteZnode, Edit, PlanItem
@@ -18,15 +18,15 @@ from zktui.znodes.walk import walk
 def delete(path: str, *, recursive: bool = False, version: int | None = None) -> Edit:
     """Delete a znode, provided that it has `version`. With `recursive`, its descendants are deleted too."""
 
-    def compute_one(link: Link, _: Pace) -> Iterator[PlanItem]:
+    def compute_one(link: ZnodeClient, _: Pace) -> Iterator[PlanItem]:
         znode = fetch_znode(link, path)
         require_version(znode, version)
-        if znode.stat.children:
-            children = format_count(znode.stat.children, "child", "children")
+        if znode.stat.num_children:
+            children = format_count(znode.stat.num_children, "child", "children")
             raise ChangeRefused(f"{path} has {children}.", "Use -r to delete the subtree.")
         yield from delete_znode(znode)
 
-    def compute_subtree(link: Link, pace: Pace) -> Iterator[PlanItem]:
+    def compute_subtree(link: ZnodeClient, pace: Pace) -> Iterator[PlanItem]:
         if path == "/" and not link.chroot:
             raise ChangeRefused(f"/ cannot be deleted: it holds {RESERVED}, which is reserved by ZooKeeper.")
         for znode in walk(link, path, pace, acls=True):
@@ -40,5 +40,5 @@ def delete(path: str, *, recursive: bool = False, version: int | None = None) ->
 def delete_znode(znode: ZnodeState) -> Iterator[PlanItem]:
     """Yield the deletion. An unreadable znode blocks the plan: it cannot be backed up, nor its children listed."""
     if znode.problem:
-        yield Blocker(ZnodeError(znode.path, Why.DENIED, "nothing was deleted"))
+        yield Blocker(ZnodeError(znode.path, ZnodeErrorReason.NO_AUTH, "nothing was deleted"))
     yield DeleteZnode(znode._replace(data=None))

@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from zktui.core.interfaces.znodes import Link, WritableLink
+from zktui.core.interfaces.znodes import WritableZnodeClient, ZnodeClient
 from zktui.znodes.acl import format_acl, is_masked
 from zktui.znodes.edit.actions import Skip
 from zktui.znodes.edit.backup import BackupWriter
@@ -45,11 +45,11 @@ class Frontend(Protocol):
 class WriteAccess(NamedTuple):
     """How a change reaches the ensemble. Under `--plan` or `--read-only` there is none."""
 
-    open_link: Callable[[], Link]
+    open_link: Callable[[], ZnodeClient]
     """Opens a writable session."""
     state: Path
     """The state directory, which holds the backups."""
-    hold: Callable[[Link], None] | None = None
+    hold: Callable[[ZnodeClient], None] | None = None
     """Takes over the session instead of having it closed, to keep an ephemeral znode alive."""
 
 
@@ -60,13 +60,13 @@ class Execution(NamedTuple):
     """None if the plan was only shown, or the user declined."""
 
 
-def execute(edit: Edit, reader: Link, frontend: Frontend, access: WriteAccess | None) -> Execution:
+def execute(edit: Edit, reader: ZnodeClient, frontend: Frontend, access: WriteAccess | None) -> Execution:
     """Plan the edit through `reader` and show it. With `access`, apply it once the guards and the user agree.
 
     `reader` is closed after planning, so that no session waits for the user. Raises ChangeRefused, TreeError,
     StorageError and Stopped only while nothing has been changed. Later errors are in the outcome.
     """
-    with Plan(edit, reader.place, reader.chroot) as plan:
+    with Plan(edit, reader.ensemble_id, reader.chroot) as plan:
         with closing(reader):
             if access is not None:
                 _require_quorum(reader)
@@ -88,8 +88,8 @@ def execute(edit: Edit, reader: Link, frontend: Frontend, access: WriteAccess | 
     return Execution(plan, outcome)
 
 
-def _fill(plan: Plan, reader: Link, pace: Pace) -> None:
-    if not reader.read_only:
+def _fill(plan: Plan, reader: ZnodeClient, pace: Pace) -> None:
+    if not reader.is_read_only:
         reader.sync()
     for item in plan.edit.compute(reader, pace):
         if isinstance(item, Skip):
@@ -104,7 +104,7 @@ def _fill(plan: Plan, reader: Link, pace: Pace) -> None:
             assert is_new, f"two operations for {item.path}"
     schedule(plan, reader, pace)
     if plan.sessions:
-        plan.clients = reader.clients()
+        plan.clients = reader.get_client_addresses()
 
 
 def _check_operation(operation: Operation, chroot: str) -> None:
@@ -119,9 +119,11 @@ def _check_operation(operation: Operation, chroot: str) -> None:
         )
 
 
-def _require_quorum(link: Link) -> None:
-    if link.read_only:
-        raise ChangeRefused(f"{link.through} has no quorum and is read-only.", "Try again when a leader is elected.")
+def _require_quorum(link: ZnodeClient) -> None:
+    if link.is_read_only:
+        raise ChangeRefused(
+            f"{link.member_name} has no quorum and is read-only.", "Try again when a leader is elected."
+        )
 
 
 def _require_unprotected(plan: Plan, named: Collection[str]) -> None:
@@ -146,7 +148,7 @@ def _apply(plan: Plan, access: WriteAccess, pace: Pace) -> Outcome:
     return outcome
 
 
-def _open_writable(access: WriteAccess) -> WritableLink:
+def _open_writable(access: WriteAccess) -> WritableZnodeClient:
     link = access.open_link()
-    assert isinstance(link, WritableLink)
+    assert isinstance(link, WritableZnodeClient)
     return link

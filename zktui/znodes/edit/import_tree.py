@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
-from zktui.core.interfaces.znodes import Link
+from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.util.text import format_count
 from zktui.znodes.acl import OPEN
 from zktui.znodes.disk_map import PathStore
@@ -37,7 +37,7 @@ def import_tree(
 ) -> Edit:
     """Put an export below `top`. `on_verdict` is called for each record while the plan is made."""
 
-    def compute(link: Link, pace: Pace) -> Iterator[PlanItem]:
+    def compute(link: ZnodeClient, pace: Pace) -> Iterator[PlanItem]:
         yield from _merge(link, top, records, options, on_verdict, pace)
         if options.delete and fetch_stats(link, [top])[0] is not None:
             yield from _delete_surplus(link, top, records, pace)
@@ -46,7 +46,7 @@ def import_tree(
 
 
 def _merge(
-    link: Link,
+    link: ZnodeClient,
     top: str,
     records: PathStore[Record],
     options: ImportOptions,
@@ -80,7 +80,7 @@ def _merge(
         yield Blocker(ChangeRefused(message, "Use --overwrite to replace them; a backup is kept."))
 
 
-def _delete_surplus(link: Link, top: str, records: Iterable[Record], pace: Pace) -> Iterator[PlanItem]:
+def _delete_surplus(link: ZnodeClient, top: str, records: Iterable[Record], pace: Pace) -> Iterator[PlanItem]:
     """Delete each znode that is not in the export, not above one that is, and not below one that it could not read."""
     remaining = iter(records)
     record = next(remaining, None)

@@ -6,7 +6,7 @@ import enum
 from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple
 
-from zktui.core.interfaces.znodes import Acl, Link, Why, ZnodeError
+from zktui.core.interfaces.znodes import AclEntry, ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.znodes.acl import OPEN, format_acl, is_known_to_differ, is_masked, is_same
 from zktui.znodes.edit.operations import CreateZnode, UpdateZnode
 from zktui.znodes.errors import ChangeRefused
@@ -16,7 +16,7 @@ from zktui.znodes.progress import Pace
 from zktui.znodes.protected import is_reserved
 from zktui.znodes.transfer.export_format import Record
 
-AclChoice = Literal["source", "target"] | tuple[Acl, ...] | None
+AclChoice = Literal["source", "target"] | tuple[AclEntry, ...] | None
 """The value of `--acl`: which ACL an existing target ends up with, or one ACL for every znode."""
 
 
@@ -38,7 +38,7 @@ class Pairing(NamedTuple):
     """The reason why the record cannot be copied."""
 
 
-def pair_with_targets(link: Link, top: str, records: Iterable[Record], pace: Pace) -> Iterator[Pairing]:
+def pair_with_targets(link: ZnodeClient, top: str, records: Iterable[Record], pace: Pace) -> Iterator[Pairing]:
     """Yield each record with the znode at its place below `top`. Raises ZnodeError if that znode is unreadable.
 
     The records must be in the order of a walk. Nothing is looked up below a znode that is known to be missing.
@@ -55,7 +55,7 @@ def pair_with_targets(link: Link, top: str, records: Iterable[Record], pace: Pac
                 missing = path
             exclusion = exclusion_reason(record) or ("reserved by ZooKeeper" if is_reserved(link.chroot, path) else "")
             if target is not None and target.problem and not exclusion:
-                raise ZnodeError(path, Why.DENIED)
+                raise ZnodeError(path, ZnodeErrorReason.NO_AUTH)
             yield Pairing(path, record, target, exclusion)
         pace.spend(len(unknown), at=paths[-1])
 
@@ -94,7 +94,9 @@ def import_acl_choice(pairing: Pairing) -> AclChoice:
     )
 
 
-def _resulting_acl(pairing: Pairing, target_acl: tuple[Acl, ...], choice: AclChoice) -> tuple[Acl, ...] | None:
+def _resulting_acl(
+    pairing: Pairing, target_acl: tuple[AclEntry, ...], choice: AclChoice
+) -> tuple[AclEntry, ...] | None:
     """Return the ACL that an existing target gets, or None if it keeps its own."""
     if isinstance(choice, tuple):
         return choice
@@ -109,7 +111,7 @@ def _resulting_acl(pairing: Pairing, target_acl: tuple[Acl, ...], choice: AclCho
     return acl
 
 
-def _source_acl(pairing: Pairing) -> tuple[Acl, ...] | None:
+def _source_acl(pairing: Pairing) -> tuple[AclEntry, ...] | None:
     acl = pairing.source.acl
     if acl is not None and is_masked(acl):
         keep = "" if pairing.target is None else ", or keep the target's with --acl target"

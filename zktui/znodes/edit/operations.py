@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
-from zktui.core.interfaces.znodes import Acl, Link, Mode, ZnodeError
+from zktui.core.interfaces.znodes import AclEntry, CreateMode, ZnodeClient, ZnodeError
 from zktui.znodes.edit.actions import Action, Skip
 from zktui.znodes.errors import ChangeRefused
 from zktui.znodes.fetch import ZnodeState
@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 class CreateZnode(NamedTuple):
     path: str
     data: bytes | None
-    acl: tuple[Acl, ...]
-    mode: Mode = Mode.PERSISTENT
+    acl: tuple[AclEntry, ...]
+    mode: CreateMode = CreateMode.PERSISTENT
     ttl: int = 0
     """Milliseconds."""
 
@@ -31,7 +31,7 @@ class UpdateZnode(NamedTuple):
     """With its ACL, and with its data if that is replaced."""
     writes: bool = False
     data: bytes | None = None
-    acl: tuple[Acl, ...] | None = None
+    acl: tuple[AclEntry, ...] | None = None
     skip_protection: bool = False
     """It reverses a change that has already passed the guard."""
     holds_copy: bool = False
@@ -75,7 +75,7 @@ class Edit(NamedTuple):
 
     description: str
     """The command in short, such as `rm -r /a`. It is stored in the backup."""
-    compute: Callable[[Link, Pace], Iterable[PlanItem]]
+    compute: Callable[[ZnodeClient, Pace], Iterable[PlanItem]]
     advances_counters: bool = False
     """It recreates znodes whose names may come from a sequence counter."""
     undoes: Backup | None = None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 from functools import cached_property, lru_cache
 
-from zktui.core.interfaces.znodes import Acl, Link
+from zktui.core.interfaces.znodes import AclEntry, ZnodeClient
 from zktui.znodes.acl import ADMIN, ALL, WORLD, is_masked
 
 _LOGIN_SCHEMES = ("digest", "sasl", "x509")
@@ -15,17 +15,17 @@ _SHA1_BASE64_LENGTH = 28
 class Permissions:
     """The session's ids are requested only when an ACL's `world` entries do not settle the question."""
 
-    def __init__(self, link: Link) -> None:
+    def __init__(self, link: ZnodeClient) -> None:
         self._link = link
         self._granted = lru_cache(1024)(self._compute_granted)
 
-    def allows(self, acl: tuple[Acl, ...], permissions: int) -> bool:
+    def allows(self, acl: tuple[AclEntry, ...], permissions: int) -> bool:
         """Return whether the ACL grants all of these permissions."""
         if not permissions or any(entry.perms == ALL and entry[1:] == WORLD for entry in acl):
             return True
         return not permissions & ~self._granted(acl)
 
-    def extend(self, acl: tuple[Acl, ...], permissions: int) -> tuple[Acl, ...]:
+    def extend(self, acl: tuple[AclEntry, ...], permissions: int) -> tuple[AclEntry, ...]:
         """Return an ACL that grants the permissions: `acl` itself, or `acl` with one entry more.
 
         The entry includes the admin permission, to be able to remove it. It names the login if there is one, else the
@@ -35,30 +35,30 @@ class Permissions:
             return acl
         address = next((name for scheme, name in self._ids if scheme == "ip" and "." in name), "")
         grantee = ("auth", "") if self._is_logged_in else ("ip", address) if address else WORLD
-        return (*acl, Acl((permissions | ADMIN) & ~self._granted(acl), *grantee))
+        return (*acl, AclEntry((permissions | ADMIN) & ~self._granted(acl), *grantee))
 
     @cached_property
     def _ids(self) -> list[tuple[str, str]]:
-        return self._link.acl_ids()
+        return self._link.get_acl_ids()
 
     @property
     def _is_logged_in(self) -> bool:
         return any(scheme in _LOGIN_SCHEMES for scheme, _ in self._ids)
 
-    def _compute_granted(self, acl: tuple[Acl, ...]) -> int:
+    def _compute_granted(self, acl: tuple[AclEntry, ...]) -> int:
         granted = 0
         for entry in acl:
             if entry[1:] == WORLD or self._matches(entry):
                 granted |= entry.perms
         return ALL if granted != ALL and any(scheme == "super" for scheme, _ in self._ids) else granted
 
-    def _matches(self, entry: Acl) -> bool:
+    def _matches(self, entry: AclEntry) -> bool:
         if entry.scheme == "auth":
             return self._is_logged_in
         return any(scheme == entry.scheme and _id_matches(entry, name) for scheme, name in self._ids)
 
 
-def _id_matches(entry: Acl, own_id: str) -> bool:
+def _id_matches(entry: AclEntry, own_id: str) -> bool:
     """Return whether the entry applies to this id. An id that cannot be compared is assumed to match."""
     if not own_id or own_id == entry.id:
         return True

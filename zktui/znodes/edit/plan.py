@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple, Self
 
-from zktui.core.interfaces.znodes import Acl, Change, ZnodeError
+from zktui.core.interfaces.znodes import AclEntry, ZnodeError, ZnodeOp
 from zktui.core.zookeeper.types import Stat
 from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.actions import Action
@@ -60,7 +60,7 @@ class NotesByCause(PathNotes):
 
 class SetAcl(NamedTuple):
     path: str
-    acl: tuple[Acl, ...]
+    acl: tuple[AclEntry, ...]
     version: int
 
 
@@ -74,12 +74,12 @@ class AdvanceCounter(NamedTuple):
 class Step(NamedTuple):
     """One request, and what must hold when it is sent."""
 
-    request: Change | SetAcl | AdvanceCounter
+    request: ZnodeOp | SetAcl | AdvanceCounter
     expected: Stat | None = None
     """The znode must still have this czxid and aversion, and for a write or a delete this version."""
     previous: Record | None = None
     """What a write replaces, for the backup."""
-    final_acl: tuple[Acl, ...] | None = None
+    final_acl: tuple[AclEntry, ...] | None = None
     """The ACL to set at the end, because this step sets a temporary one."""
     counted: bool = True
     """False for an auxiliary request, which is not one of the changes that the user is told about."""
@@ -102,7 +102,7 @@ class Plan:
         self.counts = Counter[Action]()
         self.sizes = Counter[Action]()
         """Bytes of data that are created, written or deleted."""
-        self.resulting_acls: dict[tuple[Acl, ...], PathNotes] = {}
+        self.resulting_acls: dict[tuple[AclEntry, ...], PathNotes] = {}
         self.protected: dict[str, str] = {}
         self.deletes_protected = False
         self.sessions = Counter[str]()
@@ -165,12 +165,12 @@ class Plan:
             self.protected[path] = reason
             self.deletes_protected |= isinstance(operation, DeleteZnode)
 
-    def _add_resulting_acl(self, path: str, acl: tuple[Acl, ...]) -> None:
+    def _add_resulting_acl(self, path: str, acl: tuple[AclEntry, ...]) -> None:
         if acl not in self.resulting_acls and len(self.resulting_acls) < MAX_LISTED:
             self.resulting_acls[acl] = PathNotes()
         if acl in self.resulting_acls:
             self.resulting_acls[acl].add(path, "")
 
 
-def _current_acl(operation: Operation) -> tuple[Acl, ...]:
+def _current_acl(operation: Operation) -> tuple[AclEntry, ...]:
     return () if isinstance(operation, CreateZnode) else operation.current.acl or ()

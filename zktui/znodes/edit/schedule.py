@@ -13,7 +13,17 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from zktui.core.interfaces.znodes import Acl, Check, Create, Delete, Link, Mode, Why, Write, ZnodeError
+from zktui.core.interfaces.znodes import (
+    AclEntry,
+    CheckOp,
+    CreateMode,
+    CreateOp,
+    DeleteOp,
+    SetDataOp,
+    ZnodeClient,
+    ZnodeError,
+    ZnodeErrorReason,
+)
 from zktui.core.zookeeper.types import Stat
 from zktui.util.text import format_count
 from zktui.znodes.acl import ADMIN, CREATE, DELETE, READ, WRITE, format_entry, is_masked, keeps_readers
@@ -33,7 +43,7 @@ _SEQUENCE = re.compile(r"[0-9]{10}")
 _PERMISSION_NAMES = {CREATE: "create", DELETE: "delete", READ: "read", WRITE: "write", ADMIN: "admin"}
 
 
-def schedule(plan: Plan, link: Link, pace: Pace) -> None:
+def schedule(plan: Plan, link: ZnodeClient, pace: Pace) -> None:
     """Fill in the plan's steps, totals and warnings from its operations."""
     _Scheduler(plan, link).run(pace)
 
@@ -60,17 +70,17 @@ class _Node:
         return self.current is not None or self.operation is not None
 
     @property
-    def old_acl(self) -> tuple[Acl, ...]:
+    def old_acl(self) -> tuple[AclEntry, ...]:
         return (self.current.acl or ()) if self.current is not None else ()
 
     @property
-    def new_acl(self) -> tuple[Acl, ...] | None:
+    def new_acl(self) -> tuple[AclEntry, ...] | None:
         """The ACL that the plan gives it, if any."""
         return None if self.operation is None or isinstance(self.operation, DeleteZnode) else self.operation.acl
 
 
 class _Scheduler:
-    def __init__(self, plan: Plan, link: Link) -> None:
+    def __init__(self, plan: Plan, link: ZnodeClient) -> None:
         self._plan = plan
         self._link = link
         self._permissions = Permissions(link)
@@ -110,9 +120,9 @@ class _Scheduler:
 
     def _register_create(self, node: _Node, parent: _Node) -> None:
         if not parent.exists:
-            self._drop(node, ZnodeError(parent.path, Why.GONE), "its parent does not exist")
+            self._drop(node, ZnodeError(parent.path, ZnodeErrorReason.NO_NODE), "its parent does not exist")
         elif parent.current is not None and parent.current.stat.ephemeral_owner:
-            self._drop(node, ZnodeError(node.path, Why.EPHEMERAL), "its parent is ephemeral")
+            self._drop(node, ZnodeError(node.path, ZnodeErrorReason.EPHEMERAL_PARENT), "its parent is ephemeral")
         else:
             parent.child_creates += 1
             if self._plan.edit.advances_counters:
@@ -145,19 +155,19 @@ class _Scheduler:
             self._plan.add_to_totals(operation)
 
     def _drop_unless_emptied(self, node: _Node, operation: DeleteZnode) -> None:
-        if node.child_deletes < operation.current.stat.children:
-            self._drop(node, ZnodeError(node.path, Why.CHILDREN), "it has children that stay")
+        if node.child_deletes < operation.current.stat.num_children:
+            self._drop(node, ZnodeError(node.path, ZnodeErrorReason.NOT_EMPTY), "it has children that stay")
 
     # Steps
 
     def _schedule_create(self, node: _Node, operation: CreateZnode, needed: int) -> None:
         path, data, acl, mode, ttl = operation
-        request = Create(path, data, self._permissions.extend(acl, needed), mode, ttl)
-        write = Write(path, data, 0)
+        request = CreateOp(path, data, self._permissions.extend(acl, needed), mode, ttl)
+        write = SetDataOp(path, data, 0)
         more: list[Step] = []
         # A create also carries the ACL, so the largest values that a write accepts do not fit into it.
-        if mode is Mode.PERSISTENT and not self._fits(request) and self._fits(write):
-            request = Create(path, None, self._permissions.extend(acl, needed | WRITE))
+        if mode is CreateMode.PERSISTENT and not self._fits(request) and self._fits(write):
+            request = CreateOp(path, None, self._permissions.extend(acl, needed | WRITE))
             more.append(Step(write, previous=Record(path, None, acl), counted=False))
         self._warn_if_too_large(request)
         self._plan.writes.put(path, [Step(request, final_acl=self._note_temporary(path, request.acl, acl)), *more])
@@ -179,11 +189,11 @@ class _Scheduler:
             else:
                 self._plan.acls_last.put(path, Step(SetAcl(path, new, stat.aversion), stat))
         if operation.writes:
-            request = Write(path, operation.data, stat.version)
+            request = SetDataOp(path, operation.data, stat.version)
             self._warn_if_too_large(request)
             self._plan.writes.put(path, [Step(request, stat, to_record(operation.current))])
         elif operation.holds_copy:
-            self._plan.writes.put(path, [Step(Check(path, stat.version), stat, counted=False)])
+            self._plan.writes.put(path, [Step(CheckOp(path, stat.version), stat, counted=False)])
         if not self._is_undo:
             self._mark_irreversible(node, self._unupdate_obstacle(node, operation))
 
@@ -197,7 +207,7 @@ class _Scheduler:
             stat = _after_acl_change(stat)
         else:
             self._expect_permissions(node, needed)
-        self._plan.deletes.put(path, Step(Delete(path, stat.version), stat))
+        self._plan.deletes.put(path, Step(DeleteOp(path, stat.version), stat))
         if node.highest_deleted_sequence + 1 - node.child_deletes > MAX_COUNTER_STEPS:
             self._plan.warnings.add(path, "undo can restore its sequential children, but not its sequence counter")
         if (parent := node.parent) is not None:
@@ -211,7 +221,7 @@ class _Scheduler:
             return 0
         stat = node.current.stat if node.current is not None else Stat()
         # The counter is the number of children ever created. cversion counts their deletions too.
-        counter = (stat.cversion + stat.children) // 2 + node.child_creates
+        counter = (stat.cversion + stat.num_children) // 2 + node.child_creates
         steps = node.highest_sequence + 1 - counter
         if steps <= 0:
             return 0
@@ -230,17 +240,19 @@ class _Scheduler:
         )
         return 0
 
-    def _note_temporary(self, path: str, acl: tuple[Acl, ...], final: tuple[Acl, ...]) -> tuple[Acl, ...] | None:
+    def _note_temporary(
+        self, path: str, acl: tuple[AclEntry, ...], final: tuple[AclEntry, ...]
+    ) -> tuple[AclEntry, ...] | None:
         """Return the ACL to set at the end, or None if `acl` already is that."""
         if acl == final:
             return None
         self._plan.temporary_acls.add(path, format_entry(acl[-1]))
         return final
 
-    def _fits(self, request: Create | Write) -> bool:
+    def _fits(self, request: CreateOp | SetDataOp) -> bool:
         return request_size(request, self._plan.chroot) <= SERVER_LIMIT
 
-    def _warn_if_too_large(self, request: Create | Write) -> None:
+    def _warn_if_too_large(self, request: CreateOp | SetDataOp) -> None:
         if not self._fits(request):
             limit = f"servers accept {SERVER_LIMIT:,} bytes in a request unless jute.maxbuffer is raised"
             self._plan.warnings.add(request.path, f"its value may be refused: {limit}")
@@ -301,7 +313,7 @@ class _Scheduler:
             notes = self._plan.unremovable if isinstance(node.operation, CreateZnode) else self._plan.irreversible
             notes.add(node.path, reason)
 
-    def _name_missing(self, acl: tuple[Acl, ...], needed: int) -> str:
+    def _name_missing(self, acl: tuple[AclEntry, ...], needed: int) -> str:
         allows = self._permissions.allows
         names = [name for bit, name in _PERMISSION_NAMES.items() if needed & bit and not allows(acl, bit)]
         return f"the {' and '.join(names)} permission{'s' * (len(names) > 1)} for you"

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import cached_property
 
-from zktui.core.interfaces.znodes import Acl, Link
+from zktui.core.interfaces.znodes import AclEntry, ZnodeClient
 from zktui.znodes.acl import OPEN, is_masked, is_same
 from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.actions import Action, Skip
@@ -33,12 +33,12 @@ History = list[BackupEntry]
 _CHANGED = "it has been changed since"
 
 
-def undo(backup: Backup, acl_for_masked: tuple[Acl, ...] | None = None) -> Edit:
+def undo(backup: Backup, acl_for_masked: tuple[AclEntry, ...] | None = None) -> Edit:
     """Reverse a backup. A znode whose ACL was saved masked is restored only if `acl_for_masked` is given."""
 
-    def compute(link: Link, pace: Pace) -> Iterator[PlanItem]:
-        if backup.place != link.place:
-            raise ChangeRefused(f"Change {backup.id} was made on {backup.place}, but this is {link.place}.")
+    def compute(link: ZnodeClient, pace: Pace) -> Iterator[PlanItem]:
+        if backup.place != link.ensemble_id:
+            raise ChangeRefused(f"Change {backup.id} was made on {backup.place}, but this is {link.ensemble_id}.")
         with ExitStack() as stores:
             yield from _UndoPlanner(backup, acl_for_masked, link, stores).run(pace)
 
@@ -46,7 +46,9 @@ def undo(backup: Backup, acl_for_masked: tuple[Acl, ...] | None = None) -> Edit:
 
 
 class _UndoPlanner:
-    def __init__(self, backup: Backup, acl_for_masked: tuple[Acl, ...] | None, link: Link, stores: ExitStack) -> None:
+    def __init__(
+        self, backup: Backup, acl_for_masked: tuple[AclEntry, ...] | None, link: ZnodeClient, stores: ExitStack
+    ) -> None:
         self._backup = backup
         self._acl_for_masked = acl_for_masked
         self._link = link
@@ -119,7 +121,7 @@ class _UndoPlanner:
         new_data, new_acl = data if restores_data else None, acl if restores_acl else None
         return UpdateZnode(znode, restores_data, new_data, new_acl, skip_protection=True)
 
-    def _original_acl(self, entry: BackupEntry) -> tuple[Acl, ...] | str:
+    def _original_acl(self, entry: BackupEntry) -> tuple[AclEntry, ...] | str:
         acl = _previous(entry).acl or OPEN
         if not is_masked(acl):
             return acl

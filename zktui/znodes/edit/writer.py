@@ -8,19 +8,19 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import cast
 
-from zktui.core.interfaces.znode_browser import TreeError
+from zktui.core.interfaces.znode_browser import BrowserError
 from zktui.core.interfaces.znodes import (
-    ANY,
-    Change,
-    Check,
-    Create,
-    Delete,
-    Done,
-    LinkLost,
-    Why,
-    WritableLink,
-    Write,
+    ANY_VERSION,
+    CheckOp,
+    ConnectionLostError,
+    CreateOp,
+    DeleteOp,
+    OpResult,
+    SetDataOp,
+    WritableZnodeClient,
     ZnodeError,
+    ZnodeErrorReason,
+    ZnodeOp,
 )
 from zktui.core.zookeeper.types import Stat
 from zktui.znodes.acl import OPEN
@@ -51,8 +51,8 @@ class Outcome:
     """Changes that the ensemble has confirmed."""
     unknown: int = 0
     """Changes in a transaction whose reply was lost. Either all of them were made or none."""
-    last: Done | None = None
-    error: TreeError | StorageError | Stopped | None = None
+    last: OpResult | None = None
+    error: BrowserError | StorageError | Stopped | None = None
     backup_id: str = ""
     """Empty if nothing was changed."""
     skipped: PathNotes = field(default_factory=PathNotes)
@@ -64,7 +64,7 @@ class Outcome:
 class Writer:
     """Applies one plan. It owns its session, and replaces it to find out what became of a lost transaction."""
 
-    def __init__(self, open_link: Callable[[], WritableLink], backup: BackupWriter, pace: Pace) -> None:
+    def __init__(self, open_link: Callable[[], WritableZnodeClient], backup: BackupWriter, pace: Pace) -> None:
         self._open_link = open_link
         self.link = open_link()
         self._backup = backup
@@ -84,7 +84,7 @@ class Writer:
                     self._send(batch)
                 with suppress(Stopped):  # a stop after the last batch comes too late to be one
                     self._pace.spend(sum(step.counted for step in batch), _data_size(batch), batch[-1].request.path)
-        except (TreeError, StorageError, Stopped) as error:
+        except (BrowserError, StorageError, Stopped) as error:
             outcome.error = error
         finally:
             with self._final_acls:
@@ -98,7 +98,7 @@ class Writer:
             self._send(batch)
         except ZnodeError as error:
             if len(batch) == 1:
-                self._outcome.skipped.add(batch[0].request.path, error.why.value)
+                self._outcome.skipped.add(batch[0].request.path, error.code.value)
                 return
             middle = len(batch) // 2
             for half in (batch[:middle], batch[middle:]):
@@ -115,19 +115,19 @@ class Writer:
             self._commit(batch)
 
     def _commit(self, batch: list[Step]) -> None:
-        changes = cast("list[Change]", [step.request for step in batch])
-        deleted = fetch_values(self.link, self._verify([step for step in batch if isinstance(step.request, Delete)]))
-        entries = [_backup_entry(step, deleted) for step in batch if not isinstance(step.request, Check)]
+        changes = cast("list[ZnodeOp]", [step.request for step in batch])
+        deleted = fetch_values(self.link, self._verify([step for step in batch if isinstance(step.request, DeleteOp)]))
+        entries = [_backup_entry(step, deleted) for step in batch if not isinstance(step.request, CheckOp)]
         self._backup.begin_batch(entries)
         try:
             # ZooKeeper checks only the version, which starts at 0 again when a znode is recreated.
             self._verify(batch)
             results = self.link.commit(changes)
-        except TreeError as error:
+        except BrowserError as error:
             results = self._recover(batch, error)
         self._record(batch, results)
         pairs = zip(changes, results, strict=True)
-        self._backup.end_batch([_mark(result) for change, result in pairs if not isinstance(change, Check)])
+        self._backup.end_batch([_mark(result) for change, result in pairs if not isinstance(change, CheckOp)])
 
     def _set_acl(self, step: Step, request: SetAcl) -> None:
         path, acl, version = request
@@ -136,8 +136,8 @@ class Writer:
         self._backup.begin_batch([entry])
         try:
             self._verify([step])
-            results = [Done(path, self.link.set_acl(path, acl, version))]
-        except TreeError as error:
+            results = [OpResult(path, self.link.set_acl(path, acl, version))]
+        except BrowserError as error:
             results = self._recover([step], error)
         self._record([step], results)
         self._backup.end_batch([(path, version + 1)])
@@ -145,13 +145,13 @@ class Writer:
     def _advance_counter(self, request: AdvanceCounter) -> None:
         """Create and delete a filler within one transaction, so that no client can read it."""
         filler = join(request.path, f"zktui-{secrets.token_hex(4)}")
-        pair = [Create(filler, None, OPEN), Delete(filler, ANY)]
+        pair = [CreateOp(filler, None, OPEN), DeleteOp(filler, ANY_VERSION)]
         per_transaction = max(1, MAX_TRANSACTION_BYTES // sum(request_size(half, self.link.chroot) for half in pair))
         for start in range(0, request.steps, per_transaction):
             try:
                 self.link.commit(pair * min(per_transaction, request.steps - start))
             except ZnodeError as error:
-                raise ZnodeError(request.path, error.why, "its sequence counter was not advanced") from None
+                raise ZnodeError(request.path, error.code, "its sequence counter was not advanced") from None
 
     def _set_final_acls(self) -> None:
         """Replace every temporary ACL, also after an error: none may stay because the backup's disk is full."""
@@ -163,8 +163,8 @@ class Writer:
                 except StorageError as error:
                     self._outcome.error = self._outcome.error or error
                     self._set_acl_without_backup(step, request)
-            except TreeError as error:
-                if not error.gone:
+            except BrowserError as error:
+                if not error.not_found:
                     self._outcome.temporary_acls.add(request.path, error.reason)
                     self._outcome.error = self._outcome.error or error
 
@@ -179,7 +179,7 @@ class Writer:
         znodes = fetch_acls(self.link, [step.request.path for step in steps])
         return [_checked(step, znode) for step, znode in zip(steps, znodes, strict=True)]
 
-    def _record(self, batch: list[Step], results: list[Done]) -> None:
+    def _record(self, batch: list[Step], results: list[OpResult]) -> None:
         for step, result in zip(batch, results, strict=True):
             if step.counted:
                 self._outcome.made += 1
@@ -189,12 +189,12 @@ class Writer:
                 final = Step(SetAcl(result.path, step.final_acl, stat.aversion), stat, counted=False)
                 self._final_acls.put(result.path, final)
 
-    def _recover(self, batch: list[Step], error: TreeError) -> list[Done]:
+    def _recover(self, batch: list[Step], error: BrowserError) -> list[OpResult]:
         """Return the results if only the reply was lost. Otherwise record the failure and raise it.
 
         A batch that is not found may still arrive, so it is never sent again.
         """
-        if not (isinstance(error, LinkLost) and error.sent):
+        if not (isinstance(error, ConnectionLostError) and error.sent):
             self._backup.cancel_batch()
             raise error
         if (results := self._look_up(batch)) is not None:
@@ -204,14 +204,17 @@ class Writer:
             if step.final_acl is not None:
                 self._outcome.temporary_acls.add(step.request.path, error.reason)
         request = batch[0].request
-        if isinstance(request, Create | Write) and (size := request_size(request, self.link.chroot)) > SERVER_LIMIT:
+        if (
+            isinstance(request, CreateOp | SetDataOp)
+            and (size := request_size(request, self.link.chroot)) > SERVER_LIMIT
+        ):
             limit = f"the request has {size:,} bytes, more than servers accept by default (jute.maxbuffer)"
-            raise LinkLost(f"{error.reason}; {limit}", sent=True)
+            raise ConnectionLostError(f"{error.reason}; {limit}", sent=True)
         raise error
 
-    def _look_up(self, batch: list[Step]) -> list[Done] | None:
+    def _look_up(self, batch: list[Step]) -> list[OpResult] | None:
         requests = [step.request for step in batch]
-        results: list[Done] = []
+        results: list[OpResult] = []
         try:
             self.link.close()
             self.link = self._open_link()
@@ -220,8 +223,8 @@ class Writer:
             for request in requests:
                 if not _can_look_up(request) or not _is_applied(request, znode := next(znodes)):
                     return None
-                results.append(Done(request.path, znode and znode.stat))
-        except TreeError:
+                results.append(OpResult(request.path, znode and znode.stat))
+        except BrowserError:
             return None
         return results
 
@@ -252,15 +255,15 @@ def _batch_steps(steps: Iterable[Step], chroot: str) -> Iterator[list[Step]]:
 
 
 def _data_size(batch: list[Step]) -> int:
-    return sum(len(step.request.data or b"") for step in batch if isinstance(step.request, Create | Write))
+    return sum(len(step.request.data or b"") for step in batch if isinstance(step.request, CreateOp | SetDataOp))
 
 
 def _checked(step: Step, znode: ZnodeState | None) -> ZnodeState:
     path = step.request.path
     if znode is None or znode.problem:
-        raise ZnodeError(path, Why.GONE if znode is None else Why.DENIED)
+        raise ZnodeError(path, ZnodeErrorReason.NO_NODE if znode is None else ZnodeErrorReason.NO_AUTH)
     if not _is_as_expected(step, znode.stat):
-        raise ZnodeError(path, Why.CHANGED)
+        raise ZnodeError(path, ZnodeErrorReason.BAD_VERSION)
     return znode
 
 
@@ -275,31 +278,31 @@ def _is_as_expected(step: Step, stat: Stat) -> bool:
 def _backup_entry(step: Step, deleted: Iterator[ZnodeState | None]) -> BackupEntry:
     """Return the step's entry. For a delete, this consumes the next of the `deleted` znodes."""
     request = step.request
-    if isinstance(request, Create):
+    if isinstance(request, CreateOp):
         return BackupEntry(Action.CREATE, request.path, None, data_fingerprint(request.data))
-    if isinstance(request, Write):
+    if isinstance(request, SetDataOp):
         return BackupEntry(Action.WRITE, request.path, step.previous, data_fingerprint(request.data))
     return BackupEntry(Action.DELETE, request.path, to_record(_checked(step, next(deleted))), "")
 
 
-def _mark(result: Done) -> tuple[str, int]:
+def _mark(result: OpResult) -> tuple[str, int]:
     return result.path, result.stat.mzxid if result.stat is not None else 0
 
 
-def _can_look_up(request: Change | SetAcl | AdvanceCounter) -> bool:
+def _can_look_up(request: ZnodeOp | SetAcl | AdvanceCounter) -> bool:
     """Return False if the result has an unknown name or has ended with the session."""
-    return not (isinstance(request, Create) and (request.mode.is_sequential or request.mode.is_ephemeral))
+    return not (isinstance(request, CreateOp) and (request.mode.is_sequential or request.mode.is_ephemeral))
 
 
-def _is_applied(request: Change | SetAcl | AdvanceCounter, znode: ZnodeState | None) -> bool:
-    if isinstance(request, Check):
+def _is_applied(request: ZnodeOp | SetAcl | AdvanceCounter, znode: ZnodeState | None) -> bool:
+    if isinstance(request, CheckOp):
         return True
     if znode is None:
-        return isinstance(request, Delete)
+        return isinstance(request, DeleteOp)
     if isinstance(request, SetAcl):
         return znode.stat.aversion == request.version + 1 and set(znode.acl or ()) == set(request.acl)
-    if not isinstance(request, Create | Write) or znode.problem:
+    if not isinstance(request, CreateOp | SetDataOp) or znode.problem:
         return False
     return znode.data == request.data and znode.stat.version == (
-        request.version + 1 if isinstance(request, Write) else 0
+        request.version + 1 if isinstance(request, SetDataOp) else 0
     )

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import cast
 
-from zktui.core.kube.unstructured import child, mapping
+from zktui.core.kube.unstructured import get_mapping, get_nested
 from zktui.util.text import format_count
 
 _NUMBERED = re.compile(r"((?<=[-_])-(?:\d{9}|[12]\d{9})|\d{10})$", re.ASCII)
@@ -50,7 +50,7 @@ def _fields(text: str) -> Fields:
         found: object = json.loads(text)
     except (ValueError, RecursionError):
         return {}
-    return mapping(found)
+    return get_mapping(found)
 
 
 def _numbers(value: object) -> str:
@@ -111,7 +111,7 @@ def _shard(found: re.Match[str], fields: Fields, _: str) -> str:
 
 
 def _collection(found: re.Match[str], fields: Fields, _: str) -> str:
-    shards = child(fields, found[1], "shards")
+    shards = get_nested(fields, found[1], "shards")
     many = f": {format_count(len(cast('dict[str, object]', shards)), 'shard')}" if isinstance(shards, dict) else ""
     return f"Solr collection {found[1]}{many}"
 

@@ -176,7 +176,7 @@ def stat_rows(znode: Znode, now: float) -> list[tuple[str, str]]:
         ("aclVersion", f"{stat.aversion}"),
         ("ephemeralOwner", owner(stat) or _LASTING),
         ("dataLength", f"{stat.data_length:,} B{_remark(znode)}"),
-        ("numChildren", f"{stat.children:,}"),
+        ("numChildren", f"{stat.num_children:,}"),
         *(("acl" if n == 0 else "", entry) for n, entry in enumerate(znode.acl or ("not readable",))),
     ]
 

@@ -15,7 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
-from zktui.core.interfaces.znodes import Link
+from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.znodes.acl import is_masked
 from zktui.znodes.disk_map import PathStore
 from zktui.znodes.errors import InvalidExport, StorageError
@@ -28,11 +28,13 @@ _GZIP_MAGIC = b"\x1f\x8b"
 class Export:
     """The lines of a subtree's export. The counters are final once all lines have been read."""
 
-    def __init__(self, link: Link, top: str, pace: Pace, *, acls: bool = True, without: tuple[str, ...] = ()) -> None:
+    def __init__(
+        self, link: ZnodeClient, top: str, pace: Pace, *, acls: bool = True, without: tuple[str, ...] = ()
+    ) -> None:
         self.count = self.unread = self.masked = 0
         records = self._count(export(link, top, pace, acls=acls, without=without))
         now = datetime.now(UTC).isoformat(timespec="seconds")
-        self._lines = encode_export(records, top=top, place=link.place, at=now)
+        self._lines = encode_export(records, top=top, place=link.ensemble_id, at=now)
 
     def __iter__(self) -> Iterator[bytes]:
         return self._lines

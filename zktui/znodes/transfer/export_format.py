@@ -13,7 +13,7 @@ from typing import TypeVar, cast
 
 from msgspec import Struct
 
-from zktui.core.interfaces.znodes import Acl, Link
+from zktui.core.interfaces.znodes import AclEntry, ZnodeClient
 from zktui.core.zookeeper.types import Stat
 from zktui.znodes.acl import OPEN, InvalidAcl, format_entry, is_masked, parse_acl
 from zktui.znodes.errors import InvalidExport
@@ -43,7 +43,7 @@ class Record(Struct, frozen=True):
 
     path: str
     data: bytes | None
-    acl: tuple[Acl, ...] | None = OPEN
+    acl: tuple[AclEntry, ...] | None = OPEN
     """None if it was not requested or not readable."""
     owner: str = ""
     """The session of an ephemeral znode."""
@@ -54,7 +54,7 @@ class Record(Struct, frozen=True):
 
 
 def export(
-    link: Link, top: str = "/", pace: Pace | None = None, *, acls: bool = True, without: Collection[str] = ()
+    link: ZnodeClient, top: str = "/", pace: Pace | None = None, *, acls: bool = True, without: Collection[str] = ()
 ) -> Iterator[Record]:
     """Yield a subtree, parents first, without ZooKeeper's reserved znodes. Raises what `walk` raises."""
     excluded = (*reserved_roots(link.chroot), *without)
@@ -154,7 +154,7 @@ def _decode_data(document: Fields, line: int) -> bytes | None:
         raise InvalidExport(f'Line {line} has an invalid "{"base64" if text is None else "text"}": {error}.') from None
 
 
-def _decode_acl(document: Fields, line: int) -> tuple[Acl, ...] | None:
+def _decode_acl(document: Fields, line: int) -> tuple[AclEntry, ...] | None:
     if "acl" not in document:
         return OPEN
     entries = cast("list[object] | None", _get(document, "acl", list, line))

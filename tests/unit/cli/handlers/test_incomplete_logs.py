@@ -13,11 +13,11 @@ from tests.unit.cli.handlers.test_incident import line
 from zktui.cli.handlers.incident import IncidentRequest, incident
 from zktui.cli.handlers.logs import LogsRequest, logs
 from zktui.cli.handlers.plain import sentences
-from zktui.core.deltas import Kind, Polled
-from zktui.core.interfaces import LogBatch, Past
+from zktui.core.deltas import PollResult, SourceKind
+from zktui.core.interfaces import LogBatch, LogRange
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogLine
-from zktui.core.zookeeper.types import MemberReport, Mode
+from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.maintenance.model.run import Event
 from zktui.maintenance.state.journal import FileJournal, path_for
 from zktui.tui.logs.markers import Happenings
@@ -31,13 +31,13 @@ class KubeletLogs(FakeLogs):
     truncated = ""
     previous_error = ""
 
-    async def read(self, pod: PodKey, container: str, past: Past) -> AsyncIterator[LogBatch]:
-        if past.previous and self.previous_error:
+    async def read(self, pod: PodKey, container: str, log_range: LogRange) -> AsyncIterator[LogBatch]:
+        if log_range.previous and self.previous_error:
             yield LogBatch((), None, self.previous_error)
             return
         if pod.name == "zk-1" and self.truncated:
-            yield LogBatch((), None, truncated=self.truncated)
-        async for batch in super().read(pod, container, past):
+            yield LogBatch((), None, truncation_reason=self.truncated)
+        async for batch in super().read(pod, container, log_range):
             yield batch
 
 
@@ -59,7 +59,7 @@ async def world(kubelet: KubeletLogs) -> World:
 async def test_incident_counts_a_crash_looping_container_once(
     world: World, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    world.upsert(Kind.PODS, world.pod(1, "node-2", restarts=3, reason="CrashLoopBackOff"))
+    world.upsert(SourceKind.PODS, world.pod(1, "node-2", restarts=3, reason="CrashLoopBackOff"))
     assert await incident(world.session(tmp_path), IncidentRequest(output="json")) == 0
     assert [event["count"] for event in json.loads(capsys.readouterr().out)["events"]] == [7]
 
@@ -77,7 +77,7 @@ async def test_incident_reports_a_lost_previous_log_only_if_it_matters(
 ) -> None:
     assert isinstance(world.logs, KubeletLogs)
     world.logs.previous_error = error
-    world.upsert(Kind.PODS, world.pod(1, "node-2", restarts=1, starts=((CONTAINER, WALL - restarted_ago),)))
+    world.upsert(SourceKind.PODS, world.pod(1, "node-2", restarts=1, start_times=((CONTAINER, WALL - restarted_ago),)))
     assert await incident(world.session(tmp_path), IncidentRequest()) == code
 
 
@@ -98,7 +98,7 @@ async def test_a_rotated_log_is_reported_by_every_command(
 async def test_logs_points_to_the_previous_container(
     world: World, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    world.upsert(Kind.PODS, world.pod(1, "node-2", restarts=1, starts=((CONTAINER, WALL - 700),)))
+    world.upsert(SourceKind.PODS, world.pod(1, "node-2", restarts=1, start_times=((CONTAINER, WALL - 700),)))
     await logs(world.session(tmp_path), LogsRequest(since="11m"))
     assert capsys.readouterr().err == ""
     await logs(world.session(tmp_path), LogsRequest(since="1h"))
@@ -106,8 +106,8 @@ async def test_logs_points_to_the_previous_container(
 
 
 async def test_the_plain_screen_prints_no_count_for_an_unknown_quorum(world: World) -> None:
-    world.poll(Mode.UNKNOWN, Mode.UNKNOWN, Mode.UNKNOWN)
-    text = " ".join(sentences(world.store.view()))
+    world.poll(ServerMode.UNKNOWN, ServerMode.UNKNOWN, ServerMode.UNKNOWN)
+    text = " ".join(sentences(world.store.get_view()))
     assert "not known" in text
     assert "0 of 3" not in text
 
@@ -115,12 +115,12 @@ async def test_the_plain_screen_prints_no_count_for_an_unknown_quorum(world: Wor
 async def test_the_log_pane_does_not_mark_a_late_answer_as_a_lost_quorum(world: World, tmp_path: Path) -> None:
     markers: list[LogLine] = []
     happenings = Happenings(world.session(tmp_path), markers.append)
-    (view,) = world.store.view().ensembles
+    (view,) = world.store.get_view().ensembles
     happenings.see(view)
     for took in (1.5, 1.6, 0.01):
-        leader = MemberReport(view.members[1].pod.key, world.clock.now(), Mode.SILENT, took=took)
-        world.store.apply((Polled(view.key, (leader,), world.clock.now()),))
-        happenings.see(world.store.view().ensembles[0])
+        leader = MemberReport(view.members[1].pod.key, world.clock.now(), ServerMode.UNREACHABLE, duration=took)
+        world.store.apply((PollResult(view.key, (leader,), world.clock.now()),))
+        happenings.see(world.store.get_view().ensembles[0])
     assert [marker.text for marker in markers] == [
         "quorum is not confirmed: no answer in time from zk-1",
         "quorum was lost",

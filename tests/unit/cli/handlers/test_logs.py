@@ -15,7 +15,7 @@ from tests.ui.fakes import WALL, World
 from tests.ui.pane_app import until
 from zktui.cli.handlers.log_format import as_text, coloured
 from zktui.cli.handlers.logs import LogsRequest, logs
-from zktui.core.deltas import Kind
+from zktui.core.deltas import SourceKind
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.logs.parser import Level
 from zktui.logs.pattern import Needle
@@ -137,8 +137,8 @@ async def test_what_can_not_be_followed_is_refused(session: Session, request_: d
 async def test_previous_containers(world: World, session: Session, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(ZktuiError, match="No container of these members was restarted"):
         await logs(session, LogsRequest(previous=True))
-    pod = world.store.view().ensembles[0].members[1].pod
-    world.upsert(Kind.PODS, replace(pod, restarts=2))
+    pod = world.store.get_view().ensembles[0].members[1].pod
+    world.upsert(SourceKind.PODS, replace(pod, restarts=2))
     _, rows, _ = await printed(session, capsys, previous=True)
     assert {row.split()[1] for row in rows} == {"zk-1"}
     assert world.logs.read_as[-1][1].previous
@@ -158,7 +158,7 @@ async def test_a_log_that_is_not_whole_is_told_and_counts(
 async def test_no_ensemble(tmp_path: Path) -> None:
     nothing = World()
     nothing.ensemble(members=0)
-    nothing.remove(Kind.STATEFULSETS, nothing.key.uid)
+    nothing.remove(SourceKind.STATEFULSETS, nothing.key.uid)
     with pytest.raises(NoEnsembleError):
         await logs(nothing.session(tmp_path), LogsRequest())
 
@@ -192,7 +192,7 @@ async def test_it_follows_from_where_the_past_ended_until_it_is_interrupted(
     await until(lambda: len(world.logs.followed) == 3)
     assert [cursor.stamp for _, cursor in world.logs.followed if cursor] == [stamp(WALL - 580 + n) for n in range(3)]
     for n in range(3):
-        pod = world.store.view().ensembles[0].members[n].pod
+        pod = world.store.get_view().ensembles[0].members[n].pod
         world.logs.write(pod.key, HEAD.format("INFO ", f"new {n}"), stamp=stamp(WALL + n))
     seen = ""
     while "new 2" not in seen:

@@ -14,7 +14,7 @@ from zktui.cli.handlers.deploy import preview_text
 from zktui.cli.handlers.rollout import history_text, status_text, waits_for_nobody
 from zktui.cli.handlers.rollout_common import Changing, confirmed, ended, exit_code, pass_gate, rolled, unread
 from zktui.cli.parser import parser
-from zktui.core.interfaces import Refused, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection
 from zktui.operations.rollout.apply import Conflict, Outcome, Verdict
 from zktui.operations.rollout.diff import Difference
 from zktui.operations.rollout.preconditions import Code, Obstacle
@@ -117,10 +117,10 @@ async def test_nobody_is_asked_without_a_terminal() -> None:
 @pytest.mark.parametrize(
     ("reply", "error"),
     [
-        (Refused(404, "NotFound", "not found", 0.0), NoEnsembleError),
-        (Refused(403, "Forbidden", "no", 0.0), NotPermittedError),
-        (Refused(500, "InternalError", "no", 0.0), ConnectionFailedError),
-        (Unanswered("cut", 0.0), ConnectionFailedError),
+        (Rejection(404, "NotFound", "not found", 0.0), NoEnsembleError),
+        (Rejection(403, "Forbidden", "no", 0.0), NotPermittedError),
+        (Rejection(500, "InternalError", "no", 0.0), ConnectionFailedError),
+        (NoResponse("cut", 0.0), ConnectionFailedError),
     ],
 )
 def test_what_can_t_be_read(reply: Any, error: type[Exception]) -> None:

@@ -13,26 +13,26 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import World
 from zktui.cli.handlers.status import settled, status
-from zktui.core.cache.view import View
-from zktui.core.deltas import Configured, Fact, Kind, Polled, Reset
-from zktui.core.interfaces import Answer, Reply
-from zktui.core.kube.overrides import annotated
-from zktui.core.zookeeper.types import Count, MemberReport, Mode
+from zktui.core.cache.view import ClusterView
+from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind, WatchedObject
+from zktui.core.interfaces import Reply, Success
+from zktui.core.kube.overrides import parse_override_annotations
+from zktui.core.zookeeper.types import MemberReport, ServerMode, VoterView
 
 
 class Blind(World):
     """A healthy ensemble of which one kind of objects may not be listed."""
 
-    hidden: Kind
+    hidden: SourceKind
 
-    def _reset(self, kind: Kind, items: Sequence[Fact]) -> None:
+    def _reset(self, kind: SourceKind, items: Sequence[WatchedObject]) -> None:
         if kind is self.hidden:
             self.lost(kind, f"{kind} is forbidden", permanent=True)
         else:
             super()._reset(kind, items)
 
 
-def blind(kind: Kind) -> Blind:
+def blind(kind: SourceKind) -> Blind:
     world = Blind()
     world.hidden = kind
     world.ensemble()
@@ -50,13 +50,13 @@ async def told(world: World, folder: Path, capsys: pytest.CaptureFixture[str]) -
 @pytest.mark.parametrize(
     ("kind", "never", "said", "unknown"),
     [
-        (Kind.BUDGETS, "no budget covers", "which budgets cover its members is not known", "budgets"),
-        (Kind.PODS, "no budget covers", "which members it has is not known", "members"),
-        (Kind.NODES, "(cordoned)", "which of the nodes are cordoned is not known", ""),
+        (SourceKind.BUDGETS, "no budget covers", "which budgets cover its members is not known", "budgets"),
+        (SourceKind.PODS, "no budget covers", "which members it has is not known", "members"),
+        (SourceKind.NODES, "(cordoned)", "which of the nodes are cordoned is not known", ""),
     ],
 )
 async def test_what_may_not_be_listed_is_not_none(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], kind: Kind, never: str, said: str, unknown: str
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], kind: SourceKind, never: str, said: str, unknown: str
 ) -> None:
     code, out, err, document = await told(blind(kind), tmp_path, capsys)
     assert code == 4
@@ -70,7 +70,7 @@ async def test_what_is_old_is_told_with_why(tmp_path: Path, capsys: pytest.Captu
     """Nothing else in the text would explain the exit code."""
     world = World()
     world.ensemble()
-    for kind in (Kind.CLAIMS, Kind.VOLUMES):
+    for kind in (SourceKind.CLAIMS, SourceKind.VOLUMES):
         world.lost(kind, "the connection was cut")
     code, _, err, document = await told(world, tmp_path, capsys)
     assert (code, document["ensembles"][0]["quorum"]["health"]) == (3, "quorum")
@@ -80,7 +80,7 @@ async def test_what_is_old_is_told_with_why(tmp_path: Path, capsys: pytest.Captu
 async def test_without_any_budget_that_is_said(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     world = World()
     world.ensemble()
-    world.store.apply((Reset(Kind.BUDGETS, (), world.clock.now()),))
+    world.store.apply((Reset(SourceKind.BUDGETS, (), world.clock.now()),))
     code, out, _, document = await told(world, tmp_path, capsys)
     assert code == 0 and "no budget covers its members" in out
     assert document["ensembles"][0]["budgets"] == []
@@ -89,52 +89,52 @@ async def test_without_any_budget_that_is_said(tmp_path: Path, capsys: pytest.Ca
 async def test_who_serves_and_is_still_asked_whom_it_counts_is_waited_for() -> None:
     world = World()
     world.ensemble()
-    (ensemble,) = world.store.view().ensembles
-    assert settled(world.store.view()) and ensemble.config is not None
+    (ensemble,) = world.store.get_view().ensembles
+    assert settled(world.store.get_view()) and ensemble.config is not None
 
-    def with_count(mode: Mode, *, pending: bool) -> View:
+    def with_count(mode: ServerMode, *, pending: bool) -> ClusterView:
         first, *others = ensemble.members
         asked = replace(first, report=replace(first.report, mode=mode))
-        known = {member.pod.uid: Count(ensemble.config.servers, "conf") for member in others}
-        config = replace(ensemble.config, counts=known | {first.pod.uid: Count(pending=pending)})
-        return replace(world.store.view(), ensembles=(replace(ensemble, members=(asked, *others), config=config),))
+        known = {member.pod.uid: VoterView(ensemble.config.servers, "conf") for member in others}
+        config = replace(ensemble.config, voter_views=known | {first.pod.uid: VoterView(pending=pending)})
+        return replace(world.store.get_view(), ensembles=(replace(ensemble, members=(asked, *others), config=config),))
 
-    assert not settled(with_count(Mode.FOLLOWER, pending=True))
-    assert settled(with_count(Mode.FOLLOWER, pending=False))
-    assert settled(with_count(Mode.SILENT, pending=True)), "whoever is down is not"
-    untold = replace(ensemble, config=None, config_why="no answer yet", config_pending=True)
-    assert not settled(replace(world.store.view(), ensembles=(untold,)))
+    assert not settled(with_count(ServerMode.FOLLOWER, pending=True))
+    assert settled(with_count(ServerMode.FOLLOWER, pending=False))
+    assert settled(with_count(ServerMode.UNREACHABLE, pending=True)), "whoever is down is not"
+    untold = replace(ensemble, config=None, config_error="no answer yet", config_pending=True)
+    assert not settled(replace(world.store.get_view(), ensembles=(untold,)))
     partly = replace(untold, config=ensemble.config)
-    assert not settled(replace(world.store.view(), ensembles=(partly,))), "one of several owners' servers have told"
+    assert not settled(replace(world.store.get_view(), ensembles=(partly,))), "one of several owners' servers have told"
 
 
-@pytest.mark.parametrize("answered", [(), (Mode.FOLLOWER, Mode.LEADER)], ids=["all expired", "one expired"])
+@pytest.mark.parametrize("answered", [(), (ServerMode.FOLLOWER, ServerMode.LEADER)], ids=["all expired", "one expired"])
 async def test_expired_answers_are_renewed_before_the_verdict(tmp_path, capsys, answered) -> None:
     world = World()
     world.ensemble()
-    world.store.view()  # kept from when they were new
+    world.store.get_view()  # kept from when they were new
     world.clock.advance(2.5)
     if answered:
         world.poll(*answered)
-    asyncio.get_running_loop().call_later(0.05, world.poll, Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
+    asyncio.get_running_loop().call_later(0.05, world.poll, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
     assert await status(world.session(tmp_path), "json") == 0
     quorum = json.loads(capsys.readouterr().out)["ensembles"][0]["quorum"]
     assert (quorum["serving"], quorum["canLose"]) == (3, 1)
 
 
-@pytest.mark.parametrize(("first", "took"), [(Mode.FOLLOWER, 0.0), (Mode.UNKNOWN, 4.0)])
+@pytest.mark.parametrize(("first", "took"), [(ServerMode.FOLLOWER, 0.0), (ServerMode.UNKNOWN, 4.0)])
 async def test_a_stall_is_waited_out(tmp_path, first, took) -> None:
     world = World()
     world.ensemble()
-    world.poll(first, Mode.UNKNOWN, first)  # the leader's first answer is awaited
-    (ensemble,) = world.store.view().ensembles
+    world.poll(first, ServerMode.UNKNOWN, first)  # the leader's first answer is awaited
+    (ensemble,) = world.store.get_view().ensembles
     now = world.clock.now()
-    stalled = tuple(MemberReport(m.pod.key, now, error="no connection to it", took=took) for m in ensemble.members)
+    stalled = tuple(MemberReport(m.pod.key, now, error="no connection to it", duration=took) for m in ensemble.members)
     running = asyncio.ensure_future(status(world.session(tmp_path)))
     await asyncio.sleep(0.02)
-    world.store.apply((Polled(world.key, stalled, now),))
+    world.store.apply((PollResult(world.key, stalled, now),))
     await asyncio.sleep(0.02)
-    world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
+    world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
     assert await running == 0
 
 
@@ -152,10 +152,10 @@ async def test_who_may_go_by_weight(tmp_path: Path, capsys: pytest.CaptureFixtur
     world.ensemble()
     _, out, _, document = await told(world, tmp_path, capsys)
     assert "can lose 1 more member" in out and document["ensembles"][0]["quorum"]["mayGo"] is None
-    known = world.store.refreshed().ensembles[0].config
+    known = world.store.rebuild_view().ensembles[0].config
     assert known is not None
     heavy = tuple(replace(s, group=1, weight=10 if s.myid == 1 else 1) for s in known.servers)
-    world.store.apply((Configured(world.key, replace(known, servers=heavy), "", world.clock.now()),))
+    world.store.apply((ConfigUpdate(world.key, replace(known, servers=heavy), "", world.clock.now()),))
     code, out, _, document = await told(world, tmp_path, capsys)
     assert code == 0 and "3/3 voters serve, can lose none; servers 2 and 3 may each go" in out
     quorum = document["ensembles"][0]["quorum"]
@@ -169,19 +169,19 @@ async def test_members_that_may_not_be_reached_are_not_silent(
     world.ensemble()
     why = 'cannot get resource "pods/portforward"'
     refused = [
-        MemberReport(member.pod.key, world.clock.now(), Mode.UNKNOWN, error=why)
-        for member in world.store.view().ensembles[0].members
+        MemberReport(member.pod.key, world.clock.now(), ServerMode.UNKNOWN, error=why)
+        for member in world.store.get_view().ensembles[0].members
     ]
-    world.store.apply((Polled(world.key, tuple(refused), world.clock.now()),))
-    view = world.store.view()
-    unread = replace(view, ensembles=tuple(replace(e, config=None, config_why="") for e in view.ensembles))
+    world.store.apply((PollResult(world.key, tuple(refused), world.clock.now()),))
+    view = world.store.get_view()
+    unread = replace(view, ensembles=tuple(replace(e, config=None, config_error="") for e in view.ensembles))
     assert settled(unread), "nobody will tell the configuration: it is not waited for"
     session = world.session(tmp_path)
 
     async def allowed(verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
-        return Answer((verb, subresource) != ("get", "portforward"), 0.0)
+        return Success((verb, subresource) != ("get", "portforward"), 0.0)
 
-    session.cluster.allowed = allowed
+    session.cluster.check_access = allowed
     assert await status(session) == 4
     out, err = capsys.readouterr()
     assert "who serves is not known" in out and "silent" not in out
@@ -193,9 +193,9 @@ async def test_an_annotation_that_cannot_be_followed_is_told(
 ) -> None:
     world = World()
     world.ensemble()
-    said = annotated({"zktui/client-port": "21x"})
-    pods = tuple(replace(pod, override=said) for pod in world.store.view().pods)
-    world.store.apply((Reset(Kind.PODS, pods, world.clock.now()),))
+    said = parse_override_annotations({"zktui/client-port": "21x"})
+    pods = tuple(replace(pod, override=said) for pod in world.store.get_view().pods)
+    world.store.apply((Reset(SourceKind.PODS, pods, world.clock.now()),))
     await status(world.session(tmp_path))
     assert capsys.readouterr().out.count("! annotation zktui/client-port=21x: expected a port from 1 to 65535") == 1
 
@@ -205,9 +205,9 @@ async def test_the_cause_in_the_log_of_a_member_that_is_silent(
 ) -> None:
     world = World()
     world.ensemble()
-    pod = world.store.view().pods[2]
-    silent = MemberReport(pod.key, world.clock.now(), Mode.SILENT, error="connection refused")
-    world.store.apply((Polled(world.key, (silent,), world.clock.now()),))
+    pod = world.store.get_view().pods[2]
+    silent = MemberReport(pod.key, world.clock.now(), ServerMode.UNREACHABLE, error="connection refused")
+    world.store.apply((PollResult(world.key, (silent,), world.clock.now()),))
     world.logs.write(pod.key, "java.io.IOException: No snapshot found, but there are log entries. Something is broken!")
     await status(world.session(tmp_path))
     assert "! zk-2: its data has transactions and no snapshot" in capsys.readouterr().out

@@ -13,10 +13,10 @@ from tests.ui.fake_cluster import FakeCluster
 from tests.ui.fakes import World
 from zktui.cli.handlers.status import status
 from zktui.config.settings import UserConfig
-from zktui.core.deltas import Kind, Reset
-from zktui.core.interfaces import Answer, Refused, Reply
-from zktui.core.kube.objects import Container, Owner, Pod, PodSpec, StatefulSet
-from zktui.core.kube.overrides import Override, Rule, Word, annotated
+from zktui.core.deltas import Reset, SourceKind
+from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.kube.objects import Container, OwnerReference, Pod, PodSpec, StatefulSet
+from zktui.core.kube.overrides import Override, OverrideRule, OverrideValue, parse_override_annotations
 from zktui.session import Session
 from zktui.util.errors import NoEnsembleError
 
@@ -24,8 +24,8 @@ KAFKA = Container("broker", "apache/kafka:3.6", ("kafka-server-start.sh", "--ove
 
 
 def made(name: str, container: Container, **annotations: str) -> Pod:
-    owner = Owner("ReplicaSet", f"{name}-5d", f"rs-{name}")
-    said = annotated({f"zktui/{key.replace('_', '-')}": value for key, value in annotations.items()})
+    owner = OwnerReference("ReplicaSet", f"{name}-5d", f"rs-{name}")
+    said = parse_override_annotations({f"zktui/{key.replace('_', '-')}": value for key, value in annotations.items()})
     labels, spec = {"pod-template-hash": "5d"}, PodSpec(containers=(container,))
     return Pod("data", f"{name}-5d-x", f"uid-{name}", labels=labels, owner=owner, spec=spec, override=said)
 
@@ -44,18 +44,20 @@ class Whole(FakeCluster):
 
     refused: bool = False
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
         if self.refused:
-            return Refused(403, "Forbidden", "pods is forbidden", self._world.clock.now())
-        kept = await super().pods(namespace)
-        assert isinstance(kept, Answer)
-        return Answer((*kept.value, *OTHERS), kept.at)
+            return Rejection(403, "Forbidden", "pods is forbidden", self._world.clock.now())
+        kept = await super().list_pods(namespace)
+        assert isinstance(kept, Success)
+        return Success((*kept.value, *OTHERS), kept.at)
 
-    async def statefulsets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        return Answer(self._world.store.view().statefulsets, self._world.clock.now())
+    async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
+        return Success(self._world.store.get_view().statefulsets, self._world.clock.now())
 
 
-def session_of(world: World, folder: Path, *rules: Rule, refused: bool = False) -> Session:
+def session_of(world: World, folder: Path, *rules: OverrideRule, refused: bool = False) -> Session:
     cluster = Whole(world)
     cluster.refused = refused
     return dataclasses.replace(world.session(folder), cluster=cluster, config=UserConfig(rules))
@@ -69,11 +71,11 @@ def section(text: str, title: str) -> str:
 async def test_it_says_what_was_taken_for_what(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     world = World()
     world.ensemble()
-    said = Override(zookeeper=Word(True, "config.toml line 3: zookeeper = true"))
+    said = Override(zookeeper=OverrideValue(True, "config.toml line 3: zookeeper = true"))
     rules = (
-        Rule(("deployment/nope",), said),
-        Rule(("nope",), said, context="another"),
-        Rule(("deployment/web",), said),
+        OverrideRule(("deployment/nope",), said),
+        OverrideRule(("nope",), said, context="another"),
+        OverrideRule(("deployment/web",), said),
     )
     assert await status(session_of(world, tmp_path, *rules), explain=True) == 0
     out = capsys.readouterr().out
@@ -111,7 +113,7 @@ async def test_where_nothing_is_found_it_says_why(
 ) -> None:
     monkeypatch.setattr("zktui.cli.handlers.status.SETTLE", 0.05)
     world = World()
-    for kind in (Kind.NODES, Kind.PODS, Kind.STATEFULSETS, Kind.BUDGETS):
+    for kind in (SourceKind.NODES, SourceKind.PODS, SourceKind.STATEFULSETS, SourceKind.BUDGETS):
         world.store.apply((Reset(kind, (), world.clock.now()),))
     with pytest.raises(NoEnsembleError, match="zktui status --explain"):
         await status(session_of(world, tmp_path), explain=True)

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from tests.ui.fakes import World
 from tests.unit.cli.handlers.test_status import told
 from zktui.cli.handlers.status import TLS_ATTEMPTS, status
-from zktui.core.deltas import Configured, Polled
-from zktui.core.zookeeper.types import MemberReport, Mode
+from zktui.core.deltas import ConfigUpdate, PollResult
+from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.tui.ensemble.alerts import Helpers, worst
 from zktui.tui.support.member_problems import Onsets
 
@@ -20,7 +20,7 @@ Capture = pytest.CaptureFixture[str]
 
 
 def read_alarm(world: World) -> str:
-    view, onsets = world.store.view(), Onsets()
+    view, onsets = world.store.get_view(), Onsets()
     onsets.see(view)
     alarm = worst(view, view.ensembles[0], Helpers(), onsets)
     return alarm[0].what if alarm is not None else ""
@@ -30,7 +30,7 @@ async def test_split_brain_is_a_warning(tmp_path: Path, capsys: Capture) -> None
     world = World()
     world.ensemble()
     assert (await told(world, tmp_path, capsys))[3]["ensembles"][0]["warnings"] == []
-    world.poll(Mode.STANDALONE, Mode.LEADER, Mode.FOLLOWER)
+    world.poll(ServerMode.STANDALONE, ServerMode.LEADER, ServerMode.FOLLOWER)
     _, out, _, document = await told(world, tmp_path, capsys)
     (warning,) = document["ensembles"][0]["warnings"]
     assert warning.startswith("zk-0 runs in standalone mode and holds separate data")
@@ -42,8 +42,8 @@ async def test_three_standalone_servers_are_separate_servers(tmp_path: Path, cap
     world = World()
     world.ensemble()
     world.store._configs.clear()  # pyright: ignore[reportPrivateUsage]  # The store keeps the last configuration.
-    world.store.apply((Configured(world.key, None, "a standalone server has no membership", world.clock.now()),))
-    world.poll(Mode.STANDALONE, Mode.STANDALONE, Mode.STANDALONE)
+    world.store.apply((ConfigUpdate(world.key, None, "a standalone server has no membership", world.clock.now()),))
+    world.poll(ServerMode.STANDALONE, ServerMode.STANDALONE, ServerMode.STANDALONE)
     code, out, _, document = await told(world, tmp_path, capsys)
     assert code == 3
     for text in (out, document["ensembles"][0]["quorum"]["message"], read_alarm(world)):
@@ -54,20 +54,20 @@ async def test_three_standalone_servers_are_separate_servers(tmp_path: Path, cap
 @pytest.mark.parametrize(
     ("modes", "headline"),
     [
-        ((Mode.UNKNOWN, Mode.UNKNOWN, Mode.UNKNOWN), "unknown, 3 voters,"),
-        ((Mode.UNKNOWN, Mode.SILENT, Mode.SILENT), "no quorum, 3 voters (1 unknown),"),
-        ((Mode.UNKNOWN, Mode.LEADER, Mode.FOLLOWER), "quorum, 2/3 voters serve (1 unknown),"),
+        ((ServerMode.UNKNOWN, ServerMode.UNKNOWN, ServerMode.UNKNOWN), "unknown, 3 voters,"),
+        ((ServerMode.UNKNOWN, ServerMode.UNREACHABLE, ServerMode.UNREACHABLE), "no quorum, 3 voters (1 unknown),"),
+        ((ServerMode.UNKNOWN, ServerMode.LEADER, ServerMode.FOLLOWER), "quorum, 2/3 voters serve (1 unknown),"),
     ],
 )
 async def test_unknown_is_not_counted_as_down(
-    tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch, modes: tuple[Mode, ...], headline: str
+    tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch, modes: tuple[ServerMode, ...], headline: str
 ) -> None:
     monkeypatch.setattr("zktui.cli.handlers.status.RENEWED", 0.01)
     world = World()
     world.ensemble()
-    now, members = world.clock.now(), world.store.view().ensembles[0].members
+    now, members = world.clock.now(), world.store.get_view().ensembles[0].members
     reports = (MemberReport(m.pod.key, now, mode, error="refused") for m, mode in zip(members, modes, strict=True))
-    world.store.apply((Polled(world.key, tuple(reports), now),))
+    world.store.apply((PollResult(world.key, tuple(reports), now),))
     _, out, _, document = await told(world, tmp_path, capsys)
     assert headline in out and "0/3" not in out
     assert isinstance(document["ensembles"][0]["quorum"]["serving"], int)
@@ -78,17 +78,19 @@ async def test_unknown_is_not_counted_as_down(
 async def test_a_slow_first_contact_is_repeated(tmp_path: Path, tls_known: bool, timeouts: int, code: int) -> None:
     world = World()
     world.ensemble()
-    pods = [member.pod.key for member in world.store.view().ensembles[0].members]
+    pods = [member.pod.key for member in world.store.get_view().ensembles[0].members]
 
     def time_out() -> None:
         world.clock.advance(0.1)
-        report = MemberReport(pods[0], world.clock.now(), Mode.SILENT, error="no answer", took=1.5, tls_only=tls_known)
-        world.store.apply((Polled(world.key, tuple(replace(report, pod=pod) for pod in pods), report.at),))
+        report = MemberReport(
+            pods[0], world.clock.now(), ServerMode.UNREACHABLE, error="no answer", duration=1.5, tls_only=tls_known
+        )
+        world.store.apply((PollResult(world.key, tuple(replace(report, pod=pod) for pod in pods), report.at),))
 
     running = asyncio.ensure_future(status(world.session(tmp_path)))
     for _ in range(timeouts):
         time_out()
         await asyncio.sleep(0.02)
     if code == 0:
-        world.poll(Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
+        world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
     assert await running == code

@@ -18,7 +18,7 @@ from zktui.cli.handlers.unfinished import Overview
 from zktui.cli.handlers.where import describe, document, headline, standing, text
 from zktui.cli.main import main
 from zktui.cli.parser import parser
-from zktui.core.interfaces import Place
+from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.read_errors import Unread
 from zktui.maintenance.model.run import Hold, HoldKind, NodeRun, NodeStep, Options, RunStatus, Unfinished
@@ -51,7 +51,7 @@ RUN = Unfinished(
 )
 ANOTHERS = replace(RUN, free=False, wait=40.0, word=RUN.run_id)
 ALIVE = replace(RUN, free=False, wait=None, word=RUN.run_id)
-PLACE = Place("staging", "c", "https://staging:6443", "ann", "default", "/home/ann/.kube/config")
+PLACE = ClusterContext("staging", "c", "https://staging:6443", "ann", "default", "/home/ann/.kube/config")
 EMPTY = Overview(PLACE)
 LEASE = Unread("the lease default/zktui-maintenance", 'cannot get resource "leases"', denied=True)
 SILENT = Unread("nodes", "no answer in 10 s")

@@ -20,8 +20,8 @@ from tests.vectors import catalogue
 from zktui.clients.kube.api.resources import BUDGETS, CLAIMS, LEASES, NODES, PODS, STATEFULSETS, Resource
 from zktui.clients.kube.api.watch import Events
 from zktui.clients.kube.connect import Connection
-from zktui.core.deltas import Alive, Batch, Delta, Kind, Lost, Remove, Reset, Upsert
-from zktui.core.interfaces import Answer, Cause, DialError, Evicted, Refused, Reply
+from zktui.core.deltas import Batch, Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
+from zktui.core.interfaces import DialError, EvictionReceipt, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.objects import Lease, Node, PodKey
 
 Open = Callable[..., Connection]
@@ -83,22 +83,24 @@ async def test_an_eviction_s_reply(server: ApiServer, open_to: Open, case: str, 
     said = catalogue.reply(case, exchange)
     reply = await open_to().cluster.evict(POD)
     if said["status"] == 201:
-        assert isinstance(reply, Answer)
-        assert reply.value == Evicted()
+        assert isinstance(reply, Success)
+        assert reply.value == EvictionReceipt()
         return
-    assert isinstance(reply, Refused), reply
+    assert isinstance(reply, Rejection), reply
     body = said["body"]
     assert (reply.code, reply.reason, reply.message) == (said["status"], body.get("reason", ""), body["message"])
     causes = body.get("details", {}).get("causes", [])
-    assert reply.causes == tuple(Cause(one.get("reason", ""), one["message"], one.get("field", "")) for one in causes)
+    assert reply.causes == tuple(
+        StatusCause(one.get("reason", ""), one["message"], one.get("field", "")) for one in causes
+    )
     hint = said["headers"].get("Retry-After")
     assert reply.retry_after == (float(hint) if hint else None)
 
 
-async def refused_eviction(server: ApiServer, open_to: Open, case: str, exchange: str) -> Refused:
+async def refused_eviction(server: ApiServer, open_to: Open, case: str, exchange: str) -> Rejection:
     server.on("POST", EVICTION, recorded(case, exchange))
     reply = await open_to().cluster.evict(POD)
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     return reply
 
 
@@ -111,7 +113,7 @@ async def test_a_closed_budget_is_told_from_a_throttled_server(server: ApiServer
     ):
         reply = await refused_eviction(server, open_to, case, exchange)
         assert reply.code == 429
-        assert reply.caused_by("DisruptionBudget"), exchange
+        assert reply.has_cause("DisruptionBudget"), exchange
 
 
 async def test_only_a_budget_behind_says_when_to_come_back(server: ApiServer, open_to: Open) -> None:
@@ -143,14 +145,14 @@ async def test_an_old_continue_token_starts_the_list_anew(server: ApiServer, ope
     first = recorded("reading-pages", "the first two")
     old = recorded("reading-gone", "an old continue token")
     server.on("GET", "/api/v1/namespaces/zoo/pods", in_turn(first, old, first, recorded("reading-pages", "the rest")))
-    reply = await open_to().cluster.pods("zoo")
-    assert isinstance(reply, Answer)
+    reply = await open_to().cluster.list_pods("zoo")
+    assert isinstance(reply, Success)
     assert [pod.key.name for pod in reply.value] == ["zk-0", "zk-1", "zk-2"]
     assert [request.query.get("continue") for request in server.seen] == [None, "token", None, "token"]
 
 
 async def deltas(connection: Connection, done: Callable[[list[Delta]], bool]) -> list[Delta]:
-    source = next(source for source in connection.sources(None) if source.kinds == (Kind.PODS,))
+    source = next(source for source in connection.sources(None) if source.kinds == (SourceKind.PODS,))
     found: list[Delta] = []
     async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
         async for batch in batches:
@@ -160,7 +162,7 @@ async def deltas(connection: Connection, done: Callable[[list[Delta]], bool]) ->
     async with asyncio.timeout(DEADLINE):
         while any(thread.name == "zktui-watch-pods" for thread in threading.enumerate()):  # noqa: ASYNC110 - a thread sets no event
             await asyncio.sleep(0.001)
-    return [delta for delta in found if not isinstance(delta, Alive)]
+    return [delta for delta in found if not isinstance(delta, SourceHeartbeat)]
 
 
 def resets(number: int) -> Callable[[list[Delta]], bool]:
@@ -181,17 +183,17 @@ async def test_a_version_that_is_gone_before_the_watch_begins_lists_anew(server:
     listed, gone = recorded("reading-pages", "the rest"), recorded("reading-gone", "of a moment long ago")
     server.on("GET", "/api/v1/pods", by_query("watch", gone, listed))
     found = await deltas(open_to(rhythm=QUICK), resets(2))
-    assert not any(isinstance(delta, Lost) for delta in found)
+    assert not any(isinstance(delta, SourceFailure) for delta in found)
 
 
 # -- watches -----------------------------------------------------------------------------------------------
 
-WATCHED: dict[str, tuple[Kind, Resource[Any, Any]]] = {
-    "pods": (Kind.PODS, PODS),
-    "nodes": (Kind.NODES, NODES),
-    "statefulsets": (Kind.STATEFULSETS, STATEFULSETS),
-    "poddisruptionbudgets": (Kind.BUDGETS, BUDGETS),
-    "persistentvolumeclaims": (Kind.CLAIMS, CLAIMS),
+WATCHED: dict[str, tuple[SourceKind, Resource[Any, Any]]] = {
+    "pods": (SourceKind.PODS, PODS),
+    "nodes": (SourceKind.NODES, NODES),
+    "statefulsets": (SourceKind.STATEFULSETS, STATEFULSETS),
+    "poddisruptionbudgets": (SourceKind.BUDGETS, BUDGETS),
+    "persistentvolumeclaims": (SourceKind.CLAIMS, CLAIMS),
 }
 
 
@@ -212,7 +214,7 @@ def test_every_recorded_watch_can_be_read(case: str, exchange: str, plural: str)
     said = catalogue.reply(case, exchange)["events"]
     events = Events(kind, resource, "1")
     found = events.feed(lines(said), 0.0)
-    wanted = {"ADDED": Upsert, "MODIFIED": Upsert, "DELETED": Remove, "BOOKMARK": Alive}
+    wanted = {"ADDED": Upsert, "MODIFIED": Upsert, "DELETED": Remove, "BOOKMARK": SourceHeartbeat}
     assert [type(delta) for delta in found] == [wanted[event["type"]] for event in said if event["type"] != "ERROR"]
     if found:
         assert events.version == "1000", "the version moves on with every event and bookmark"
@@ -234,7 +236,7 @@ async def test_a_pod_s_end_is_seen_in_steps(server: ApiServer, open_to: Open) ->
 
 
 def told(reply: Reply[Any]) -> tuple[int, str]:
-    assert isinstance(reply, Refused), reply
+    assert isinstance(reply, Rejection), reply
     return reply.code, reply.reason
 
 
@@ -243,7 +245,7 @@ async def test_a_lease_is_lost_to_whoever_was_first(server: ApiServer, open_to: 
     cluster = open_to().cluster
     server.on("POST", path, recorded("leases", "created"))
     made = await cluster.create_lease(LEASE)
-    assert isinstance(made, Answer)
+    assert isinstance(made, Success)
     assert (made.value.holder, made.value.resource_version) == ("a", "1000")
     server.on("POST", path, recorded("leases", "created again"))
     assert told(await cluster.create_lease(LEASE)) == (409, "AlreadyExists")
@@ -255,27 +257,27 @@ async def test_a_lease_is_lost_to_whoever_was_first(server: ApiServer, open_to: 
         server.on("PUT", f"{path}/zktui", recorded("leases", exchange))
         assert told(await cluster.update_lease(LEASE)) == answer
     server.on("GET", f"{path}/zktui", recorded("leases", "not there"))
-    absent = await cluster.lease("zoo", "zktui")
-    assert isinstance(absent, Refused)
-    assert absent.not_found
+    absent = await cluster.get_lease("zoo", "zktui")
+    assert isinstance(absent, Rejection)
+    assert absent.is_not_found
 
 
 async def test_a_cordon_is_refused_for_another_node_or_another_state_of_it(server: ApiServer, open_to: Open) -> None:
     cluster, path = open_to().cluster, NODES.path(name="cordon-node")
     server.on("PATCH", path, recorded("cordons", "cordoned"))
     done = await cluster.cordon(NODE, True)
-    assert isinstance(done, Answer)
+    assert isinstance(done, Success)
     assert done.value.unschedulable
     server.on("PATCH", path, recorded("cordons", "uncordoned"))
     undone = await cluster.cordon(NODE, False)
-    assert isinstance(undone, Answer)
+    assert isinstance(undone, Success)
     assert not undone.value.unschedulable
     server.on("PATCH", path, recorded("cordons", "an old version"))
     assert told(await cluster.cordon(NODE, True)) == (409, "Conflict")
     server.on("PATCH", path, recorded("cordons", "another uid"))
     other = await cluster.cordon(NODE, True)
     assert told(other) == (422, "Invalid")
-    assert isinstance(other, Refused)
+    assert isinstance(other, Rejection)
     assert other.causes[0].field == "metadata.uid"
 
 
@@ -283,8 +285,8 @@ async def test_what_may_be_done(server: ApiServer, open_to: Open) -> None:
     path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
     for exchange, answer in (("may", True), ("may not", False)):
         server.on("POST", path, recorded("access-reviews", exchange))
-        reply = await open_to().cluster.allowed("create", "pods", "zoo", "eviction")
-        assert isinstance(reply, Answer)
+        reply = await open_to().cluster.check_access("create", "pods", "zoo", "eviction")
+        assert isinstance(reply, Success)
         assert reply.value is answer
 
 
@@ -294,10 +296,10 @@ async def test_a_missing_permission_is_told_in_the_servers_words(
 ) -> None:
     said = catalogue.reply(case, exchange)
     server.on("GET", "/api/v1/nodes", recorded(case, exchange))
-    reply = await open_to().cluster.nodes()
-    assert isinstance(reply, Refused)
+    reply = await open_to().cluster.list_nodes()
+    assert isinstance(reply, Rejection)
     assert (reply.code, reply.message) == (said["status"], said["body"]["message"])
-    assert reply.forbidden == (said["status"] == 403)
+    assert reply.is_forbidden == (said["status"] == 403)
 
 
 @pytest.mark.parametrize(
@@ -313,15 +315,15 @@ async def test_warnings(server: ApiServer, open_to: Open, exchange: str) -> None
 
     server.on("POST", EVICTION, warned)
     reply = await open_to().cluster.evict(POD)
-    assert isinstance(reply, Answer)
+    assert isinstance(reply, Success)
     assert reply.warnings == (header.removeprefix('299 - "')[:-1].replace('\\"', '"'),)
 
 
 async def test_a_namespace_that_is_going(server: ApiServer, open_to: Open) -> None:
     server.on("POST", LEASES.path("zoo"), recorded("terminating-namespace", "a pod in it"))
     reply = await open_to().cluster.create_lease(LEASE)
-    assert isinstance(reply, Refused)
-    assert reply.caused_by("NamespaceTerminating")
+    assert isinstance(reply, Rejection)
+    assert reply.has_cause("NamespaceTerminating")
 
 
 async def test_a_closed_port(server: ApiServer, open_to: Open) -> None:

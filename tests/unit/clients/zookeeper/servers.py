@@ -15,9 +15,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from tests.deadline import DEADLINE
-from zktui.core.discovery.client_ports import ADMIN_PORT
+from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT
 from zktui.core.interfaces import DialError
-from zktui.core.kube.objects import Owner, Pod, PodKey, StatefulSet
+from zktui.core.kube.objects import OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.demo.kubelet import zk_distribution
 
@@ -28,7 +28,7 @@ class RealClock:
     def now(self) -> float:
         return time.monotonic()
 
-    def wall(self) -> float:
+    def timestamp(self) -> float:
         return time.time()
 
     async def sleep(self, seconds: float) -> None:
@@ -50,10 +50,12 @@ class LoopbackDialer:
         self.dialled.append(pod.name)
         if pod.name in self.refuse:
             raise self.refuse[pod.name]
-        if port == ADMIN_PORT and pod.name not in self.admin:
+        if port == DEFAULT_ADMIN_PORT and pod.name not in self.admin:
             raise DialError(errno.ECONNREFUSED, "connection refused")
         try:
-            return socket.create_connection((self.admin if port == ADMIN_PORT else self.addresses)[pod.name], timeout)
+            return socket.create_connection(
+                (self.admin if port == DEFAULT_ADMIN_PORT else self.addresses)[pod.name], timeout
+            )
         except TimeoutError as error:
             raise DialError(errno.ETIMEDOUT, f"no answer in {timeout:g} s") from error
         except ConnectionRefusedError as error:
@@ -185,8 +187,8 @@ def make_pod(
         uid or f"uid-{name}",
         node=node,
         phase=phase,
-        owner=Owner("StatefulSet", "zk", "uid-zk"),
-        starts=(("zookeeper", started),) if started is not None else (),
+        owner=OwnerReference("StatefulSet", "zk", "uid-zk"),
+        start_times=(("zookeeper", started),) if started is not None else (),
     )
 
 

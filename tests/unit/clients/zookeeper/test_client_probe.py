@@ -22,7 +22,7 @@ from zktui.clients.zookeeper.protocol.session import Session
 from zktui.clients.zookeeper.status.member_client import PodMembers
 from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.util.concurrency import run_in_daemon_thread
 
 pytestmark = pytest.mark.cluster
@@ -56,8 +56,8 @@ class Bench:
         try:
             while True:
                 reports = await asyncio.gather(*(members.poll(ENSEMBLE, pod, 1.0) for pod in self.pods))
-                if sorted(r.mode for r in reports) == [Mode.FOLLOWER, Mode.FOLLOWER, Mode.LEADER]:
-                    return next(r.pod.name for r in reports if r.mode is Mode.LEADER)
+                if sorted(r.mode for r in reports) == [ServerMode.FOLLOWER, ServerMode.FOLLOWER, ServerMode.LEADER]:
+                    return next(r.pod.name for r in reports if r.mode is ServerMode.LEADER)
                 assert time.monotonic() < deadline, reports
                 await asyncio.sleep(0.1)
         finally:
@@ -105,10 +105,10 @@ async def until(what: str, true: Callable[[], bool]) -> None:
 
 async def calm(probe: SessionProbe, reads: int = 30) -> None:
     """Wait until every session has had so many more answers."""
-    before = {s.home: s.operations - s.failures for s in probe.summary().sessions}
+    before = {s.home: s.operations - s.failures for s in probe.summarize().sessions}
 
     def answered() -> bool:
-        now = probe.summary().sessions
+        now = probe.summarize().sessions
         return len(now) == 3 and all(s.through and s.operations - s.failures >= before[s.home] + reads for s in now)
 
     await until("answers in every session", answered)
@@ -121,7 +121,7 @@ async def test_one_session_at_each_member_for_which_a_server_logs_nothing(bench:
     await calm(probe, 20)
     assert logged > 0
     assert bench.lines() == logged
-    felt = probe.summary()
+    felt = probe.summarize()
     assert [(s.home, s.through) for s in felt.sessions] == [(name, name) for name in sorted(bench.servers.hosts)]
     assert felt.failures == 0
 
@@ -132,7 +132,7 @@ async def test_a_session_whose_member_dies_is_taken_up_again_elsewhere(bench: Be
     await calm(probe)
     bench.servers.kill(victim)
     bench.tell(probe, **{victim.replace("-", "_"): "Pending"})
-    await until("it noticed", lambda: probe.summary().failures > 0)
+    await until("it noticed", lambda: probe.summarize().failures > 0)
     await calm(probe)
     felt = {s.home: s for s in (await probe.stop()).sessions}
     assert felt[victim].through not in ("", victim)
@@ -149,7 +149,7 @@ async def test_an_election_is_a_gap_in_every_session(bench: Bench) -> None:
     dialled = len(bench.dialer.dialled)
     bench.servers.kill(leader)
     bench.tell(probe, **{leader.replace("-", "_"): "Pending"})
-    await until("it was felt", lambda: all(s.failures for s in probe.summary().sessions))
+    await until("it was felt", lambda: all(s.failures for s in probe.summarize().sessions))
     await calm(probe)
     felt = await probe.stop()
     assert all(session.failures for session in felt.sessions)
@@ -167,13 +167,13 @@ async def test_an_election_is_a_gap_in_every_session(bench: Bench) -> None:
 async def test_writes_are_acknowledged_found_again_and_cleaned_up(bench: Bench, client: Any) -> None:
     victim = await bench.follower()
     probe = bench.probe(writes=True)
-    await until("writes", lambda: all(s.writes > 3 for s in probe.summary().sessions))
+    await until("writes", lambda: all(s.writes > 3 for s in probe.summarize().sessions))
     mine = [name for name in client.get_children("/") if name.startswith("zktui-probe-")]
     assert sorted(name.rpartition("-zk-")[2] for name in mine) == ["0", "1", "2"]
-    before = {s.home: s.writes for s in probe.summary().sessions}
+    before = {s.home: s.writes for s in probe.summarize().sessions}
     bench.servers.kill(victim)
     bench.tell(probe, **{victim.replace("-", "_"): "Pending"})
-    await until("more writes", lambda: all(s.writes > before[s.home] + 3 for s in probe.summary().sessions))
+    await until("more writes", lambda: all(s.writes > before[s.home] + 3 for s in probe.summarize().sessions))
     assert sorted(name for name in client.get_children("/") if name.startswith("zktui-probe-")) == sorted(mine)
     felt = await probe.stop()
     assert {(s.expired, s.lost_writes, s.refused) for s in felt.sessions} == {(0, 0, "")}
@@ -188,13 +188,13 @@ async def test_whoever_stops_it_may_end_at_once(bench: Bench, client: Any) -> No
     """The servers have taken the goodbyes by then: a program that ends would cut those on their way, and the sessions
     and their znodes would stay until they expire."""
     probe = bench.probe(writes=True)
-    await until("writes", lambda: all(s.writes > 1 for s in probe.summary().sessions))
+    await until("writes", lambda: all(s.writes > 1 for s in probe.summarize().sessions))
     told = await probe.stop()
     on_its_way = [thread.name for thread in threading.enumerate() if thread.name.endswith("-end")]
     assert on_its_way == []
     client.sync("/")
     assert not [name for name in client.get_children("/") if name.startswith("zktui-probe-")]
-    assert probe.summary() == told, "what nobody reads any more is no gap that grows"
+    assert probe.summarize() == told, "what nobody reads any more is no gap that grows"
 
 
 async def test_a_root_that_may_not_be_written_is_told_and_reads_go_on(bench: Bench, client: Any) -> None:
@@ -212,7 +212,7 @@ async def test_a_root_that_may_not_be_written_is_told_and_reads_go_on(bench: Ben
 async def test_a_write_that_was_lost_would_be_noticed(bench: Bench, client: Any, monkeypatch) -> None:
     victim = await bench.follower()
     probe = bench.probe(writes=True)
-    await until("writes", lambda: all(s.writes > 3 for s in probe.summary().sessions))
+    await until("writes", lambda: all(s.writes > 3 for s in probe.summarize().sessions))
     (mine,) = [n for n in client.get_children("/") if n.startswith("zktui-probe-") and n.endswith(victim)]
 
     def refuse(*_):
@@ -224,7 +224,7 @@ async def test_a_write_that_was_lost_would_be_noticed(bench: Bench, client: Any,
         # As if the ensemble had forgotten what it acknowledged.
         client.retry(client.set, f"/{mine}", b"1")  # it may have been a client of the victim
     bench.tell(probe, **{victim.replace("-", "_"): "Pending"})
-    await until("it to be noticed", lambda: any(s.lost_writes for s in probe.summary().sessions))
+    await until("it to be noticed", lambda: any(s.lost_writes for s in probe.summarize().sessions))
     (told,) = [s for s in (await probe.stop()).sessions if s.lost_writes]
     assert told.home == victim
     assert told.lost_writes >= 2
@@ -237,9 +237,9 @@ async def test_a_frozen_member_costs_its_session_a_second(bench: Bench) -> None:
     await calm(probe)
     bench.servers.freeze(victim)
     try:
-        await until("it to be felt", lambda: probe.summary().by_member[victim] > 1.0)
+        await until("it to be felt", lambda: probe.summarize().by_member[victim] > 1.0)
         await calm(probe, 10)
-        felt = {s.home: s for s in probe.summary().sessions}
+        felt = {s.home: s for s in probe.summarize().sessions}
         assert felt[victim].through not in ("", victim)
         assert felt[victim].expired == 0
         assert 1.0 <= felt[victim].longest_gap <= time.monotonic() - started
@@ -247,19 +247,19 @@ async def test_a_frozen_member_costs_its_session_a_second(bench: Bench) -> None:
         bench.servers.thaw(victim)
     await bench.leader()
     await calm(probe, 10)
-    assert {s.expired for s in probe.summary().sessions} == {0}, "what the thawed member says ends no session"
+    assert {s.expired for s in probe.summarize().sessions} == {0}, "what the thawed member says ends no session"
 
 
 async def test_a_session_that_has_expired_is_told(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("zktui.clients.zookeeper.protocol.session.SESSION_TIMEOUT", 1.0)
     victim = await bench.follower()
     probe = bench.probe(writes=True)
-    await until("writes", lambda: all(s.writes > 1 for s in probe.summary().sessions))
+    await until("writes", lambda: all(s.writes > 1 for s in probe.summarize().sessions))
     for name in bench.servers.hosts:
         bench.dialer.refuse[name] = DialError(errno.ECONNREFUSED, "connection refused")
     bench.servers.kill(victim)
-    await until("a gap that lasts", lambda: probe.summary().by_member[victim] > 4.0)
-    (lasting,) = [gap for gap in probe.summary().gaps if not gap.found]
+    await until("a gap that lasts", lambda: probe.summarize().by_member[victim] > 4.0)
+    (lasting,) = [gap for gap in probe.summarize().gaps if not gap.found]
     assert (lasting.session, lasting.lost) == (victim, victim), "a gap that lasts is told while it does"
     bench.dialer.refuse.clear()
     bench.tell(probe, **{victim.replace("-", "_"): "Pending"})
@@ -283,7 +283,7 @@ async def test_an_unexpected_error_is_a_failure_and_does_not_end_the_probe(
 
     with monkeypatch.context() as broken:
         broken.setattr(Session, "call", call)
-        await until("failures", lambda: all(s.failures for s in probe.summary().sessions))
+        await until("failures", lambda: all(s.failures for s in probe.summarize().sessions))
     await calm(probe, 5)
     assert IndexError in told
     assert all(s.operations > s.failures > 0 for s in (await probe.stop()).sessions)
@@ -298,4 +298,4 @@ async def test_after_the_end_nothing_begins(bench: Bench, monkeypatch: pytest.Mo
     assert join_in_thread.call_args.args[1] <= 1.0, "it waits at most a second for its sessions"
     probe.start(ENSEMBLE, bench.pods)
     await asyncio.sleep(0.3)
-    assert probe.summary().operations <= felt.operations + 3
+    assert probe.summarize().operations <= felt.operations + 3

@@ -15,9 +15,9 @@ from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl  # pyright: ignore[r
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
 from zktui.clients.zookeeper import write_check
 from zktui.clients.zookeeper.write_check import MemberRounds
-from zktui.core.interfaces import Answer, DialError, Refused, Unanswered
+from zktui.core.interfaces import DialError, NoResponse, Rejection, Success
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.write_check import Trouble
+from zktui.core.zookeeper.write_check import StepFailure
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("no_threads_left")]
 
@@ -50,18 +50,18 @@ def ours(client: Any) -> list[str]:
 
 
 async def test_a_round(zookeepers: ZooKeepers, written: Any, pods: list[Any]) -> None:
-    found = await MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock()).play(ENSEMBLE, pods)
-    assert [(w.member, w.trouble) for w in found.writes] == [(name, None) for name in zookeepers.hosts]
+    found = await MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock()).run_check(ENSEMBLE, pods)
+    assert [(w.member, w.failure) for w in found.writes] == [(name, None) for name in zookeepers.hosts]
     zxids = {w.member: w.zxid for w in found.writes}
     assert len(set(zxids.values())) == 3
     assert [(r.member, r.writer) for r in found.reads] == [
         (reader, writer) for reader in zookeepers.hosts for writer in zookeepers.hosts if reader != writer
     ]
     for read in found.reads:
-        assert (read.trouble, read.same, read.zxid) == (None, True, zxids[read.writer])
-        assert read.synced > 0
+        assert (read.failure, read.matches, read.zxid) == (None, True, zxids[read.writer])
+        assert read.sync_seconds > 0
         assert read.seconds > 0
-    assert found.left == ()
+    assert found.leftover_paths == ()
     assert ours(written) == []
 
 
@@ -73,13 +73,13 @@ async def test_a_member_that_is_away_and_one_that_can_not_be_dialled(
         "zk-1": DialError(errno.ECONNREFUSED, "connection refused"),
         "zk-2": DialError(errno.EACCES, "pods/portforward is forbidden"),
     }
-    found = await MemberRounds(dialer, RealClock()).play(ENSEMBLE, pods)
-    assert [w.trouble for w in found.writes] == [
+    found = await MemberRounds(dialer, RealClock()).run_check(ENSEMBLE, pods)
+    assert [w.failure for w in found.writes] == [
         None,
-        Trouble("no session: connection refused"),
-        Trouble("no session: pods/portforward is forbidden", told=False),
+        StepFailure("no session: connection refused"),
+        StepFailure("no session: pods/portforward is forbidden", member_at_fault=False),
     ]
-    assert [(r.member, r.writer, r.trouble is None) for r in found.reads] == [
+    assert [(r.member, r.writer, r.failure is None) for r in found.reads] == [
         ("zk-1", "zk-0", False),
         ("zk-2", "zk-0", False),
     ]
@@ -90,11 +90,11 @@ async def test_a_root_that_may_not_be_written(zookeepers: ZooKeepers, written: A
     written.add_auth("digest", "u:p")
     written.set_acls("/", [make_digest_acl("u", "p", all=True)])
     try:
-        found = await MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock()).play(ENSEMBLE, pods)
+        found = await MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock()).run_check(ENSEMBLE, pods)
     finally:
         written.set_acls("/", OPEN_ACL_UNSAFE)
-    assert {w.trouble for w in found.writes} == {Trouble("not permitted by its ACL", told=False)}
-    assert (found.reads, found.left) == ((), ())
+    assert {w.failure for w in found.writes} == {StepFailure("not permitted by its ACL", member_at_fault=False)}
+    assert (found.reads, found.leftover_paths) == ((), ())
 
 
 async def test_a_round_that_is_cancelled_leaves_nothing(
@@ -109,9 +109,9 @@ async def test_a_round_that_is_cancelled_leaves_nothing(
         time.sleep(0.2)
         raise write_check.SessionLost("held")
 
-    monkeypatch.setattr(write_check, "Read", held)
+    monkeypatch.setattr(write_check, "ReadResult", held)
     playing = asyncio.ensure_future(
-        MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock()).play(ENSEMBLE, pods)
+        MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock()).run_check(ENSEMBLE, pods)
     )
     await reading.wait()
     playing.cancel()
@@ -134,7 +134,7 @@ async def test_a_round_that_is_cancelled_before_its_sessions_stand(
         return dial(pod, port, timeout)
 
     dialer.dial = slowly
-    playing = asyncio.ensure_future(MemberRounds(dialer, RealClock()).play(ENSEMBLE, pods))
+    playing = asyncio.ensure_future(MemberRounds(dialer, RealClock()).run_check(ENSEMBLE, pods))
     await dialling.wait()
     playing.cancel()
     with pytest.raises(asyncio.CancelledError):
@@ -146,27 +146,27 @@ async def test_a_lasting_znode(zookeepers: ZooKeepers, written: Any, pods: list[
     port = MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock())
     path = "/zktui-drill-test"
     made = await port.create(ENSEMBLE, pods[0], path, b"world")
-    assert isinstance(made, Answer)
+    assert isinstance(made, Success)
     assert made.value.data == b"world"
     for pod in pods:
-        found = await port.find(ENSEMBLE, pod, path)
-        assert isinstance(found, Answer)
+        found = await port.read(ENSEMBLE, pod, path)
+        assert isinstance(found, Success)
         assert found.value == made.value
     again = await port.create(ENSEMBLE, pods[1], path, b"other")
-    assert isinstance(again, Refused)
+    assert isinstance(again, Rejection)
     assert written.get(path)[0] == b"world"
-    first, second = await port.remove(ENSEMBLE, pods[2], path), await port.remove(ENSEMBLE, pods[2], path)
-    assert isinstance(first, Answer)
-    assert isinstance(second, Answer)
+    first, second = await port.delete(ENSEMBLE, pods[2], path), await port.delete(ENSEMBLE, pods[2], path)
+    assert isinstance(first, Success)
+    assert isinstance(second, Success)
     assert (first.value, second.value) == (True, False)
-    gone = await port.find(ENSEMBLE, pods[1], path)
-    assert isinstance(gone, Refused)
-    assert gone.not_found
+    gone = await port.read(ENSEMBLE, pods[1], path)
+    assert isinstance(gone, Rejection)
+    assert gone.is_not_found
 
 
 async def test_a_member_that_can_not_be_reached_was_sent_nothing(zookeepers: ZooKeepers, pods: list[Any]) -> None:
     dialer = LoopbackDialer(zookeepers.addresses)
     dialer.refuse = {"zk-0": DialError(errno.ECONNREFUSED, "connection refused")}
     reply = await MemberRounds(dialer, RealClock()).create(ENSEMBLE, pods[0], "/zktui-drill-test", b"")
-    assert isinstance(reply, Unanswered)
+    assert isinstance(reply, NoResponse)
     assert not reply.sent

@@ -16,20 +16,20 @@ from tests.unit.clients.zookeeper.servers import LoopbackDialer, Scripted, ZooKe
 from zktui.clients.zookeeper.znode_connect import NotAnAddress, PodLinks, addresses, connect
 from zktui.core.interfaces import DialError
 from zktui.core.interfaces.znodes import (
-    Access,
-    Acl,
-    Check,
-    Create,
-    Delete,
-    Happening,
-    Link,
-    LinkLost,
+    AclEntry,
+    CheckOp,
+    ClientCredentials,
+    ConnectionLostError,
+    CreateMode,
+    CreateOp,
+    DeleteOp,
     Login,
-    Mode,
-    Value,
-    Why,
-    Write,
+    SetDataOp,
+    WatchEventType,
+    ZnodeClient,
     ZnodeError,
+    ZnodeErrorReason,
+    ZnodeValue,
 )
 from zktui.core.zookeeper.types import Stat
 from zktui.znodes.acl import OPEN
@@ -42,86 +42,86 @@ def place(zookeepers: ZooKeepers) -> str:
     deadline = time.monotonic() + CLUSTER_DEADLINE
     while True:
         try:
-            link = connect(text, Access(writable=True))
-        except LinkLost:
+            link = connect(text, ClientCredentials(writable=True))
+        except ConnectionLostError:
             assert time.monotonic() < deadline
             time.sleep(0.2)
             continue
-        link.commit([Create("/links", None, OPEN)])
+        link.commit([CreateOp("/links", None, OPEN)])
         link.close()
         return text
 
 
 @pytest.fixture
-def link(place: str) -> Iterator[Link]:
-    link = connect(f"{place}/links", Access(Login("digest", "alice", "pass:word"), writable=True))
+def link(place: str) -> Iterator[ZnodeClient]:
+    link = connect(f"{place}/links", ClientCredentials(Login("digest", "alice", "pass:word"), writable=True))
     yield link
     link.close()
 
 
 @pytest.mark.smoke
-def test_many_znodes_are_read_in_one_request(link: Link) -> None:
-    link.commit([Create("/a", None, OPEN), *(Create(f"/a/{n}", bytes([n]), OPEN) for n in range(50))])
+def test_many_znodes_are_read_in_one_request(link: ZnodeClient) -> None:
+    link.commit([CreateOp("/a", None, OPEN), *(CreateOp(f"/a/{n}", bytes([n]), OPEN) for n in range(50))])
     values, lists = link.read(["/a", *(f"/a/{n}" for n in range(50)), "/b"], ["/a", "/b"])
-    assert isinstance(values[0], Value)
-    assert (values[0].data, values[0].stat.children) == (None, 50)
-    assert [each.data for each in values[1:51] if isinstance(each, Value)] == [bytes([n]) for n in range(50)]
-    assert isinstance(values[51], ZnodeError) and values[51].why is Why.GONE
+    assert isinstance(values[0], ZnodeValue)
+    assert (values[0].data, values[0].stat.num_children) == (None, 50)
+    assert [each.data for each in values[1:51] if isinstance(each, ZnodeValue)] == [bytes([n]) for n in range(50)]
+    assert isinstance(values[51], ZnodeError) and values[51].code is ZnodeErrorReason.NO_NODE
     assert isinstance(lists[0], list) and sorted(lists[0], key=int) == [str(n) for n in range(50)]
     assert isinstance(lists[1], ZnodeError)
-    stats = link.stats([f"/a/{n}" for n in range(60)])
+    stats = link.get_stats([f"/a/{n}" for n in range(60)])
     assert [isinstance(each, Stat) for each in stats] == [True] * 50 + [False] * 10
-    acls = link.acls(["/a", "/b"])
+    acls = link.get_acls(["/a", "/b"])
     assert getattr(acls[0], "entries", None) == OPEN
     assert isinstance(acls[1], ZnodeError)
 
 
 @pytest.mark.smoke
-def test_changes_are_made_all_or_none(link: Link) -> None:
-    link.commit([Create("/t", b"1", OPEN)])
+def test_changes_are_made_all_or_none(link: ZnodeClient) -> None:
+    link.commit([CreateOp("/t", b"1", OPEN)])
     with pytest.raises(ZnodeError, match="/t: it was changed in the meantime") as refused:
-        link.commit([Create("/t/new", b"", OPEN), Write("/t", b"2", 5)])
-    assert refused.value.why is Why.CHANGED
+        link.commit([CreateOp("/t/new", b"", OPEN), SetDataOp("/t", b"2", 5)])
+    assert refused.value.code is ZnodeErrorReason.BAD_VERSION
     first, second, third = link.commit(
-        [Write("/t", b"2", 0), Check("/t", 1), Create("/t/s-", b"", OPEN, Mode.SEQUENTIAL)]
+        [SetDataOp("/t", b"2", 0), CheckOp("/t", 1), CreateOp("/t/s-", b"", OPEN, CreateMode.SEQUENTIAL)]
     )
     assert first.stat is not None and first.stat.version == 1
     assert (second.stat, third.path) == (None, "/t/s-0000000000")
     with pytest.raises(ZnodeError, match="it has children"):
-        link.commit([Delete("/t", 1)])
-    (own,) = link.commit([Create("/t/e", b"", OPEN, Mode.EPHEMERAL)])
-    assert own.stat is not None and own.stat.ephemeral_owner == link.session
+        link.commit([DeleteOp("/t", 1)])
+    (own,) = link.commit([CreateOp("/t/e", b"", OPEN, CreateMode.EPHEMERAL)])
+    assert own.stat is not None and own.stat.ephemeral_owner == link.session_id
 
 
 @pytest.mark.smoke
-def test_acls_are_those_of_who_is_logged_in(place: str, link: Link) -> None:
-    link.commit([Create("/mine", b"secret", OPEN)])
-    assert link.set_acl("/mine", [Acl(31, "auth", "")], 0).aversion == 1
+def test_acls_are_those_of_who_is_logged_in(place: str, link: ZnodeClient) -> None:
+    link.commit([CreateOp("/mine", b"secret", OPEN)])
+    assert link.set_acl("/mine", [AclEntry(31, "auth", "")], 0).aversion == 1
     with pytest.raises(ZnodeError, match="it was changed in the meantime"):
         link.set_acl("/mine", OPEN, 0)
-    stranger = connect(f"{place}/links", Access())
+    stranger = connect(f"{place}/links", ClientCredentials())
     assert not hasattr(stranger, "commit") and not hasattr(stranger, "set_acl")
     (value,), _ = stranger.read(["/mine"])
-    assert isinstance(value, ZnodeError) and value.why is Why.DENIED
+    assert isinstance(value, ZnodeError) and value.code is ZnodeErrorReason.NO_AUTH
     stranger.close()
     (value,), _ = link.read(["/mine"])
-    assert isinstance(value, Value)
+    assert isinstance(value, ZnodeValue)
 
 
 @pytest.mark.smoke
-def test_a_watch_tells_of_everything_below_and_of_the_end(place: str, link: Link) -> None:
-    link.commit([Create("/w", b"", OPEN)])
-    told: list[tuple[Happening, str]] = []
-    other = connect(f"{place}/links/w", Access())
+def test_a_watch_tells_of_everything_below_and_of_the_end(place: str, link: ZnodeClient) -> None:
+    link.commit([CreateOp("/w", b"", OPEN)])
+    told: list[tuple[WatchEventType, str]] = []
+    other = connect(f"{place}/links/w", ClientCredentials())
     other.watch("/", lambda what, path: told.append((what, path)))
-    link.commit([Create("/w/a", b"", OPEN)])
-    link.commit([Write("/w/a", b"1", 0)])
-    link.commit([Delete("/w/a", 1)])
-    wanted = [(Happening.CREATED, "/a"), (Happening.CHANGED, "/a"), (Happening.DELETED, "/a")]
+    link.commit([CreateOp("/w/a", b"", OPEN)])
+    link.commit([SetDataOp("/w/a", b"1", 0)])
+    link.commit([DeleteOp("/w/a", 1)])
+    wanted = [(WatchEventType.CREATED, "/a"), (WatchEventType.CHANGED, "/a"), (WatchEventType.DELETED, "/a")]
     _until(lambda: told == wanted, told)
     other.close()
-    _until(lambda: told[3:4] == [(Happening.LOST, "/")], told)
-    with pytest.raises(LinkLost):
+    _until(lambda: told[3:4] == [(WatchEventType.SESSION_LOST, "/")], told)
+    with pytest.raises(ConnectionLostError):
         other.read(["/"])
 
 
@@ -130,9 +130,9 @@ def test_the_next_pod_is_asked_where_one_is_down(zookeepers: ZooKeepers, place: 
     dialer.refuse["zk-0"] = DialError(111, "connection refused")
     links = PodLinks(dialer, dialer, "https://here")
     link = links.open(make_ensemble(), [make_pod("zk-0"), make_pod("zk-1")])
-    assert (link.through, link.place, link.read_only) == ("zk-1", "default/zk at https://here", False)
+    assert (link.member_name, link.ensemble_id, link.is_read_only) == ("zk-1", "default/zk at https://here", False)
     link.close()
-    with pytest.raises(LinkLost, match=r"no member serves \(zk-0: connection refused\)"):
+    with pytest.raises(ConnectionLostError, match=r"no member serves \(zk-0: connection refused\)"):
         links.open(make_ensemble(), [make_pod("zk-0")])
 
 
@@ -172,12 +172,12 @@ class Old:
 
 def test_a_server_that_knows_no_multi_read_is_asked_one_by_one(zookeepers: ZooKeepers, place: str) -> None:
     old = Old(zookeepers.addresses["zk-0"])
-    link = connect(f"{old.address}/links", Access(writable=True))
+    link = connect(f"{old.address}/links", ClientCredentials(writable=True))
     try:
-        done = link.commit([Create("/old", None, OPEN), *(Create(f"/old/{n}", b"x", OPEN) for n in range(500))])
+        done = link.commit([CreateOp("/old", None, OPEN), *(CreateOp(f"/old/{n}", b"x", OPEN) for n in range(500))])
         assert [one.stat is not None and one.stat.czxid > 0 for one in done] == [True] * 501
         values, lists = link.read([f"/old/{n}" for n in range(501)], ["/old"])
-        assert [isinstance(value, Value) for value in values] == [True] * 500 + [False]
+        assert [isinstance(value, ZnodeValue) for value in values] == [True] * 500 + [False]
         assert isinstance(lists[0], list) and len(lists[0]) == 500
         assert old.refused == 1
     finally:
@@ -195,8 +195,8 @@ def test_connect_strings_are_those_of_every_client() -> None:
 def test_what_is_no_zookeeper_is_said_to_take_no_sessions() -> None:
     server = Scripted(lambda _word, _sock: None)
     try:
-        with pytest.raises(LinkLost, match="no member serves"):
-            connect("{}:{}".format(*server.address), Access())
+        with pytest.raises(ConnectionLostError, match="no member serves"):
+            connect("{}:{}".format(*server.address), ClientCredentials())
     finally:
         server.close()
 
@@ -209,10 +209,10 @@ def _until(true: object, shown: object) -> None:
 
 
 def test_threads_that_share_a_link_each_get_their_own_answers(link):
-    link.commit([Create(f"/shared-{size}", b"x" * size, OPEN) for size in (1, 2, 3)])
+    link.commit([CreateOp(f"/shared-{size}", b"x" * size, OPEN) for size in (1, 2, 3)])
 
     def sizes(size):
-        return {stat.data_length for _ in range(30) for stat in link.stats([f"/shared-{size}"] * size)}
+        return {stat.data_length for _ in range(30) for stat in link.get_stats([f"/shared-{size}"] * size)}
 
     with ThreadPoolExecutor(3) as threads:
         assert list(threads.map(sizes, (1, 2, 3))) == [{1}, {2}, {3}]

@@ -11,7 +11,7 @@ from tests.deadline import CLUSTER_DEADLINE
 from tests.unit.clients.zookeeper.servers import ZooKeepers
 from tests.unit.znodes.editing import AgreeingUser
 from zktui.clients.zookeeper.znode_connect import connect
-from zktui.core.interfaces.znodes import Access, Create, LinkLost, Why, ZnodeError
+from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, CreateOp, ZnodeError, ZnodeErrorReason
 from zktui.demo.kubelet import zk_distribution
 from zktui.znodes.acl import OPEN
 from zktui.znodes.edit.delete import delete
@@ -40,18 +40,18 @@ def test_it_is_read_and_not_changed(
     try:
         while link is None:
             try:
-                link = connect(hosts, Access(writable=True))
-            except LinkLost:
+                link = connect(hosts, ClientCredentials(writable=True))
+            except ConnectionLostError:
                 assert time.monotonic() < deadline
                 time.sleep(0.2)
-        assert link.read_only
+        assert link.is_read_only
         (value,), _ = link.read(["/zookeeper"])
         assert not isinstance(value, ZnodeError)
         with pytest.raises(ZnodeError) as refused:
-            link.commit([Create("/b", b"", OPEN)])
-        assert refused.value.why is Why.READ_ONLY
+            link.commit([CreateOp("/b", b"", OPEN)])
+        assert refused.value.code is ZnodeErrorReason.READ_ONLY
         with pytest.raises(ChangeRefused, match="has no quorum and is read-only"):
             execute(delete("/b"), link, AgreeingUser(), WriteAccess(lambda: link, tmp_path))
-        assert not link.alive
+        assert not link.is_alive
     finally:
         servers.stop()

@@ -16,7 +16,7 @@ from tests.unit.clients.zookeeper.servers import LoopbackDialer, ZooKeepers, mak
 from tests.unit.clients.zookeeper.test_znode_client import place  # noqa: F401 - a fixture
 from zktui.clients.zookeeper.protocol.sasl import DigestMd5, Impostor, fields
 from zktui.clients.zookeeper.znode_connect import PodLinks, connect
-from zktui.core.interfaces.znodes import Access, Create, LinkLost, Tls
+from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, CreateOp, TlsFiles
 from zktui.demo.certificates import Authority
 from zktui.znodes.acl import OPEN
 from zktui.znodes.progress import Pace
@@ -79,37 +79,41 @@ def front(zookeepers: ZooKeepers, place: str, tmp_path: Path, authority: Authori
 
 
 @pytest.fixture
-def mine(tmp_path: Path, authority: Authority) -> Tls:
+def mine(tmp_path: Path, authority: Authority) -> TlsFiles:
     issued = authority.issue(["ann"])
     for name, text in (("ca", authority.certificate), ("ann", issued.certificate), ("key", issued.key)):
         (tmp_path / f"{name}.pem").write_text(text)
-    return Tls(*(str(tmp_path / f"{name}.pem") for name in ("ca", "ann", "key")))
+    return TlsFiles(*(str(tmp_path / f"{name}.pem") for name in ("ca", "ann", "key")))
 
 
 @pytest.mark.sample
-def test_a_client_with_a_certificate_reads_many_znodes(front: Front, mine: Tls) -> None:
-    link = connect(f"127.0.0.1:{front.port}/links", Access(tls=mine, writable=True))
-    link.commit([Create("/tls", None, OPEN), *(Create(f"/tls/{n}", b"x" * 600, OPEN) for n in range(200))])
+def test_a_client_with_a_certificate_reads_many_znodes(front: Front, mine: TlsFiles) -> None:
+    link = connect(f"127.0.0.1:{front.port}/links", ClientCredentials(tls=mine, writable=True))
+    link.commit([CreateOp("/tls", None, OPEN), *(CreateOp(f"/tls/{n}", b"x" * 600, OPEN) for n in range(200))])
     assert len(list(walk(link, "/tls", Pace(1e9), values=True))) == 201
-    assert len(link.acls([f"/tls/{n}" for n in range(200)])) == 200
+    assert len(link.get_acls([f"/tls/{n}" for n in range(200)])) == 200
     link.close()
 
 
-def test_whom_nobody_vouches_for_is_refused(front: Front, mine: Tls, tmp_path: Path) -> None:
+def test_whom_nobody_vouches_for_is_refused(front: Front, mine: TlsFiles, tmp_path: Path) -> None:
     (tmp_path / "other.pem").write_text(Authority().certificate)
-    with pytest.raises(LinkLost, match="certificate is not trusted"):
-        connect(f"127.0.0.1:{front.port}", Access(tls=Tls(str(tmp_path / "other.pem"), mine.cert, mine.key)))
-    with pytest.raises(LinkLost, match="no member serves"):
-        connect(f"127.0.0.1:{front.port}", Access(tls=Tls(mine.ca)))
-    with pytest.raises(LinkLost, match="certificates can't be used"):
-        connect(f"127.0.0.1:{front.port}", Access(tls=Tls(mine.ca, mine.ca)))
+    with pytest.raises(ConnectionLostError, match="certificate is not trusted"):
+        connect(
+            f"127.0.0.1:{front.port}", ClientCredentials(tls=TlsFiles(str(tmp_path / "other.pem"), mine.cert, mine.key))
+        )
+    with pytest.raises(ConnectionLostError, match="no member serves"):
+        connect(f"127.0.0.1:{front.port}", ClientCredentials(tls=TlsFiles(mine.ca)))
+    with pytest.raises(ConnectionLostError, match="certificates can't be used"):
+        connect(f"127.0.0.1:{front.port}", ClientCredentials(tls=TlsFiles(mine.ca, mine.ca)))
 
 
-def test_a_forwarded_port_ends_in_the_pod_that_was_meant(front: Front, mine: Tls) -> None:
+def test_a_forwarded_port_ends_in_the_pod_that_was_meant(front: Front, mine: TlsFiles) -> None:
     """Its certificate need not name it."""
     dialer = LoopbackDialer({"zk-0": ("127.0.0.1", front.port)})
-    link = PodLinks(LoopbackDialer({}), dialer, "").open(make_ensemble(), [make_pod("zk-0")], Access(tls=mine))
-    assert link.through == "zk-0"
+    link = PodLinks(LoopbackDialer({}), dialer, "").open(
+        make_ensemble(), [make_pod("zk-0")], ClientCredentials(tls=mine)
+    )
+    assert link.member_name == "zk-0"
     link.close()
 
 

@@ -8,15 +8,24 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.unit.core.builders import FakeClock, budget, config, pod, report, statefulset
-from zktui.core.cache.store import Store, natural
+from zktui.core.cache.store import Store, natural_sort_key
 from zktui.core.cache.view import SourceState
-from zktui.core.deltas import Alive, Configured, Kind, Lost, Polled, Remove, Reset, Upsert
-from zktui.core.discovery.workloads import discover
+from zktui.core.deltas import (
+    ConfigUpdate,
+    PollResult,
+    Remove,
+    Reset,
+    SourceFailure,
+    SourceHeartbeat,
+    SourceKind,
+    Upsert,
+)
+from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.kube.objects import Node
-from zktui.core.zookeeper.quorum import Health
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import ServerMode
 
-KEY = discover([statefulset()])[0].key
+KEY = detect_ensembles([statefulset()])[0].key
 
 
 def filled(clock: FakeClock) -> Store:
@@ -25,42 +34,42 @@ def filled(clock: FakeClock) -> Store:
     stranger = pod("web-0", owner="sts-web")
     store.apply(
         (
-            Reset(Kind.STATEFULSETS, (statefulset(), statefulset("web", "nginx")), 1.0),
-            Reset(Kind.PODS, (*pods, stranger), 1.0),
-            Reset(Kind.BUDGETS, (budget(), budget(name="other", uid="o", namespace="other")), 1.0),
-            Reset(Kind.NODES, tuple(Node(f"node-{n}", f"n{n}") for n in (10, 2, 1)), 1.0),
+            Reset(SourceKind.STATEFULSETS, (statefulset(), statefulset("web", "nginx")), 1.0),
+            Reset(SourceKind.PODS, (*pods, stranger), 1.0),
+            Reset(SourceKind.BUDGETS, (budget(), budget(name="other", uid="o", namespace="other")), 1.0),
+            Reset(SourceKind.NODES, tuple(Node(f"node-{n}", f"n{n}") for n in (10, 2, 1)), 1.0),
         )
     )
     return store
 
 
-def polled(store: Store, clock: FakeClock, *modes: Mode) -> None:
+def polled(store: Store, clock: FakeClock, *modes: ServerMode) -> None:
     reports = tuple(report(pod(f"zk-{n}").key, mode, at=clock.now()) for n, mode in enumerate(modes))
-    store.apply((Polled(KEY, reports, clock.now()), Configured(KEY, config(), "", clock.now())))
+    store.apply((PollResult(KEY, reports, clock.now()), ConfigUpdate(KEY, config(), "", clock.now())))
 
 
 def test_a_view_joins_pods_answers_configuration_and_budget() -> None:
     clock = FakeClock()
     store = filled(clock)
-    polled(store, clock, Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
-    (ensemble,) = store.view().ensembles
+    polled(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
+    (ensemble,) = store.get_view().ensembles
     assert [(m.pod.name, m.role, m.myid) for m in ensemble.members] == [
-        ("zk-0", Mode.FOLLOWER, 1),
-        ("zk-1", Mode.LEADER, 2),
-        ("zk-2", Mode.FOLLOWER, 3),
+        ("zk-0", ServerMode.FOLLOWER, 1),
+        ("zk-1", ServerMode.LEADER, 2),
+        ("zk-2", ServerMode.FOLLOWER, 3),
     ]
-    assert (ensemble.quorum.health, ensemble.quorum.leader) == (Health.QUORUM, "zk-1")
+    assert (ensemble.quorum.health, ensemble.quorum.leader) == (QuorumHealth.QUORUM, "zk-1")
     assert [b.name for b in ensemble.budgets] == ["zk-pdb"]
-    assert [n.name for n in store.view().nodes] == ["node-1", "node-2", "node-10"]
+    assert [n.name for n in store.get_view().nodes] == ["node-1", "node-2", "node-10"]
 
 
 def test_a_view_is_built_once_for_a_revision_and_never_changes() -> None:
     clock = FakeClock()
     store = filled(clock)
-    before = store.view()
-    assert store.view() is before
-    store.apply((Upsert(Kind.NODES, Node("node-3", "n3"), 2.0),))
-    after = store.view()
+    before = store.get_view()
+    assert store.get_view() is before
+    store.apply((Upsert(SourceKind.NODES, Node("node-3", "n3"), 2.0),))
+    after = store.get_view()
     assert after.revision == before.revision + 1
     assert len(before.nodes) == 3
     assert len(after.nodes) == 4
@@ -71,92 +80,97 @@ def test_a_view_is_built_once_for_a_revision_and_never_changes() -> None:
 def test_a_pod_reborn_under_its_name_is_another_pod_without_the_old_ones_answer() -> None:
     clock = FakeClock()
     store = filled(clock)
-    polled(store, clock, Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
-    store.apply((Remove(Kind.PODS, "uid-zk-0", 2.0), Upsert(Kind.PODS, pod("zk-0", "reborn"), 2.0)))
-    (ensemble,) = store.view().ensembles
+    polled(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
+    store.apply((Remove(SourceKind.PODS, "uid-zk-0", 2.0), Upsert(SourceKind.PODS, pod("zk-0", "reborn"), 2.0)))
+    (ensemble,) = store.get_view().ensembles
     assert ensemble.members[0].pod.uid == "reborn"
-    assert ensemble.members[0].role is Mode.UNKNOWN
+    assert ensemble.members[0].role is ServerMode.UNKNOWN
 
 
 def test_what_is_lost_is_kept_and_marked() -> None:
     clock = FakeClock()
     store = filled(clock)
-    store.apply((Lost(Kind.PODS, "connection refused", 5.0),))
-    store.apply((Lost(Kind.PODS, "still refused", 9.0),))
-    view = store.view()
-    freshness = view.sources[Kind.PODS]
-    assert (freshness.state, freshness.since, freshness.heard_at, freshness.why) == (
+    store.apply((SourceFailure(SourceKind.PODS, "connection refused", 5.0),))
+    store.apply((SourceFailure(SourceKind.PODS, "still refused", 9.0),))
+    view = store.get_view()
+    freshness = view.sources[SourceKind.PODS]
+    assert (freshness.state, freshness.since, freshness.last_seen_at, freshness.error) == (
         SourceState.STALE,
         5.0,
         1.0,
         "still refused",
     )
     assert len(view.pods) == 3
-    assert view.stale() == (Kind.PODS,)
-    store.apply((Alive(Kind.PODS, 12.0),))
-    assert store.view().stale() == ()
+    assert view.list_stale_sources() == (SourceKind.PODS,)
+    store.apply((SourceHeartbeat(SourceKind.PODS, 12.0),))
+    assert store.get_view().list_stale_sources() == ()
 
 
 def test_a_refusal_is_told_from_a_cut() -> None:
     store = filled(FakeClock())
-    store.apply((Lost(Kind.NODES, "nodes is forbidden", 5.0, permanent=True),))
-    assert store.view().sources[Kind.NODES].state is SourceState.DENIED
+    store.apply((SourceFailure(SourceKind.NODES, "nodes is forbidden", 5.0, permanent=True),))
+    assert store.get_view().sources[SourceKind.NODES].state is SourceState.DENIED
 
 
 def test_a_first_answer_is_waited_for_as_long_as_that_is_worth_it() -> None:
     store = Store(FakeClock())
-    heard = (Kind.PODS, Kind.BUDGETS, Kind.NODES)
+    heard = (SourceKind.PODS, SourceKind.BUDGETS, SourceKind.NODES)
     store.apply(tuple(Reset(kind, (), 1.0) for kind in heard))
-    assert not store.view().listed(1.0)
-    store.apply((Lost(Kind.STATEFULSETS, "too many requests", 2.0, patience=25.0), Lost(Kind.PODS, "cut", 2.0)))
-    assert store.view().loaded
-    assert [store.view().listed(now) for now in (2.0, 26.9, 27.0)] == [False, False, True]
-    store.apply((Reset(Kind.STATEFULSETS, (), 3.0),))
-    assert store.view().listed(3.0)
+    assert not store.get_view().is_settled(1.0)
+    store.apply(
+        (
+            SourceFailure(SourceKind.STATEFULSETS, "too many requests", 2.0, grace_period=25.0),
+            SourceFailure(SourceKind.PODS, "cut", 2.0),
+        )
+    )
+    assert store.get_view().is_loaded
+    assert [store.get_view().is_settled(now) for now in (2.0, 26.9, 27.0)] == [False, False, True]
+    store.apply((Reset(SourceKind.STATEFULSETS, (), 3.0),))
+    assert store.get_view().is_settled(3.0)
 
 
 def test_quorum_is_not_believed_for_longer_than_its_evidence() -> None:
     clock = FakeClock()
     store = filled(clock)
-    polled(store, clock, Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
-    assert store.view().ensembles[0].quorum.health is Health.QUORUM
+    polled(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
+    assert store.get_view().ensembles[0].quorum.health is QuorumHealth.QUORUM
     clock.time += 3
-    assert store.refreshed().ensembles[0].quorum.health is Health.UNKNOWN
+    assert store.rebuild_view().ensembles[0].quorum.health is QuorumHealth.UNKNOWN
 
 
 def test_a_configuration_that_can_not_be_read_again_is_kept_with_the_reason() -> None:
     clock = FakeClock()
     store = filled(clock)
-    polled(store, clock, Mode.FOLLOWER, Mode.LEADER, Mode.FOLLOWER)
-    store.apply((Configured(KEY, None, "no session", clock.now()),))
-    (ensemble,) = store.view().ensembles
+    polled(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
+    store.apply((ConfigUpdate(KEY, None, "no session", clock.now()),))
+    (ensemble,) = store.get_view().ensembles
     assert ensemble.config is not None
-    assert ensemble.config_why == "no session"
+    assert ensemble.config_error == "no session"
 
 
 def test_only_the_wanted_ensembles_are_shown() -> None:
     clock = FakeClock()
-    store = Store(clock, only=lambda e: e.name == "other")
-    store.apply((Reset(Kind.STATEFULSETS, (statefulset(), statefulset("other")), 1.0),))
-    assert [e.ensemble.name for e in store.view().ensembles] == ["other"]
+    store = Store(clock, ensemble_filter=lambda e: e.name == "other")
+    store.apply((Reset(SourceKind.STATEFULSETS, (statefulset(), statefulset("other")), 1.0),))
+    assert [e.ensemble.name for e in store.get_view().ensembles] == ["other"]
 
 
 async def test_until_returns_the_first_view_that_holds() -> None:
     store = filled(FakeClock())
-    waiting = asyncio.create_task(store.until(lambda view: len(view.nodes) == 4, timeout=DEADLINE))
+    waiting = asyncio.create_task(store.wait_for(lambda view: len(view.nodes) == 4, timeout=DEADLINE))
     await asyncio.sleep(0)
     assert not waiting.done()
-    store.apply((Upsert(Kind.NODES, Node("node-3", "n3"), 2.0),))
+    store.apply((Upsert(SourceKind.NODES, Node("node-3", "n3"), 2.0),))
     assert len((await waiting).nodes) == 4
 
 
 async def test_until_gives_up() -> None:
     store = filled(FakeClock())
     with pytest.raises(TimeoutError):
-        await store.until(lambda view: not view.nodes, timeout=0.01)
+        await store.wait_for(lambda view: not view.nodes, timeout=0.01)
 
 
 @pytest.mark.parametrize("names", [["node-1", "node-2", "node-10"], ["a", "a1b2", "a1b10", "b"], ["1", "2", "10", "x"]])
 def test_natural_order(names: list[str]) -> None:
     shuffled = names[1::2] + names[::2]
-    assert sorted(shuffled, key=natural) == names
+    assert sorted(shuffled, key=natural_sort_key) == names

@@ -14,10 +14,10 @@ from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
 from tests.unit.maintenance.sim.fakes import bench
 from zktui.core.diagnosis import absences
 from zktui.core.diagnosis.absences import Absence, CauseFinder, CauseMonitor, find_absences
-from zktui.core.interfaces import Answer, Refused
-from zktui.core.kube.objects import Node, Owner, Pod
+from zktui.core.interfaces import Rejection, Success
+from zktui.core.kube.objects import Node, OwnerReference, Pod
 from zktui.core.log_buffer import LogLine
-from zktui.core.zookeeper.types import Member, MemberReport, Mode
+from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
 from zktui.maintenance.model.run import Hold, HoldKind, Options, RunStatus
 from zktui.maintenance.service import Desk
 
@@ -34,23 +34,23 @@ class Events:
         self.requests = 0
         self.is_forbidden = self.is_hung = False
 
-    async def list(self, where, namespace: str, *, fields: str):
+    async def list(self, resource, namespace: str, *, fields: str):
         self.requests += 1
         if self.is_hung:
             await asyncio.Event().wait()
         if self.is_forbidden:
-            return Refused(403, "Forbidden", "events is forbidden", 0.0)
+            return Rejection(403, "Forbidden", "events is forbidden", 0.0)
         documents = [
             {"lastTimestamp": f"2026-01-01T00:00:{second:02}Z", "reason": reason, "message": message}
             for uid, second, reason, message in self.events
             if fields == f"involvedObject.uid={uid}"
         ]
-        return Answer(tuple(documents), 0.0)
+        return Success(tuple(documents), 0.0)
 
 
 async def explain(pod: Pod | None, events: Events | None = None, logs: FakeLogs | None = None, ready=True) -> str:
     async def read_node(name: str):
-        return Answer(Node(name, name, ready=ready), 0.0)
+        return Success(Node(name, name, ready=ready), 0.0)
 
     finder = CauseFinder(logs or FakeLogs(), events or Events(), SimpleNamespace(node=read_node))
     explained = await finder.explain(Absence(ENSEMBLE, "zk-1", pod))
@@ -89,7 +89,7 @@ async def test_scheduling_and_the_node_need_no_events() -> None:
 
 async def test_a_cause_is_one_short_printable_line() -> None:
     cause = await explain(PENDING, Events((PENDING.uid, 5, "FailedMount", "a\n\x1b[2J" + "b" * 5000)))
-    assert cause.isprintable() and len(cause) == absences.MAX_LENGTH
+    assert cause.isprintable() and len(cause) == absences.MAX_CAUSE_LENGTH
 
 
 @pytest.mark.parametrize(
@@ -111,20 +111,20 @@ async def test_forbidden_events_are_requested_once_and_hung_ones_time_out(monkey
     events.is_forbidden = True
     finder = CauseFinder(FakeLogs(), events)
     assert [await finder.explain(missing), await finder.explain(missing), events.requests] == [None, None, 1]
-    monkeypatch.setattr(absences, "TIMEOUT", 0.01)
+    monkeypatch.setattr(absences, "LOOKUP_TIMEOUT", 0.01)
     events.is_hung = True
     assert await explain(None, events) == ""
 
 
 def test_members_that_are_down_and_missing_pods_are_absent() -> None:
     ensemble = replace(ENSEMBLE, statefulset=replace(ENSEMBLE.statefulset, replicas=3, first_ordinal=1))
-    modes = {"zk-1": Mode.LEADER, "zk-2": Mode.LOOKING}
+    modes = {"zk-1": ServerMode.LEADER, "zk-2": ServerMode.LOOKING}
     members = [Member(pod := make_pod(name), MemberReport(pod.key, 0.0, mode)) for name, mode in modes.items()]
     assert [(a.name, a.pod is None) for a in find_absences(ensemble, members, None)] == [
         ("zk-2", False),
         ("zk-3", True),
     ]
-    deployment = replace(ensemble, maker=Owner("Deployment", "zk", "uid-zk"))
+    deployment = replace(ensemble, controller=OwnerReference("Deployment", "zk", "uid-zk"))
     assert [absence.name for absence in find_absences(deployment, members, None)] == ["zk-2", "deployment/zk"]
 
 

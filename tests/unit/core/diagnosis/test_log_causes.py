@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.deadline import DEADLINE
-from zktui.core.diagnosis.log_causes import cause_in
+from zktui.core.diagnosis.log_causes import find_log_cause
 
 # As ZooKeeper 3.9.4 logs them.
 START = "[myid:] - INFO  [main:o.a.z.s.q.QuorumPeerConfig@177] - Reading configuration from: /conf/zoo.cfg"
@@ -34,7 +34,7 @@ EXPIRED = "Caused by: java.security.cert.CertificateExpiredException: NotAfter: 
     ],
 )
 def test_the_cause_that_was_named_first_since_the_last_start(lines: list[str], cause: str) -> None:
-    found = cause_in(lines)
+    found = find_log_cause(lines)
     assert cause in found and bool(cause) is bool(found)
 
 
@@ -49,6 +49,6 @@ async def test_a_log_that_never_falls_quiet_is_not_followed_for_ever(monkeypatch
             yield SimpleNamespace(lines=[SimpleNamespace(text="busy", marker=False)])
             await asyncio.sleep(0.001)
 
-    monkeypatch.setattr(log_causes, "PATIENCE", 0.5)
+    monkeypatch.setattr(log_causes, "LOG_READ_TIMEOUT", 0.5)
     async with asyncio.timeout(DEADLINE):
-        assert "busy" in await log_causes._last(SimpleNamespace(follow=follow), SimpleNamespace(key=None), "")
+        assert "busy" in await log_causes._read_current(SimpleNamespace(follow=follow), SimpleNamespace(key=None), "")

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import pod
-from zktui.core.discovery.detect import server_of, why_none
+from zktui.core.discovery.detect import detect_server, non_detection_reason
 from zktui.core.kube.objects import Container, PodSpec
 
 PORTS = (("client", 2181), ("server", 2888), ("leader-election", 3888))
@@ -202,7 +202,7 @@ NONE: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
 def test_the_server_among_its_containers(which: str) -> None:
     containers, labels = SERVERS[which]
     for order in (containers, containers[::-1]):
-        found = server_of(pod(spec=PodSpec(containers=order), labels=labels))
+        found = detect_server(pod(spec=PodSpec(containers=order), labels=labels))
         assert found is not None and found.container.name == "server", found
         assert found.evidence
 
@@ -211,13 +211,13 @@ def test_the_server_among_its_containers(which: str) -> None:
 def test_what_is_left_out_and_why(which: str) -> None:
     containers, labels = NONE[which]
     mine = pod(spec=PodSpec(containers=containers), labels=labels)
-    assert server_of(mine) is None
-    assert why_none(mine)
+    assert detect_server(mine) is None
+    assert non_detection_reason(mine)
 
 
 def test_a_sidecar_that_starts_before_the_others_may_be_the_server() -> None:
     server, broker = Container("zk", "zookeeper:3.9"), Container("kafka", "apache/kafka:3.9.0")
     mine = pod(spec=PodSpec(containers=(broker,), sidecars=(server,)))
-    found = server_of(mine)
+    found = detect_server(mine)
     assert found is not None and found.container == server
-    assert server_of(replace(mine, spec=PodSpec(containers=(broker,)))) is None
+    assert detect_server(replace(mine, spec=PodSpec(containers=(broker,)))) is None

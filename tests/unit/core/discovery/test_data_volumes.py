@@ -46,11 +46,11 @@ def test_a_variable_names_the_data_dir():
 )
 def test_the_pod_spec_is_used_if_the_server_reports_nothing(command, mounts, lasting, expected):
     claims = (("scratch", "zk-0-scratch"),)
-    assert lost(command=command, mounts=mounts, lasting=lasting, claim_volumes=claims) == expected
+    assert lost(command=command, mounts=mounts, durable_volumes=lasting, claim_volumes=claims) == expected
 
 
 def test_the_servers_own_answer_wins_and_both_directories_count():
-    spec = {"mounts": (DATA,), "lasting": ("data",), "image": "zookeeper:3.9"}
+    spec = {"mounts": (DATA,), "durable_volumes": ("data",), "image": "zookeeper:3.9"}
     assert lost(reported=DataDirs("/data", "/txn"), **spec) == ["/txn is on no volume"]
     assert lost(reported=DataDirs("/data", "/data/txn"), **spec) == []
     assert lost(reported=DataDirs("/data2", "/data"), **spec) == ["/data2 is on no volume"]
@@ -67,11 +67,16 @@ def test_the_servers_own_answer_wins_and_both_directories_count():
     ],
 )
 def test_the_official_image_writes_its_log_to_datalog(image, mounts, expected):
-    assert lost(image=image, mounts=mounts, lasting=("data",)) == expected
+    assert lost(image=image, mounts=mounts, durable_volumes=("data",)) == expected
 
 
 def test_a_host_path_is_lost_only_if_the_pod_leaves_the_node():
-    spec = {"mounts": (DATA,), "lasting": ("data",), "host_paths": ("data",), "reported": DataDirs("/data", "/data")}
+    spec = {
+        "mounts": (DATA,),
+        "durable_volumes": ("data",),
+        "host_paths": ("data",),
+        "reported": DataDirs("/data", "/data"),
+    }
     assert lost(**spec) == ["/data is on the hostPath data"]
     assert lost(leaves_node=False, **spec) == []
 

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from zktui.core.discovery.detect import only_sleeps, server_in
+from zktui.core.discovery.detect import detect_server_container, is_idle_container
 from zktui.core.kube.objects import Container
 
 PORTS = (("client", 2181), ("server", 2888), ("leader-election", 3888))
@@ -112,7 +112,7 @@ OTHERS = [
 
 
 def found(image: str, command: tuple[str, ...] = ()) -> bool:
-    return server_in([Container("main", image, command)], {}) is not None
+    return detect_server_container([Container("main", image, command)], {}) is not None
 
 
 @pytest.mark.parametrize("image", IMAGES)
@@ -133,12 +133,12 @@ def test_what_only_speaks_of_zookeeper_is_none(image: str, command: tuple[str, .
 @pytest.mark.parametrize("image", ["acme/clickhouse-keeper", "acme/clickhouse-server", "acme/zookeeper-exporter"])
 def test_neither_ports_nor_labels_make_a_server_of_them(image: str) -> None:
     container = Container("zookeeper", image, ports=PORTS)
-    assert server_in([container], {"app": "zookeeper"}) is None
+    assert detect_server_container([container], {"app": "zookeeper"}) is None
 
 
 def test_it_says_why() -> None:
     server = Container("zk", "acme/kafka:3", ("sh", "-c", "exec bin/zookeeper-server-start.sh zoo.cfg"), PORTS)
-    what = server_in([Container("metrics", "acme/zookeeper-exporter"), server], {"app": "zk"})
+    what = detect_server_container([Container("metrics", "acme/zookeeper-exporter"), server], {"app": "zk"})
     assert what is not None and what.container == server
     assert what.evidence == (
         "command runs bin/zookeeper-server-start.sh zoo.cfg",
@@ -234,7 +234,7 @@ def test_it_never_raises(seed: int) -> None:
         "su",
     ]
     command = tuple("".join(rng.choices(pieces, k=rng.randrange(12))) for _ in range(rng.randrange(8)))
-    server_in([Container("", "".join(rng.choices([*pieces, *WORDS], k=5)), command)], {})
+    detect_server_container([Container("", "".join(rng.choices([*pieces, *WORDS], k=5)), command)], {})
 
 
 HOSTILE = [
@@ -279,4 +279,4 @@ def test_a_long_text_takes_no_more_than_its_length(piece: str) -> None:
     ],
 )
 def test_a_container_that_only_sleeps_runs_no_server(command: tuple[str, ...], sleeps: bool) -> None:
-    assert only_sleeps(Container("c", "zookeeper:3.9", command)) is sleeps
+    assert is_idle_container(Container("c", "zookeeper:3.9", command)) is sleeps

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from zktui.core.discovery.client_ports import listening, listening_in
-from zktui.core.discovery.detect import server_in
+from zktui.core.discovery.client_ports import infer_listen_ports, parse_listen_ports
+from zktui.core.discovery.detect import detect_server_container
 from zktui.core.kube.objects import Container
-from zktui.core.zookeeper.timing import declared
+from zktui.core.zookeeper.timing import infer_timing
 
 OFFICIAL = "server.1=zk-0.zk:2888:3888;2181 server.2=zk-1.zk:2888:3888;2181"
 CLIENTS = "zk-0.zk:2181,zk-1.zk:2181"
@@ -28,19 +28,22 @@ CLIENTS = "zk-0.zk:2181,zk-1.zk:2181"
     ],
 )
 def test_zoo_servers(image: str, env: dict[str, str], is_server: bool) -> None:
-    server = server_in([Container("main", image, env=tuple(env.items()))], {})
+    server = detect_server_container([Container("main", image, env=tuple(env.items()))], {})
     assert (server is not None) is is_server
     assert server is None or "variable ZOO_SERVERS" in server.evidence
 
 
 def test_a_list_without_quorum_ports_needs_a_second_sign() -> None:
     env = (("ZOO_SERVERS", "zk-0,zk-1,zk-2"),)
-    assert server_in([Container("main", "acme/coordination", ports=(("client", 2181),), env=env)], {}) is not None
+    assert (
+        detect_server_container([Container("main", "acme/coordination", ports=(("client", 2181),), env=env)], {})
+        is not None
+    )
 
 
 def test_a_client_that_is_labelled_like_its_servers_is_no_server() -> None:
     container = Container("main", "acme/billing", env=(("ZOO_SERVERS", CLIENTS),))
-    assert server_in([container], {"app": "zookeeper"}) is None
+    assert detect_server_container([container], {"app": "zookeeper"}) is None
 
 
 @pytest.mark.parametrize(
@@ -52,8 +55,8 @@ def test_a_client_that_is_labelled_like_its_servers_is_no_server() -> None:
     ],
 )
 def test_a_flag_with_a_space(command: tuple[str, ...]) -> None:
-    assert listening(Container("zk", command=command)).client == 12181
-    assert declared(command, ()).tick_time == 500
+    assert infer_listen_ports(Container("zk", command=command)).client == 12181
+    assert infer_timing(command, ()).tick_time == 500
 
 
 @pytest.mark.parametrize(
@@ -67,4 +70,4 @@ def test_a_flag_with_a_space(command: tuple[str, ...]) -> None:
     ],
 )
 def test_an_address_that_excludes_localhost(line: str, address: str) -> None:
-    assert listening_in(f"clientPort=2181\n{line}\n").address == address
+    assert parse_listen_ports(f"clientPort=2181\n{line}\n").address == address

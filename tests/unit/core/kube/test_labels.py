@@ -27,7 +27,7 @@ def test_one_requirement(requirement: Requirement, labels: dict[str, str], match
 
 def test_an_empty_selector_matches_everything() -> None:
     assert Selector().matches({})
-    assert Selector.of_labels({}).matches({"any": "thing"})
+    assert Selector.from_labels({}).matches({"any": "thing"})
 
 
 def test_a_selector_reads_as_kubectl_takes_it() -> None:

@@ -6,8 +6,8 @@ from decimal import Decimal
 
 import pytest
 
-from zktui.core.kube.quantity import amount, canonical
-from zktui.core.zookeeper.jvm_heap import heap_bytes
+from zktui.core.kube.quantity import canonicalize_quantity, parse_quantity
+from zktui.core.zookeeper.jvm_heap import parse_heap_size
 
 
 @pytest.mark.parametrize(
@@ -24,13 +24,13 @@ from zktui.core.zookeeper.jvm_heap import heap_bytes
     ],
 )
 def test_amounts(text: str, value: str) -> None:
-    assert amount(text) == Decimal(value)
+    assert parse_quantity(text) == Decimal(value)
 
 
 @pytest.mark.parametrize("text", ["", "x", "1Q", "1 Gi", "Gi", "1e", "1e999999999", "١"])
 def test_no_amounts(text: str) -> None:
-    assert amount(text) is None
-    assert canonical(text) == text
+    assert parse_quantity(text) is None
+    assert canonicalize_quantity(text) == text
 
 
 @pytest.mark.parametrize(
@@ -49,12 +49,12 @@ def test_no_amounts(text: str) -> None:
     ],
 )
 def test_canonical_spelling(text: str, stored: str) -> None:
-    assert canonical(text) == stored
-    assert canonical(stored) == stored
+    assert canonicalize_quantity(text) == stored
+    assert canonicalize_quantity(stored) == stored
 
 
 @pytest.mark.parametrize(
     ("text", "value"), [("512M", 2**29), ("512m", 2**29), ("2G", 2**31), ("1024k", 2**20), ("x", None)]
 )
 def test_heaps(text: str, value: int | None) -> None:
-    assert heap_bytes(text) == value
+    assert parse_heap_size(text) == value

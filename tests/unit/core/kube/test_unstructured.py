@@ -8,13 +8,13 @@ from zktui.core.kube.unstructured import (
     get_items,
     get_replicas,
     get_string,
+    get_text,
     parse_object,
-    text,
 )
 
 
 def test_only_text_converts_a_number():
-    assert (text({"port": 2181}, "port"), get_string({"port": 2181}, "port")) == ("2181", "")
+    assert (get_text({"port": 2181}, "port"), get_string({"port": 2181}, "port")) == ("2181", "")
     assert get_string({"hosts": ["zk-0"]}, "hosts", 0) == "zk-0"
 
 

@@ -10,16 +10,22 @@ from pathlib import Path
 
 import pytest
 
-from zktui.core.zookeeper.quorum_verifier import fewest, in_words, left, majority, quorum
-from zktui.core.zookeeper.types import Count, Server, ServerRole
+from zktui.core.zookeeper.quorum_verifier import (
+    compute_margin,
+    format_voters,
+    is_quorum,
+    majority_size,
+    min_quorum_size,
+)
+from zktui.core.zookeeper.types import Server, ServerRole, VoterView
 
 TOLD = (Path(__file__).parent / "quorums" / "recorded.txt").read_text().splitlines()
 """What QuorumHierarchical of ZooKeeper 3.9.4 answered (Record.java)."""
 
 
-def count(kinds: str, groups: dict[int, int], weights: dict[int, int]) -> Count:
+def count(kinds: str, groups: dict[int, int], weights: dict[int, int]) -> VoterView:
     roles = {"P": ServerRole.PARTICIPANT, "O": ServerRole.OBSERVER}
-    return Count(
+    return VoterView(
         tuple(
             Server(n, f"zk-{n - 1}", roles[kind], group=groups.get(n), weight=weights.get(n, 1))
             for n, kind in enumerate(kinds, 1)
@@ -27,7 +33,7 @@ def count(kinds: str, groups: dict[int, int], weights: dict[int, int]) -> Count:
     )
 
 
-def recorded(line: str) -> tuple[Count, str]:
+def recorded(line: str) -> tuple[VoterView, str]:
     kinds, groups, weights, answers = re.fullmatch(r"quorum (\w+) \{(.*?)\} \{(.*?)\} (\d+)", line).groups()  # type: ignore[union-attr]
     members = ((int(group), ids) for group, ids in re.findall(r"(\d+)=([\d:]+)", groups))
     group_of = {int(myid): group for group, ids in members for myid in ids.split(":")}
@@ -38,13 +44,13 @@ def recorded(line: str) -> tuple[Count, str]:
 def test_zookeepers_own_verifier_says_the_same_of_every_set(line: str) -> None:
     counted, answers = recorded(line)
     ours = "".join(
-        str(int(quorum(counted, {n + 1 for n in range(len(counted.voters)) if place >> n & 1})))
+        str(int(is_quorum(counted, {n + 1 for n in range(len(counted.voters)) if place >> n & 1})))
         for place in range(len(answers))
     )
     assert ours == answers
 
 
-def slowly(counted: Count, ids: Collection[int]) -> bool:
+def slowly(counted: VoterView, ids: Collection[int]) -> bool:
     """More than half of the groups that have weight, each with more than half of its own weight."""
     heavy = carried = 0
     for group in {server.group for server in counted.servers if server.group is not None}:
@@ -56,7 +62,7 @@ def slowly(counted: Count, ids: Collection[int]) -> bool:
     return carried > heavy / 2
 
 
-def some(seed: int) -> Iterator[tuple[Count, frozenset[int]]]:
+def some(seed: int) -> Iterator[tuple[VoterView, frozenset[int]]]:
     rng = random.Random(seed)
     for _ in range(150):
         size = rng.randint(1, 7)
@@ -70,8 +76,8 @@ def some(seed: int) -> Iterator[tuple[Count, frozenset[int]]]:
 @pytest.mark.parametrize("seed", range(6))
 def test_how_many_may_be_lost_whichever_they_are(seed: int) -> None:
     for counted, there in some(seed):
-        assert quorum(counted, there) == slowly(counted, there)
-        spared = left(counted, there)
+        assert is_quorum(counted, there) == slowly(counted, there)
+        spared = compute_margin(counted, there)
         if spared >= 0:
             lost = (there - set(gone) for gone in combinations(there, spared))
             assert all(slowly(counted, rest) for rest in lost), (counted, there)
@@ -87,14 +93,14 @@ def test_how_many_may_be_lost_whichever_they_are(seed: int) -> None:
 def test_without_groups_it_is_a_plain_majority_whatever_the_weights(voters: int) -> None:
     """ZooKeeper 3.4 reads weights only beside groups; later versions do not start with them alone."""
     counted = count("P" * voters + "O", {}, {1: 10})
-    assert fewest(counted) == majority(voters)
+    assert min_quorum_size(counted) == majority_size(voters)
     for serving in range(voters + 1):
-        assert left(counted, range(1, serving + 1)) == serving - majority(voters)
+        assert compute_margin(counted, range(1, serving + 1)) == serving - majority_size(voters)
 
 
 def test_one_that_outweighs_the_others() -> None:
     counted = count("PPP", dict.fromkeys((1, 2, 3), 1), {1: 10})
-    assert (left(counted, (1, 2, 3)), fewest(counted)) == (0, 1)
-    assert [quorum(counted, ids) for ids in ((1,), (1, 3), (2, 3))] == [True, True, False]
-    assert in_words(counted) == "1 (weight 10), 2, 3"
-    assert in_words(count("PPPP", {1: 1, 2: 1, 3: 2, 4: 2}, {4: 0})) == "group 1: 1, 2; group 2: 3, 4 (weight 0)"
+    assert (compute_margin(counted, (1, 2, 3)), min_quorum_size(counted)) == (0, 1)
+    assert [is_quorum(counted, ids) for ids in ((1,), (1, 3), (2, 3))] == [True, True, False]
+    assert format_voters(counted) == "1 (weight 10), 2, 3"
+    assert format_voters(count("PPPP", {1: 1, 2: 1, 3: 2, 4: 2}, {4: 0})) == "group 1: 1, 2; group 2: 3, 4 (weight 0)"

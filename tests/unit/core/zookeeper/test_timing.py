@@ -6,9 +6,9 @@ import random
 
 import pytest
 
-from zktui.core.zookeeper.timing import UNTOLD, Timing, declared, slowest, timing_in
+from zktui.core.zookeeper.timing import UNKNOWN_TIMING, ServerTiming, find_slowest_timing, infer_timing, parse_timing
 
-WHOLE = Timing(3000, 20, 10)
+WHOLE = ServerTiming(3000, 20, 10)
 ADMIN = '{\n  "client_port" : 2181,\n  "tick_time" : 3000,\n  "min_session_timeout" : 6000,\n  "error" : null\n}'
 
 
@@ -26,7 +26,7 @@ ADMIN = '{\n  "client_port" : 2181,\n  "tick_time" : 3000,\n  "min_session_timeo
     ],
 )
 def test_variables_of_the_charts(image: str, env: dict[str, str]) -> None:
-    assert declared((), env.items()) == WHOLE, image
+    assert infer_timing((), env.items()) == WHOLE, image
 
 
 @pytest.mark.parametrize(
@@ -37,29 +37,31 @@ def test_variables_of_the_charts(image: str, env: dict[str, str]) -> None:
     ],
 )
 def test_commands(command: str) -> None:
-    assert declared(("sh", "-c", command), [("ZOO_TICK_TIME", "1000")]) == WHOLE
+    assert infer_timing(("sh", "-c", command), [("ZOO_TICK_TIME", "1000")]) == WHOLE
 
 
 def test_what_is_no_setting() -> None:
     env = {"KAFKA_ZOOKEEPER_SESSION_TIMEOUT": "6000", "ZOO_TICK_TIME": "$(TICK)", "ZOO_SYNC_LIMIT": "0"}
-    assert declared(("sh", "-c", "echo tickTime=${TICK_TIME}"), env.items()) == UNTOLD
-    assert timing_in("# tickTime=9\nmaxSessionTimeout=40000\nminSessionTimeout=-1\nsyncLimit=\ninitLimit=10") == Timing(
-        init_limit=10
-    )
+    assert infer_timing(("sh", "-c", "echo tickTime=${TICK_TIME}"), env.items()) == UNKNOWN_TIMING
+    assert parse_timing(
+        "# tickTime=9\nmaxSessionTimeout=40000\nminSessionTimeout=-1\nsyncLimit=\ninitLimit=10"
+    ) == ServerTiming(init_limit=10)
 
 
 def test_adminservers_configuration() -> None:
-    assert timing_in(ADMIN) == Timing(3000, min_session_timeout=6000)
+    assert parse_timing(ADMIN) == ServerTiming(3000, min_session_timeout=6000)
 
 
 def test_a_file_without_ticktime_has_zookeepers_default() -> None:
-    assert timing_in("initLimit=5\nsyncLimit=2\n").whole().dwell == 6.0
+    assert parse_timing("initLimit=5\nsyncLimit=2\n").with_defaults().stabilization_period == 6.0
 
 
 def test_the_slowest_counts_and_silence_does_not() -> None:
-    assert slowest([Timing(2000, 10, 5), Timing(3000, 5, 4), UNTOLD]) == Timing(3000, 5, 4)
-    assert slowest([UNTOLD, Timing(1000)]) == Timing(1000)
-    assert slowest([UNTOLD]) is None
+    assert find_slowest_timing([ServerTiming(2000, 10, 5), ServerTiming(3000, 5, 4), UNKNOWN_TIMING]) == ServerTiming(
+        3000, 5, 4
+    )
+    assert find_slowest_timing([UNKNOWN_TIMING, ServerTiming(1000)]) == ServerTiming(1000)
+    assert find_slowest_timing([UNKNOWN_TIMING]) is None
 
 
 def test_any_order_and_spelling() -> None:
@@ -71,4 +73,4 @@ def test_any_order_and_spelling() -> None:
             ["dataDir=/data", "clientPort=2181", "#syncLimit=1", "server.1=a:2888:3888"], rng.randint(0, 4)
         )
         rng.shuffle(lines)
-        assert timing_in(rng.choice(("\n", "\r\n")).join(lines)) == Timing(*values.values())
+        assert parse_timing(rng.choice(("\n", "\r\n")).join(lines)) == ServerTiming(*values.values())

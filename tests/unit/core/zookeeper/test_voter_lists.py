@@ -9,9 +9,16 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import pod, report
-from zktui.core.zookeeper.quorum import Health, differences, judge, may_go, members_of, odd_leader
-from zktui.core.zookeeper.quorum_verifier import majority
-from zktui.core.zookeeper.types import Count, EnsembleConfig, Member, MemberDetail, MemberReport, Mode, Server
+from zktui.core.zookeeper.quorum import (
+    QuorumHealth,
+    assemble_members,
+    check_removal,
+    describe_voter_conflicts,
+    evaluate_quorum,
+    find_blocking_leader,
+)
+from zktui.core.zookeeper.quorum_verifier import majority_size
+from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberDetail, MemberReport, Server, ServerMode, VoterView
 
 NOW = 1000.0
 
@@ -27,21 +34,21 @@ def ensemble(
     pods = {myid: pod(f"zk-{myid - 1}") for myid in counts}
     everyone = sorted({myid for told in counts.values() for myid in told or ()})
     told = {
-        pods[myid].uid: Count(lines(*ids), "conf") if ids else Count(why="conf is closed")
+        pods[myid].uid: VoterView(lines(*ids), "conf") if ids else VoterView(error="conf is closed")
         for myid, ids in counts.items()
     }
-    config = EnsembleConfig(lines(*everyone), source="conf", counts=told)
+    config = EnsembleConfig(lines(*everyone), source="conf", voter_views=told)
     reports: dict[str, MemberReport] = {}
     for myid, one in pods.items():
-        said = report(one.key, Mode.LEADER if myid == leader else Mode.FOLLOWER)
+        said = report(one.key, ServerMode.LEADER if myid == leader else ServerMode.FOLLOWER)
         detail = MemberDetail(quorum_size=(sizes or {}).get(myid))
         reports[one.uid] = MemberReport(said.pod, said.at, said.mode, said.zxid, detail=detail)
-    return members_of(tuple(pods.values()), reports, config), config
+    return assemble_members(tuple(pods.values()), reports, config), config
 
 
 def allowed(counts: dict[int, tuple[int, ...] | None], leader: int, **more: dict[int, int]) -> dict[int, bool]:
     members, config = ensemble(counts, leader, **more)
-    return {m.myid or 0: may_go(members, config, m.pod.uid, NOW).ok for m in members}
+    return {m.myid or 0: check_removal(members, config, m.pod.uid, NOW).ok for m in members}
 
 
 FIVE, THREE = (1, 2, 3, 4, 5), (1, 2, 3)
@@ -50,8 +57,8 @@ FIVE, THREE = (1, 2, 3, 4, 5), (1, 2, 3)
 def test_three_of_five_that_run_can_lose_none() -> None:
     """An ensemble grown from three to five of which two never started."""
     members, config = ensemble(dict.fromkeys(THREE, FIVE), leader=2)
-    quorum = judge(members, config, NOW)
-    assert (quorum.health, quorum.voters, quorum.serving, quorum.can_lose) == (Health.QUORUM, 5, 3, 0)
+    quorum = evaluate_quorum(members, config, NOW)
+    assert (quorum.health, quorum.voters, quorum.serving, quorum.failure_tolerance) == (QuorumHealth.QUORUM, 5, 3, 0)
     assert not any(allowed(dict.fromkeys(THREE, FIVE), leader=2).values())
 
 
@@ -64,11 +71,11 @@ def test_who_stays_and_does_not_tell_keeps_the_others() -> None:
     counts: dict[int, tuple[int, ...] | None] = {1: THREE, 2: None, 3: THREE}
     assert allowed(counts, leader=2) == {1: False, 2: True, 3: False}
     members, config = ensemble(counts, leader=2)
-    assert may_go(members, config, members[0].pod.uid, NOW).untold == "zk-1"
-    odd = odd_leader(members, config, NOW)
+    assert check_removal(members, config, members[0].pod.uid, NOW).unreported_pod == "zk-1"
+    odd = find_blocking_leader(members, config, NOW)
     assert odd is not None and odd.pod.name == "zk-1"
-    assert odd_leader(*ensemble(dict.fromkeys(THREE, THREE), leader=2), NOW) is None
-    assert judge(members, config, NOW).can_lose == 0
+    assert find_blocking_leader(*ensemble(dict.fromkeys(THREE, THREE), leader=2), NOW) is None
+    assert evaluate_quorum(members, config, NOW).failure_tolerance == 0
 
 
 def test_mntr_tells_how_many_where_nothing_tells_who() -> None:
@@ -85,13 +92,13 @@ def heavy(*ids: int) -> tuple[Server, ...]:
 def test_each_member_weighs_by_its_own_count() -> None:
     """Weights that are brought in member by member: zk-1 was restarted with them, the others were not."""
     members, config = ensemble(dict.fromkeys(THREE, THREE), leader=3)
-    mixed = {**(config.counts or {}), members[1].pod.uid: Count(heavy(*THREE), "conf")}
-    config = replace(config, servers=heavy(*THREE), counts=mixed)
-    assert {m.myid: may_go(members, config, m.pod.uid, NOW).ok for m in members} == {1: False, 2: True, 3: True}
-    assert may_go(members, config, members[0].pod.uid, NOW).why == (
+    mixed = {**(config.voter_views or {}), members[1].pod.uid: VoterView(heavy(*THREE), "conf")}
+    config = replace(config, servers=heavy(*THREE), voter_views=mixed)
+    assert {m.myid: check_removal(members, config, m.pod.uid, NOW).ok for m in members} == {1: False, 2: True, 3: True}
+    assert check_removal(members, config, members[0].pod.uid, NOW).reason == (
         "zk-1 counts 3 voters, of which 2 would serve, and they are no quorum by its groups and weights"
     )
-    assert differences(members, config) == (
+    assert describe_voter_conflicts(members, config) == (
         "zk-0, zk-2 count 3 voters (1, 2, 3)",
         "zk-1 counts 3 voters (1 (weight 10), 2, 3)",
     )
@@ -99,10 +106,10 @@ def test_each_member_weighs_by_its_own_count() -> None:
 
 def test_the_number_of_voters_tells_no_weights() -> None:
     members, config = ensemble({1: THREE, 2: None, 3: THREE}, leader=2, sizes={2: 3})
-    told = {m.pod.uid: Count(heavy(*THREE), "conf") for m in members if m.myid != 2}
-    config = replace(config, servers=heavy(*THREE), counts={**(config.counts or {}), **told})
-    assert may_go(members, config, members[2].pod.uid, NOW).untold == "zk-1"
-    assert may_go(members, config, members[1].pod.uid, NOW).ok
+    told = {m.pod.uid: VoterView(heavy(*THREE), "conf") for m in members if m.myid != 2}
+    config = replace(config, servers=heavy(*THREE), voter_views={**(config.voter_views or {}), **told})
+    assert check_removal(members, config, members[2].pod.uid, NOW).unreported_pod == "zk-1"
+    assert check_removal(members, config, members[1].pod.uid, NOW).ok
 
 
 def test_two_sources_that_contradict_each_other_are_no_answer() -> None:
@@ -117,32 +124,32 @@ def test_a_server_that_was_removed_is_no_vote() -> None:
 
 def test_who_counts_what_is_shown_once_it_has_settled() -> None:
     members, config = ensemble({1: FIVE, 2: THREE, 3: THREE}, leader=2)
-    assert differences(members, config) == (
+    assert describe_voter_conflicts(members, config) == (
         "zk-1, zk-2 count 3 voters (1, 2, 3)",
         "zk-0 counts 5 voters (1, 2, 3, 4, 5)",
     )
-    settling = EnsembleConfig(config.servers, "100000000", "conf", NOW, config.counts, settling=True)
-    assert differences(members, settling) == ()
-    assert differences(*ensemble(dict.fromkeys(THREE, THREE), leader=1)) == ()
+    settling = EnsembleConfig(config.servers, "100000000", "conf", NOW, config.voter_views, settling=True)
+    assert describe_voter_conflicts(members, settling) == ()
+    assert describe_voter_conflicts(*ensemble(dict.fromkeys(THREE, THREE), leader=1)) == ()
 
 
-@pytest.mark.parametrize("mode", [Mode.SILENT, Mode.LOOKING])
-def test_an_outage_is_one_though_nothing_else_could_be_read(mode: Mode) -> None:
+@pytest.mark.parametrize("mode", [ServerMode.UNREACHABLE, ServerMode.LOOKING])
+def test_an_outage_is_one_though_nothing_else_could_be_read(mode: ServerMode) -> None:
     pods = [pod(f"zk-{n}") for n in range(3)]
     down = {one.uid: report(one.key, mode, None, NOW) for one in pods}
-    assert judge(members_of(pods, down, None), None, NOW).health is Health.NO_QUORUM
-    unheard = down | {pods[0].uid: report(pods[0].key, Mode.UNKNOWN, None, NOW)}
-    assert judge(members_of(pods, unheard, None), None, NOW).health is Health.UNKNOWN
-    for role in (Mode.LEADER, Mode.FOLLOWER, Mode.OBSERVER):  # whom it follows may be another owner's
+    assert evaluate_quorum(assemble_members(pods, down, None), None, NOW).health is QuorumHealth.NO_QUORUM
+    unheard = down | {pods[0].uid: report(pods[0].key, ServerMode.UNKNOWN, None, NOW)}
+    assert evaluate_quorum(assemble_members(pods, unheard, None), None, NOW).health is QuorumHealth.UNKNOWN
+    for role in (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER):  # whom it follows may be another owner's
         serves = down | {pods[0].uid: report(pods[0].key, role, 1, NOW)}
-        assert judge(members_of(pods, serves, None), None, NOW).health is Health.UNKNOWN
+        assert evaluate_quorum(assemble_members(pods, serves, None), None, NOW).health is QuorumHealth.UNKNOWN
 
 
 def serves_on(stay: frozenset[int], counts: dict[int, frozenset[int]], leader: int) -> bool:
     """Whether they really do: the leader goes on while it counts enough, else one of them is elected by its own."""
 
     def enough(who: frozenset[int], myid: int) -> bool:
-        return len(who & counts[myid]) >= majority(len(counts[myid]))
+        return len(who & counts[myid]) >= majority_size(len(counts[myid]))
 
     if leader in stay:
         return enough(stay, leader)
@@ -160,7 +167,7 @@ def cases() -> Iterator[tuple[dict[int, frozenset[int]], int]]:
                     counts = dict(zip(running, chosen, strict=True))
                     for leader in running:
                         count = counts[leader]
-                        if leader in count and len(count.intersection(running)) >= majority(len(count)):
+                        if leader in count and len(count.intersection(running)) >= majority_size(len(count)):
                             yield counts, leader
 
 
@@ -170,7 +177,7 @@ def test_no_mixture_of_memberships_opens_an_outage() -> None:
         members, config = ensemble({myid: tuple(sorted(ids)) for myid, ids in counts.items()}, leader)
         for member in members:
             tried += 1
-            if may_go(members, config, member.pod.uid, NOW).ok:
+            if check_removal(members, config, member.pod.uid, NOW).ok:
                 opened += 1
                 stay = frozenset(m.myid for m in members if m.myid and m is not member)
                 assert serves_on(stay, counts, leader), (counts, leader, member.pod.name)

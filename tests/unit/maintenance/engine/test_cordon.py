@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.test_state_machine import QUICK, Stage, both, in_step, once, resuming, stage
 from tests.unit.maintenance.schedules.runner import HOLDER
-from zktui.core.interfaces import Reply, Unanswered
+from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Node, Taint
 from zktui.maintenance.engine.finish import words_left_behind
 from zktui.maintenance.engine.state_machine import begin
@@ -39,7 +39,7 @@ def lose(made: Stage, wanted: Callable[[CordonNode], bool], act: Callable[[Calla
         if isinstance(change, CordonNode) and wanted(change) and not lost:
             lost.append(change)
             act(lambda: real(change))
-            return Unanswered("connection reset", made.now)
+            return NoResponse("connection reset", made.now)
         return real(change)
 
     made.first.act = serve

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.engine.test_state_machine import QUICK, Stage, in_step, once, stage
 from tests.unit.maintenance.schedules.runner import HOLDER, read
 from tests.unit.maintenance.sim.cluster import World
-from zktui.core.interfaces import Cause, Refused, Reply, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause
 from zktui.maintenance.engine.finish import words_left_behind
 from zktui.maintenance.engine.state_machine import begin
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunStatus
@@ -22,7 +22,7 @@ from zktui.maintenance.state.effects import Change, EvictPod
 WEBHOOK = 'admission webhook "keeper.example" denied the request: the operator moves it itself'
 
 
-def refusing(made: Stage, name: str, refusal: Callable[[], Refused], times: int) -> list[float]:
+def refusing(made: Stage, name: str, refusal: Callable[[], Rejection], times: int) -> list[float]:
     """The server refuses this pod's first evictions; when they were sent."""
     real, asked = made.first.act, list[float]()
 
@@ -37,9 +37,9 @@ def refusing(made: Stage, name: str, refusal: Callable[[], Refused], times: int)
     return asked
 
 
-def closed() -> Refused:
-    cause = Cause("DisruptionBudget", "The disruption budget zk-pdb needs 2 healthy pods and has 2 currently")
-    return Refused(429, "TooManyRequests", "Cannot evict pod", 0.0, (cause,), retry_after=10)
+def closed() -> Rejection:
+    cause = StatusCause("DisruptionBudget", "The disruption budget zk-pdb needs 2 healthy pods and has 2 currently")
+    return Rejection(429, "TooManyRequests", "Cannot evict pod", 0.0, (cause,), retry_after=10)
 
 
 def test_everything_is_read_again_right_before_each_eviction_and_after_each_refusal() -> None:
@@ -70,7 +70,7 @@ def test_a_webhook_that_denies_is_named_and_the_pod_that_its_operator_moves_is_d
         s.world.delete(pod)
 
     made = stage(("node-1",), once(lambda s: s.said("denied by keeper.example"), moved))
-    asked = refusing(made, "zk-0", lambda: Refused(403, "Forbidden", WEBHOOK, 0.0), 99)
+    asked = refusing(made, "zk-0", lambda: Rejection(403, "Forbidden", WEBHOOK, 0.0), 99)
     made.play()
     assert made.state.run.status is RunStatus.DONE, made.state.run.message
     assert len(asked) == 1, "denied once, and not asked again for a pod that goes"
@@ -83,16 +83,16 @@ def test_a_namespace_that_terminates_is_told_as_the_server_says_and_the_pod_is_w
         assert pod is not None
         s.world.delete(pod)
 
-    cause = Cause("NamespaceTerminating", "namespace default is being terminated")
+    cause = StatusCause("NamespaceTerminating", "namespace default is being terminated")
     made = stage(("node-1",), once(lambda s: s.said("is being terminated"), ends))
-    asked = refusing(made, "zk-0", lambda: Refused(403, "Forbidden", "forbidden", 0.0, (cause,)), 99)
+    asked = refusing(made, "zk-0", lambda: Rejection(403, "Forbidden", "forbidden", 0.0, (cause,)), 99)
     made.play()
     assert made.state.run.status is RunStatus.DONE and len(asked) == 1
 
 
 def test_a_missing_right_ends_the_run_with_verb_and_resource() -> None:
     made = stage(("node-1",))
-    refusing(made, "zk-0", lambda: Refused(403, "Forbidden", 'cannot create resource "pods/eviction"', 0.0), 99)
+    refusing(made, "zk-0", lambda: Rejection(403, "Forbidden", 'cannot create resource "pods/eviction"', 0.0), 99)
     made.play()
     assert made.state.run.status is RunStatus.FAILED
     assert "not permitted to create pods/eviction" in made.state.run.message
@@ -138,7 +138,7 @@ def test_an_eviction_that_was_not_carried_out_is_not_sent_again_once_its_node_is
     def act(change: Change) -> Reply[Any]:
         if isinstance(change, EvictPod) and change.pod.name == "zk-0":
             lost.append(change)
-            return Unanswered("connection reset", made.now)
+            return NoResponse("connection reset", made.now)
         return real(change)
 
     made.first.act = act

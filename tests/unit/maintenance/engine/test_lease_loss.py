@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules.operators import Operator
 from tests.unit.maintenance.schedules.runner import Schedule
-from zktui.core.interfaces import Refused
+from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.run import NodeStep, RunStatus
 from zktui.maintenance.state.effects import Input, Replied
 from zktui.maintenance.state.run_state import State
@@ -18,7 +18,7 @@ def test_its_cordon_is_named_though_it_is_another_s_now() -> None:
 
     def strike(op: Operator, before: State, event: Input) -> None:
         node, leases = op.state.run.node, played.world.leases
-        if isinstance(event, Replied) and isinstance(event.reply, Refused):
+        if isinstance(event, Replied) and isinstance(event.reply, Rejection):
             op.disk_full = True
         elif node is not None and node.step is NodeStep.HOLD and leases["default"].holder != "bob":
             leases["default"] = replace(leases["default"], holder="bob", resource_version="taken")

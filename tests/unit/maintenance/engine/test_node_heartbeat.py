@@ -10,7 +10,7 @@ from tests.unit.maintenance.engine.test_uncordon import at, cut, held
 from tests.unit.maintenance.sim.fakes import bench
 from zktui.cli.handlers.maintain import exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
-from zktui.core.interfaces import Refused, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection
 from zktui.maintenance.model.run import Command, CommandKind, Hold, HoldKind, NodeStep, RunStatus
 
 OPTIONS = replace(QUICK, hold=Hold(HoldKind.SECONDS, 20.0))
@@ -91,7 +91,7 @@ async def test_a_resumed_run_checks_again(tmp_path):
 
 @pytest.mark.parametrize(
     "reply",
-    [Refused(403, "Forbidden", "forbidden", 0.0), Refused(404, "NotFound", "", 0.0), Unanswered("timed out", 0.0)],
+    [Rejection(403, "Forbidden", "forbidden", 0.0), Rejection(404, "NotFound", "", 0.0), NoResponse("timed out", 0.0)],
     ids=["forbidden", "never existed", "unreadable"],
 )
 async def test_without_the_lease_ready_alone_decides_with_a_warning(tmp_path, reply):
@@ -104,7 +104,7 @@ async def test_without_the_lease_ready_alone_decides_with_a_warning(tmp_path, re
 
 async def test_a_lease_that_was_deleted_during_the_hold_is_waited_for(tmp_path):
     table, _ = await switch_off_during_hold(tmp_path)
-    table.world.node_lease = lambda name: Refused(404, "NotFound", "", 0.0)
+    table.world.node_lease = lambda name: Rejection(404, "NotFound", "", 0.0)
     await pass_time(table)
     assert is_waiting(table)
     del table.world.node_lease

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from tests.unit.maintenance.sim.fakes import Bench, bench
-from zktui.core.interfaces import Reply, Unanswered
+from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.quorum import Health, Quorum
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.engine.quorum_tracker import who_serves
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import Event, Hold, HoldKind, Options, RunStatus
@@ -37,12 +37,18 @@ def quorums(engine: Engine) -> list[Event]:
 @pytest.mark.parametrize(
     ("quorum", "told"),
     [
-        (Quorum(Health.QUORUM, 3, 2, "zk-2", 1), "2 of 3 voters serve, zk-2 leads"),
-        (Quorum(Health.NO_QUORUM, 3, 1, why="no member leads"), "1 of 3 voters serve, no quorum: no member leads"),
-        (Quorum(Health.UNKNOWN, 3, 0, why="nothing new from zk-0"), "who serves is not known: nothing new from zk-0"),
+        (QuorumStatus(QuorumHealth.QUORUM, 3, 2, "zk-2", 1), "2 of 3 voters serve, zk-2 leads"),
+        (
+            QuorumStatus(QuorumHealth.NO_QUORUM, 3, 1, reason="no member leads"),
+            "1 of 3 voters serve, no quorum: no member leads",
+        ),
+        (
+            QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="nothing new from zk-0"),
+            "who serves is not known: nothing new from zk-0",
+        ),
     ],
 )
-def test_a_count_is_told_only_where_it_is_an_answer(quorum: Quorum, told: str) -> None:
+def test_a_count_is_told_only_where_it_is_an_answer(quorum: QuorumStatus, told: str) -> None:
     """Readings that come late on a busy machine are no outage, and the journal may not read like one."""
     assert who_serves(quorum) == told
 
@@ -93,12 +99,12 @@ async def test_what_is_not_read_is_not_known(tmp_path: Path, monkeypatch: pytest
     engine = await begun(table, "node-4")
     await table.clock.until(lambda: engine.run.spare == 1)
 
-    async def broken(namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
+    async def broken(namespace: str, selector: str = "", *, allow_cached: bool = False) -> Reply[tuple[Pod, ...]]:
         await table.clock.sleep(0.01)
-        return Unanswered("connection refused", table.clock.now())
+        return NoResponse("connection refused", table.clock.now())
 
     with monkeypatch.context() as patch:
-        patch.setattr(table.cluster, "pods", broken)
+        patch.setattr(table.cluster, "list_pods", broken)
         await table.clock.until(lambda: engine.run.spare is None)
         assert engine.run.exposed_since is None, "nothing of ours is away"
     await table.clock.until(lambda: engine.run.spare == 1)

@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.fakes import Bench, bench
-from zktui.core.interfaces import Answer, Notice, ProbeGap, ProbeSession, ProbeSummary, Refused, Reply
+from zktui.core.interfaces import EventSpec, ProbeGap, ProbeSession, ProbeSummary, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.runner import Engine
@@ -42,7 +42,7 @@ class Witness:
         assert not self.stopped
         self.told.append(tuple(f"{pod.name} {pod.uid}" for pod in pods))
 
-    def summary(self) -> ProbeSummary:
+    def summarize(self) -> ProbeSummary:
         return self.felt
 
     async def stop(self) -> ProbeSummary:
@@ -54,15 +54,15 @@ class Witness:
 class Board:
     """Where Events are written; `refuse` answers in its place."""
 
-    notices: list[Notice] = field(default_factory=list[Notice])
+    notices: list[EventSpec] = field(default_factory=list[EventSpec])
     refuse: Reply[str] | Exception | None = None
 
-    async def announce(self, notice: Notice) -> Reply[str]:
-        self.notices.append(notice)
+    async def record(self, event: EventSpec) -> Reply[str]:
+        self.notices.append(event)
         await asyncio.sleep(0)
         if isinstance(self.refuse, Exception):
             raise self.refuse
-        return self.refuse or Answer("an-event", 0.0)
+        return self.refuse or Success("an-event", 0.0)
 
     @property
     def said(self) -> list[tuple[str, str, str]]:
@@ -310,7 +310,7 @@ async def test_a_cordon_by_someone_else_is_not_announced_as_ours(tmp_path: Path)
     assert {reason for _, _, reason in table.board.said} == {"ZktuiDrained", "ZktuiVerified"}
 
 
-REFUSED = Refused(403, "Forbidden", 'events is forbidden: User "ann" cannot create resource "events"', 0.0)
+REFUSED = Rejection(403, "Forbidden", 'events is forbidden: User "ann" cannot create resource "events"', 0.0)
 
 
 @pytest.mark.parametrize("refuse", [REFUSED, RuntimeError("the pool is closed")])

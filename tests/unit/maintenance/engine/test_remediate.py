@@ -8,8 +8,8 @@ import pytest
 
 from tests.unit.maintenance.gates.test_remediations import discard, widowed
 from tests.unit.maintenance.sim.fakes import Bench
-from zktui.core.interfaces import Answer, Reply
-from zktui.core.kube.objects import Claim, Volume
+from zktui.core.interfaces import Reply, Success
+from zktui.core.kube.objects import PersistentVolume, VolumeClaim
 from zktui.maintenance.model.errors import CannotBegin
 
 
@@ -19,14 +19,14 @@ async def test_a_member_is_not_discarded_while_another_is_being_disrupted(
     bench = Bench(widowed(), tmp_path)
     offer = discard(bench.world)
 
-    async def list_claims(_: str) -> Reply[tuple[Claim, ...]]:
-        return Answer(bench.world.claims(), bench.clock.now())
+    async def list_claims(_: str) -> Reply[tuple[VolumeClaim, ...]]:
+        return Success(bench.world.claims(), bench.clock.now())
 
-    async def list_volumes() -> Reply[tuple[Volume, ...]]:
-        return Answer(bench.world.volumes(), bench.clock.now())
+    async def list_volumes() -> Reply[tuple[PersistentVolume, ...]]:
+        return Success(bench.world.volumes(), bench.clock.now())
 
-    monkeypatch.setattr(bench.cluster, "claims", list_claims)
-    monkeypatch.setattr(bench.cluster, "volumes", list_volumes)
+    monkeypatch.setattr(bench.cluster, "list_claims", list_claims)
+    monkeypatch.setattr(bench.cluster, "list_volumes", list_volumes)
     bench.world.deleted_by_us.add(bench.world.leader)
     with pytest.raises(CannotBegin, match="The alone gate is closed"):
         await bench.finish(bench.desk.act(offer, offer.typed))

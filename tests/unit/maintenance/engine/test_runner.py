@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import Bench, bench
-from zktui.core.interfaces import Cause, Evicted, Refused, Reply, Unanswered
+from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, StatusCause
 from zktui.core.kube.objects import Lease, Pod, PodKey
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, Mode
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import PlanStopped, ReadOnlyError, RunUnderWay
 from zktui.maintenance.model.run import (
@@ -78,7 +78,7 @@ async def test_every_change_is_on_disk_before_it_is_made(tmp_path: Path) -> None
     path = next((tmp_path / "runs").glob("*.jsonl"))
     at_eviction: list[str] = []
 
-    def look(pod: PodKey) -> Reply[Evicted] | None:
+    def look(pod: PodKey) -> Reply[EvictionReceipt] | None:
         at_eviction.append([e.pod for e in read(path) if e.kind == "evict"][-1])
         assert pod.name == at_eviction[-1]
         return None
@@ -147,7 +147,7 @@ async def test_hold_waits_for_the_operator(tmp_path: Path) -> None:
     await table.clock.until(lambda: table.clock.now() > held + 120)
     assert engine.run.nodes[0].step is NodeStep.HOLD
     assert table.world.leases[NAMESPACE].renewed_at is not None
-    assert not table.world.leases[NAMESPACE].expired(table.clock.wall()), "the lease is kept while holding"
+    assert not table.world.leases[NAMESPACE].is_expired(table.clock.timestamp()), "the lease is kept while holding"
     engine.command(Command(CommandKind.UNCORDON))
     assert (await ended(table)).status is RunStatus.DONE
 
@@ -198,7 +198,7 @@ async def test_a_blocked_gate_offers_the_uncordon_that_opens_it(tmp_path: Path) 
 
 async def test_another_runs_lease_blocks_and_is_named(tmp_path: Path) -> None:
     table = bench(tmp_path)
-    now = table.clock.wall()
+    now = table.clock.timestamp()
     table.world.put_lease(
         Lease(NAMESPACE, "zktui-maintenance", holder="bob@desk", duration=30, renewed_at=now), create=True
     )
@@ -216,12 +216,12 @@ async def test_a_budgets_refusal_shows_the_servers_words_and_the_change_of_the_b
     table = bench(tmp_path)
     refused: list[float] = []
 
-    def closed(pod: PodKey) -> Reply[Evicted] | None:
+    def closed(pod: PodKey) -> Reply[EvictionReceipt] | None:
         if pod.name != "zk-0" or len(refused) > 1:
             return None
         refused.append(table.clock.now())
-        cause = Cause("DisruptionBudget", "The disruption budget zk-pdb needs 2 healthy pods and has 2 currently")
-        return Refused(429, "TooManyRequests", "Cannot evict pod", table.clock.now(), (cause,), retry_after=10)
+        cause = StatusCause("DisruptionBudget", "The disruption budget zk-pdb needs 2 healthy pods and has 2 currently")
+        return Rejection(429, "TooManyRequests", "Cannot evict pod", table.clock.now(), (cause,), retry_after=10)
 
     table.cluster.on_evict = closed
     engine = await begun(table, ("node-1",))
@@ -238,13 +238,13 @@ async def test_a_lost_answer_is_read_before_anything_is_sent_again(tmp_path: Pat
     table = bench(tmp_path)
     lost: list[str] = []
 
-    def lose(pod: PodKey) -> Reply[Evicted] | None:
+    def lose(pod: PodKey) -> Reply[EvictionReceipt] | None:
         if pod.name != "zk-0" or lost:
             return None
         lost.append(pod.uid)
         if acted:
             table.world.evict(pod)
-        return Unanswered("connection reset", table.clock.now())
+        return NoResponse("connection reset", table.clock.now())
 
     table.cluster.on_evict = lose
     await begun(table, ("node-1",))
@@ -270,9 +270,9 @@ async def test_members_come_back_to_a_leader_that_only_its_followers_tell_of(
 
     async def told(ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
         report = await poll(ensemble, pod, timeout, detail=detail)
-        if report.mode is Mode.LEADER:
-            return replace(report, mode=Mode.LOOKING, zxid=None)
-        return replace(report, leader_at=report.at) if report.mode is Mode.FOLLOWER else report
+        if report.mode is ServerMode.LEADER:
+            return replace(report, mode=ServerMode.LOOKING, zxid=None)
+        return replace(report, leader_synced_at=report.at) if report.mode is ServerMode.FOLLOWER else report
 
     monkeypatch.setattr(table.members, "poll", told)
     await begun(table, ALL)
@@ -280,9 +280,11 @@ async def test_members_come_back_to_a_leader_that_only_its_followers_tell_of(
     assert len([call for call in table.cluster.calls if call.startswith("evict zk")]) == 3
 
 
-@pytest.mark.parametrize(("mode", "stop"), [(Mode.UNKNOWN, "quorum-unknown"), (Mode.SILENT, "no-quorum")])
+@pytest.mark.parametrize(
+    ("mode", "stop"), [(ServerMode.UNKNOWN, "quorum-unknown"), (ServerMode.UNREACHABLE, "no-quorum")]
+)
 async def test_a_leader_that_was_slow_once_stops_no_plan(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, mode: Mode, stop: str
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, mode: ServerMode, stop: str
 ) -> None:
     table = bench(tmp_path)
     leader, poll = table.world.pods[table.world.leader].name, table.members.poll
@@ -294,7 +296,7 @@ async def test_a_leader_that_was_slow_once_stops_no_plan(
         if pod.name != leader or not slow:
             return report
         slow -= 1
-        return MemberReport(pod.key, report.at, mode, error="no answer in time", took=timeout)
+        return MemberReport(pod.key, report.at, mode, error="no answer in time", duration=timeout)
 
     monkeypatch.setattr(table.members, "poll", slowly)
     assert (await table.finish(table.desk.review(("node-1",), QUICK))).go
@@ -314,7 +316,7 @@ async def test_members_that_have_not_told_yet_whom_they_count_stop_no_plan(
         nonlocal asked
         asked += 1
         return (
-            Unanswered("zk-0: no answer yet", table.clock.now(), pending=True)
+            NoResponse("zk-0: no answer yet", table.clock.now(), pending=True)
             if asked == 1
             else await config(ensemble, pods)
         )
@@ -389,20 +391,20 @@ async def test_a_silent_leader_keeps_everybody_where_they_are(tmp_path: Path) ->
     quorum = next(g for g in engine.run.gates if g.name is GateName.QUORUM)
     assert quorum.standing is Standing.WAITING
     modes = {table.world.mode(p) for p in table.world.members() if p is not leader}
-    assert modes == {Mode.FOLLOWER}, "they still claim to follow"
+    assert modes == {ServerMode.FOLLOWER}, "they still claim to follow"
     assert not any(c.startswith(("evict", "cordon")) for c in table.cluster.calls)
     assert (await ended(table)).status is RunStatus.DONE
 
 
 async def test_a_review_finds_an_ensemble_that_no_watch_has_seen_yet(tmp_path):
     table = bench(tmp_path)
-    listed = table.cluster.statefulsets
+    listed = table.cluster.list_statefulsets
 
-    async def behind(namespace, *, waiting=False):
+    async def behind(namespace, *, allow_cached=False):
         reply = await listed(namespace)
-        return replace(reply, value=()) if waiting else reply
+        return replace(reply, value=()) if allow_cached else reply
 
-    table.cluster.statefulsets = behind
+    table.cluster.list_statefulsets = behind
     facts = await table.finish(survey(table.cluster, table.members, table.clock, Scope((), ("node-1",), select=True)))
     assert [ensemble.name for ensemble in ensembles_in(facts)] == ["zk"]
 
@@ -421,7 +423,7 @@ async def test_questions_about_sessions_do_not_let_the_evidence_expire(tmp_path:
 
         return ask
 
-    table.members.poll, table.members.sessions = far(table.members.poll), far(table.members.sessions)
+    table.members.poll, table.members.read_sessions = far(table.members.poll), far(table.members.read_sessions)
     (shown,) = table.view().ensembles
     leaders = frozenset(m.pod.uid for m in shown.members if m.pod.name == shown.quorum.leader)
     scope = Scope((shown.ensemble,), decide=True, sessions=True, leaders=leaders)

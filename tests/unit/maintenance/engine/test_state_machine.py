@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from tests.unit.maintenance.schedules.operators import Operator
 from tests.unit.maintenance.schedules.runner import HOLDER, Faults, Schedule, read
 from tests.unit.maintenance.sim.cluster import NAMESPACE, SimPod
-from zktui.core.interfaces import Refused, Reply
+from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import MemberReport, Mode, Zxid
+from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
 from zktui.maintenance.engine.finish import words_left_behind
 from zktui.maintenance.engine.state_machine import begin
 from zktui.maintenance.model.run import (
@@ -193,7 +193,7 @@ def test_a_refused_cordon_ends_the_run() -> None:
 
     def act(change: Change) -> Reply[Any]:
         if isinstance(change, CordonNode):
-            return Refused(403, "Forbidden", 'cannot patch resource "nodes"', made.now)
+            return Rejection(403, "Forbidden", 'cannot patch resource "nodes"', made.now)
         return real(change)
 
     made.first.act = act
@@ -330,7 +330,7 @@ def test_a_leader_found_on_a_node_that_waits_for_its_gates_lets_the_others_go_fi
     def report(pod: SimPod) -> MemberReport:
         told = real(pod)
         unheard = pod.name == ("zk-1" if waits == "moves" else "zk-0") and made.now < 6
-        return replace(told, mode=Mode.SILENT) if unheard else told
+        return replace(told, mode=ServerMode.UNREACHABLE) if unheard else told
 
     def elect(s: Stage) -> None:
         target = s.world.named("zk-0")
@@ -488,7 +488,7 @@ def test_a_member_is_back_only_once_it_has_caught_up() -> None:
 
     def report(pod: SimPod) -> MemberReport:
         told = real(pod)
-        behind = pod.name == "zk-0" and pod.created > 0 and told.mode.serving
+        behind = pod.name == "zk-0" and pod.created > 0 and told.mode.is_serving
         return replace(told, zxid=Zxid(made.world.epoch << 32 | 1)) if behind else told
 
     made.world.report = report
@@ -563,7 +563,7 @@ def test_one_answer_that_did_not_come_is_no_break_and_silence_is(unheard: float,
             return told
         served.append(made.now)
         silent = 3.0 <= made.now - served[0] < 3.0 + unheard
-        return replace(told, mode=Mode.SILENT) if silent else told
+        return replace(told, mode=ServerMode.UNREACHABLE) if silent else told
 
     made.world.report = report
     assert least - unheard <= _rejoined_after(made) < most

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import Bench, FakeMembers, bench
-from zktui.core.interfaces import Reply, Unanswered
+from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.maintenance.engine.runner import Engine
@@ -43,7 +43,7 @@ class Wordless(FakeMembers):
             return await super().config(ensemble, pods)
         at = self.clock.now()
         await self.clock.sleep(5.0)
-        return Unanswered("no configuration in 5 s", at)
+        return NoResponse("no configuration in 5 s", at)
 
 
 async def held(folder: Path, options: Options = OPTIONS) -> tuple[Bench, Engine]:
@@ -103,7 +103,7 @@ async def test_without_a_quorum_a_lease_whose_renewal_was_lost_is_ours_again(tmp
         if lost:
             return reply
         lost.append(lease.holder)
-        return Unanswered("timed out", table.clock.now())
+        return NoResponse("timed out", table.clock.now())
 
     table.cluster.update_lease = update
     await table.clock.until(lambda: bool(lost), limit=HELD)

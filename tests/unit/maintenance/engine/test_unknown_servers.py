@@ -10,11 +10,11 @@ from msgspec.structs import replace
 from tests.unit.maintenance.engine.test_runner import ALL, QUICK, begun, ended
 from tests.unit.maintenance.sim.custom_workloads import Fleet, another_desk, beside, words
 from tests.unit.maintenance.sim.fakes import Bench
-from zktui.core.kube.objects import Owner
-from zktui.core.kube.overrides import annotated
+from zktui.core.kube.objects import OwnerReference
+from zktui.core.kube.overrides import parse_override_annotations
 from zktui.maintenance.model.run import Command, CommandKind, GateName, Level, PodStep, Run, RunStatus, Standing
 
-PODSET = Owner("StrimziPodSet", "my-zk", "podset-1", "core.strimzi.io/v1beta2")
+PODSET = OwnerReference("StrimziPodSet", "my-zk", "podset-1", "core.strimzi.io/v1beta2")
 FORCED = replace(QUICK, force=True)
 
 
@@ -26,7 +26,7 @@ def podset(fleet: Fleet) -> None:
 def deployments(fleet: Fleet) -> None:
     fleet.renames = True
     for name, node in (("zoo1", "node-4"), ("zoo2", "node-4"), ("zoo3", "node-2")):
-        owner = Owner("ReplicaSet", f"{name}-aa", f"rs-{name}", "apps/v1")
+        owner = OwnerReference("ReplicaSet", f"{name}-aa", f"rs-{name}", "apps/v1")
         fleet.add(f"{name}-aa-x", node, owner, labels={"pod-template-hash": "aa"})
 
 
@@ -57,7 +57,7 @@ async def test_each_stops_the_plan_by_its_name_whatever_is_forced(tmp_path: Path
 async def test_what_the_user_calls_none_goes_like_any_other_pod_and_the_review_says_so(tmp_path: Path) -> None:
     table, fleet = beside(tmp_path)
     podset(fleet)
-    said = annotated({"zktui/zookeeper": "false"})
+    said = parse_override_annotations({"zktui/zookeeper": "false"})
     fleet.pods = {uid: replace(pod, override=said) for uid, pod in fleet.pods.items()}
     plan = await table.finish(table.desk.review(("node-4",), FORCED))
     assert not [stop for stop in plan.stops if stop.code.startswith("unknown-zookeeper")]

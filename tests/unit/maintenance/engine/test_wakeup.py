@@ -11,7 +11,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.fakes import Bench, bench
-from zktui.core.cache.view import View
+from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.runner import Engine, Watched, listen
 from zktui.maintenance.model.run import Command, CommandKind, Hold, HoldKind, NodeStep, Options, RunStatus
@@ -24,14 +24,14 @@ HELD = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.ASK))
 class Shown:
     """A store whose view a test changes."""
 
-    view: View
+    view: ClusterView
     event: asyncio.Event = field(default_factory=asyncio.Event)
 
     @asynccontextmanager
     async def changes(self) -> AsyncGenerator[asyncio.Event]:
         yield self.event
 
-    async def show(self, view: View) -> None:
+    async def show(self, view: ClusterView) -> None:
         self.view = view
         self.event.set()
         await breathe()
@@ -42,7 +42,7 @@ async def breathe() -> None:
         await asyncio.sleep(0)
 
 
-def with_pod(view: View, **fields: object) -> View:
+def with_pod(view: ClusterView, **fields: object) -> ClusterView:
     """The first member's pod otherwise than it is."""
     (shown,) = view.ensembles
     first, *others = shown.members

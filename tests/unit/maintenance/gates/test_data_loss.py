@@ -11,9 +11,9 @@ from tests.unit.maintenance.sim.cluster import SPEC, World
 from tests.unit.maintenance.sim.fakes import Bench, FakeMembers
 from tests.unit.maintenance.sim.snapshots import read
 from zktui.cli.handlers.maintain import exit_code
-from zktui.core.kube.objects import Owner
+from zktui.core.kube.objects import OwnerReference
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks
-from zktui.core.zookeeper.types import DataDirs, MemberDetail, Mode, Zxid
+from zktui.core.zookeeper.types import DataDirs, MemberDetail, ServerMode, Zxid
 from zktui.maintenance.gates.data_loss import is_loss_accepted
 from zktui.maintenance.model.run import GateName, Level, PodStep
 from zktui.maintenance.snapshot.scope import Scope
@@ -21,7 +21,7 @@ from zktui.maintenance.snapshot.scope import Scope
 CODE = "data-loss:default/zk-0"
 OUTAGE = replace(DRAIN, accept_outage=True)
 ACCEPTED = replace(OUTAGE, acknowledged=frozenset({CODE}))
-ON_CLAIM = replace(SPEC, mounts=(("data", "/data"),), lasting=("data",))
+ON_CLAIM = replace(SPEC, mounts=(("data", "/data"),), durable_volumes=("data",))
 ON_HOST = replace(ON_CLAIM, host_paths=("data",))
 LOG_OUTSIDE = DataDirs("/data", "/txn")
 ALL_INSIDE = DataDirs("/data", "/data")
@@ -82,7 +82,7 @@ def test_a_standalone_member_of_an_ensemble_is_a_stop():
     cluster.leader = cluster.named("zk-1").uid
 
     def split(facts):
-        return replace(facts, reports={**facts.reports, uid: replace(facts.reports[uid], mode=Mode.STANDALONE)})
+        return replace(facts, reports={**facts.reports, uid: replace(facts.reports[uid], mode=ServerMode.STANDALONE)})
 
     (stop,) = review(cluster, ON_CLAIM, ALL_INSIDE, edit=split).stops
     assert stop.code == CODE
@@ -94,7 +94,7 @@ def test_delete_emptydir_data_still_accepts_an_emptydir_outside_statefulsets():
     ensemble = cluster.ensemble()
     facts = read(cluster, Scope((ensemble,)))
     (pod,) = facts.members_pods(ensemble)
-    deployment = replace(ensemble, maker=Owner("Deployment", "zk", "uid"))
+    deployment = replace(ensemble, controller=OwnerReference("Deployment", "zk", "uid"))
     options = replace(OUTAGE, delete_emptydir_data=True)
     assert is_loss_accepted(facts, deployment, pod, options)
     assert not is_loss_accepted(facts, deployment, pod, OUTAGE)

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.schedules.runner import HOLDER, read
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, World
 from zktui.core.kube.objects import Container, Lease, PodSpec, StatefulSet, Taint
-from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Mode, Server, ServerRole, Zxid
+from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Server, ServerMode, ServerRole, Zxid
 from zktui.maintenance.gates.evaluate import Asked, Moved, judge
 from zktui.maintenance.model.run import ActionKind, Gate, GateName, Options, PodStep, Standing
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
@@ -52,7 +52,7 @@ class Case:
         assert pod is not None
         return pod
 
-    def report(self, name: str, mode: Mode, zxid: int | None = None) -> None:
+    def report(self, name: str, mode: ServerMode, zxid: int | None = None) -> None:
         uid = self.named(name).uid
 
         def edit(facts: Facts) -> Facts:
@@ -152,26 +152,26 @@ def test_quorum_counts_the_others() -> None:
     case = Case()
     gate = case.gate(GateName.QUORUM)
     assert "2 of 3 serve without zk-0, majority is 2" in gate.evidence
-    case.report("zk-2", Mode.LOOKING)
+    case.report("zk-2", ServerMode.LOOKING)
     gate = case.gate(GateName.QUORUM)
     assert gate.standing is WAITING and "zk-2 looking" in gate.evidence
 
 
 def test_a_broken_members_node_can_be_drained() -> None:
     case = Case()
-    case.report("zk-0", Mode.SILENT)
+    case.report("zk-0", ServerMode.UNREACHABLE)
     assert case.gate(GateName.QUORUM).standing is OK
 
 
 def test_read_only_is_not_serving() -> None:
     case = Case()
-    case.report("zk-2", Mode.READ_ONLY)
+    case.report("zk-2", ServerMode.READ_ONLY)
     assert case.gate(GateName.QUORUM).standing is WAITING
 
 
 def test_two_leaders_are_no_quorum() -> None:
     case = Case()
-    case.report("zk-2", Mode.LEADER, 5)
+    case.report("zk-2", ServerMode.LEADER, 5)
     assert case.gate(GateName.QUORUM).standing is WAITING
 
 
@@ -191,19 +191,19 @@ def test_a_member_that_only_we_can_not_hear_is_not_broken() -> None:
     """One lost answer of its own must not give up the voter to spare: its pod is Ready."""
     case = Case(replicas=5)
     case.world.freeze(case.named("zk-4"), 99)
-    case.report("zk-0", Mode.SILENT)
+    case.report("zk-0", ServerMode.UNREACHABLE)
     assert case.gate(GateName.QUORUM).standing is not OK
     case.named("zk-0").unready_until = case.world.now + 9
     assert case.gate(GateName.QUORUM).standing is OK, "it is broken, and costs nothing"
     case.named("zk-0").unready_until = 0
-    case.report("zk-0", Mode.LOOKING)
+    case.report("zk-0", ServerMode.LOOKING)
     assert case.gate(GateName.QUORUM).standing is OK, "it says itself that it does not serve"
 
 
 def test_five_voters_keep_one_to_spare() -> None:
     case = Case(replicas=5)
     assert case.gate(GateName.QUORUM).standing is OK
-    case.report("zk-4", Mode.SILENT)
+    case.report("zk-4", ServerMode.UNREACHABLE)
     gate = case.gate(GateName.QUORUM)
     assert gate.standing is WAITING and "3 of 5 serve without zk-0, majority is 3 and 1 to spare" in gate.evidence
     assert case.gate(GateName.QUORUM, "zk-4").standing is OK, "four others serve"
@@ -261,7 +261,7 @@ def weighing(case: Case, *weights: int, silent: str = "") -> None:
         heard, weighed = case.edit, case.named(silent).uid
 
         def edit(facts: Facts) -> Facts:
-            silenced = replace(facts.reports[weighed], mode=Mode.SILENT)
+            silenced = replace(facts.reports[weighed], mode=ServerMode.UNREACHABLE)
             return heard(replace(facts, reports={**facts.reports, weighed: silenced}))
 
         case.edit = edit
@@ -373,7 +373,7 @@ def test_settled_waits_for_the_member_moved_last() -> None:
     gate = case.gate(GateName.SETTLED)
     assert gate.standing is WAITING and gate.progress == (4, 10)
     case.fields = {"moved": (moved,)}
-    case.report("zk-2", Mode.FOLLOWER, 1)
+    case.report("zk-2", ServerMode.FOLLOWER, 1)
     gate = case.gate(GateName.SETTLED)
     assert gate.standing is WAITING and "not caught up" in gate.evidence
     case.fields = {"moved": (replace(moved, step=PodStep.REJOINED),)}

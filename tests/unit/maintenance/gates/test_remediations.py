@@ -14,7 +14,7 @@ from tests.unit.maintenance.schedules.runner import read
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, World
 from tests.unit.maintenance.sim.fakes import bench
 from zktui.core.kube.objects import Lease, Taint
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.state_machine import begin
 from zktui.maintenance.gates.remediations import NotNow, changes_for, discard_offer, out_of_service_offer, stranded
 from zktui.maintenance.model.errors import CannotBegin, ReadOnlyError
@@ -154,7 +154,7 @@ def test_a_members_data_is_not_given_up_while_another_does_not_serve() -> None:
     table = widowed()
     uid = next(p.uid for p in table.members() if p.name == "zk-2")
     facts = facts_of(table)
-    facts = replace(facts, reports={**facts.reports, uid: replace(facts.reports[uid], mode=Mode.LOOKING)})
+    facts = replace(facts, reports={**facts.reports, uid: replace(facts.reports[uid], mode=ServerMode.LOOKING)})
     with pytest.raises(NotNow, match="zk-2: not serving, and zk-1's data is deleted only while"):
         changes_for(discard(table), "zk-1", facts, (table.ensemble(),), table.now)
     with pytest.raises(NotNow, match="only while all others serve"):
@@ -255,7 +255,7 @@ async def test_while_another_run_renews_its_lease_nothing_is_done(tmp_path: Path
 
     async def renew() -> None:
         for number in range(9):
-            renewed = table.clock.wall() - ahead
+            renewed = table.clock.timestamp() - ahead
             table.world.leases[NAMESPACE] = replace(bob, resource_version=str(number), renewed_at=renewed)
             await table.clock.sleep(10)
 

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from tests.unit.core.builders import pod, statefulset
 from tests.unit.maintenance.gates.test_evaluate import BLOCKED, LEASE, OK, WAITING, Case
 from tests.unit.maintenance.sim.cluster import NAMESPACE
-from zktui.core.kube.availability import awaited, not_yet_available
+from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
 from zktui.core.kube.objects import Lease, Pod
 from zktui.maintenance.gates.rollout_in_progress import update_finding
 from zktui.maintenance.model.run import ActionKind, GateName, Level
@@ -106,9 +106,9 @@ def test_who_became_ready_last_is_who_the_controller_does_not_count(
 ) -> None:
     owner = statefulset(min_ready_seconds=seconds, available_replicas=available)
     pods = [pod(f"zk-{n}", ready_since=at) for n, at in enumerate((100.0, 900.0, 200.0))]
-    found = [p.name for p in not_yet_available(owner, pods)]
+    found = [p.name for p in find_pods_not_yet_available(owner, pods)]
     assert (len(found) if isinstance(names, int) else found) == names
-    assert bool(awaited(owner, pods)) is bool(names)
+    assert bool(describe_not_yet_available(owner, pods)) is bool(names)
 
 
 def test_who_terminates_is_counted_and_not_waited_for() -> None:
@@ -118,7 +118,7 @@ def test_who_terminates_is_counted_and_not_waited_for() -> None:
         pod("zk-1", ready_since=2.0, deleting_since=9.0),
         pod("zk-2", ready_since=3.0),
     ]
-    assert [p.name for p in not_yet_available(owner, pods)] == ["zk-2"]
+    assert [p.name for p in find_pods_not_yet_available(owner, pods)] == ["zk-2"]
 
 
 def test_a_member_that_is_not_available_yet_is_not_back() -> None:

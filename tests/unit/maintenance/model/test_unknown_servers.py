@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.state.test_lease_payload import spoil, state
 from zktui.core.kube.labels import Labels
-from zktui.core.kube.objects import Owner, Pod, PodKey
+from zktui.core.kube.objects import OwnerReference, Pod, PodKey
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
 from zktui.maintenance.model.unknown_servers import Lineage, lineage_of, related, word_of
 from zktui.maintenance.state.lease_payload import RecordError, from_record, to_record
@@ -50,15 +50,15 @@ def test_what_is_known_of_such_a_server_outlives_its_node() -> None:
             continue
 
 
-def pod(name: str, owner: Owner | None, labels: Labels | None = None, **more: Any) -> Pod:
+def pod(name: str, owner: OwnerReference | None, labels: Labels | None = None, **more: Any) -> Pod:
     return Pod("a", name, f"uid-{name}", owner=owner, labels=labels or {}, **more)
 
 
-def replicas(deployment: str, revision: str) -> tuple[Owner, Labels]:
-    return Owner("ReplicaSet", f"{deployment}-{revision}", f"rs-{revision}"), {"pod-template-hash": revision}
+def replicas(deployment: str, revision: str) -> tuple[OwnerReference, Labels]:
+    return OwnerReference("ReplicaSet", f"{deployment}-{revision}", f"rs-{revision}"), {"pod-template-hash": revision}
 
 
-SET = Owner("StrimziPodSet", "my-zk", "set-1")
+SET = OwnerReference("StrimziPodSet", "my-zk", "set-1")
 
 
 @pytest.mark.parametrize(

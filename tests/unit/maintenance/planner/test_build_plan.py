@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from tests.unit.maintenance.plans import ALL, DRAIN, Edit, budgets, codes, planned, pods, same, world
 from tests.unit.maintenance.sim.cluster import APART, EPOCH, NAMESPACE, SPEC, World
 from zktui.core.kube.labels import Requirement, Selector
-from zktui.core.kube.objects import AffinityTerm, Container, Lease, Owner, PodSpec
-from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Mode
+from zktui.core.kube.objects import AffinityTerm, Container, Lease, OwnerReference, PodSpec
+from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, ServerMode
 from zktui.maintenance.model.run import GateName, Hold, HoldKind, Level, Options, PlanAct, Verdict
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, OwnerKey, Reading
 
@@ -93,7 +93,7 @@ def test_refusals_of_the_node(code: str, names: tuple[str, ...], options: Option
     assert code in {f.code for f in planned(table, names, options).stops}
 
 
-def _mode(name: str, mode: Mode) -> Callable[[World], Edit]:
+def _mode(name: str, mode: ServerMode) -> Callable[[World], Edit]:
     def build(table: World) -> Edit:
         uid = next(p.uid for p in table.members() if p.name == name)
 
@@ -124,16 +124,16 @@ def _sets(**fields: Any) -> Callable[[World], Edit]:
 @pytest.mark.parametrize(
     ("code", "level", "build"),
     [
-        ("no-quorum", Level.STOP, _mode("zk-0", Mode.LOOKING)),
-        ("quorum-unknown", Level.STOP, _mode("zk-1", Mode.LEADER)),
+        ("no-quorum", Level.STOP, _mode("zk-0", ServerMode.LOOKING)),
+        ("quorum-unknown", Level.STOP, _mode("zk-1", ServerMode.LEADER)),
         ("quorum-unknown", Level.STOP, _config(lambda _: None)),
         ("outage", Level.STOP, _config(lambda c: replace(c, servers=c.servers[:2]))),
-        ("degraded", Level.WARN, _mode("zk-2", Mode.LOOKING)),
+        ("degraded", Level.WARN, _mode("zk-2", ServerMode.LOOKING)),
         ("updating", Level.STOP, _sets(updated_replicas=1, update_revision="zk-2")),
         ("upgrade", Level.WARN, _sets(update_strategy="OnDelete", update_revision="zk-2")),
         ("two-budgets", Level.STOP, budgets(lambda b: b, lambda b: replace(b, name="other", uid="other"))),
         ("no-budget", Level.WARN, budgets()),
-        ("budget-closed", Level.STOP, budgets(lambda b: replace(b, desired=3))),
+        ("budget-closed", Level.STOP, budgets(lambda b: replace(b, desired_healthy=3))),
         ("always-allow", Level.WARN, budgets(lambda b: replace(b, unhealthy_policy="AlwaysAllow"))),
     ],
 )
@@ -172,7 +172,7 @@ def test_by_weight_only_one_node_is_an_outage() -> None:
 def test_anti_affinity_that_does_not_match_its_own_pods_is_told() -> None:
     """The published manifest labels its pods differently from what its anti-affinity selects."""
     table = world()
-    wrong = AffinityTerm(APART.topology_key, Selector.of_labels({"app.kubernetes.io/name": "zk"}))
+    wrong = AffinityTerm(APART.topology_key, Selector.from_labels({"app.kubernetes.io/name": "zk"}))
     found = planned(
         table, ("node-2",), edit=pods(table, lambda p: replace(p, spec=replace(SPEC, anti_affinity=(wrong,))))
     )
@@ -212,7 +212,9 @@ def test_data_on_an_empty_dir_is_told() -> None:
 def test_a_plan_tells_of_data_on_no_volume_and_needs_no_option_for_it() -> None:
     """kubectl asks for one where there is an emptyDir."""
     table = world()
-    found = planned(table, ("node-2",), DRAIN, pods(table, lambda p: replace(p, spec=replace(SPEC, lasting=()))))
+    found = planned(
+        table, ("node-2",), DRAIN, pods(table, lambda p: replace(p, spec=replace(SPEC, durable_volumes=())))
+    )
     (told,) = (f for f in found.nodes[0].members[0].findings if f.code == "emptydir-data")
     assert found.go
     assert (told.level, told.text, told.unblock) == (
@@ -281,7 +283,7 @@ GONE_BAD: dict[str, Any] = {"owner": None, "spec": DIRTY, "deleting_since": EPOC
         # By the phase alone, also while it terminates.
         ({**GONE_BAD, "phase": "Failed"}, DRAIN, Verdict.EVICT, "terminating"),
         ({**GONE_BAD, "phase": "Running"}, DRAIN, Verdict.REFUSE, "unmanaged"),
-        ({"owner": Owner("DaemonSet", "d", "u", "apps.kruise.io/v1alpha1")}, DRAIN, Verdict.EVICT, ""),
+        ({"owner": OwnerReference("DaemonSet", "d", "u", "apps.kruise.io/v1alpha1")}, DRAIN, Verdict.EVICT, ""),
         ({}, replace(DRAIN, pod_selector="app>1"), Verdict.STAY, "not-selected"),
         ({}, replace(DRAIN, pod_selector="app!=web"), Verdict.STAY, "not-selected"),
         ({}, replace(DRAIN, pod_selector="app in (web, x), !old"), Verdict.EVICT, ""),

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.maintenance.sim.fakes import Bench, bench
-from zktui.core.interfaces import Refused, Reply
+from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Node, Taint
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.errors import NoNodes
@@ -66,9 +66,9 @@ async def test_nodes_that_can_not_be_read_are_not_left_out_unseen(
     table = bench(tmp_path)
 
     async def refused() -> Reply[tuple[Node, ...]]:
-        return Refused(403, "Forbidden", "nodes is forbidden", table.clock.now())
+        return Rejection(403, "Forbidden", "nodes is forbidden", table.clock.now())
 
-    monkeypatch.setattr(table.cluster, "nodes", refused)
+    monkeypatch.setattr(table.cluster, "list_nodes", refused)
     with pytest.raises(NoNodes, match=r"Which nodes have to take a member is not known: .*nodes is forbidden"):
         await nodes_for(table, ensemble_nodes=True)
 

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.plans import DRAIN, planned, world
 from zktui.core.kube.labels import Selector
-from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Budget, Owner, Pod, PodSpec
+from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, DisruptionBudget, OwnerReference, Pod, PodSpec
 from zktui.maintenance.model.run import Level
 
 CODE = "pdb-deadlock:default/broker"
@@ -16,14 +16,19 @@ LARGE = PodSpec(cpu=3000)
 
 
 def review(*specs, allowed=1, options=DRAIN, cpus=(8000, 0, 0, 0)):
-    owner = Owner("ReplicaSet", "broker", "broker")
+    owner = OwnerReference("ReplicaSet", "broker", "broker")
     brokers = tuple(
         Pod("default", f"b-{n}", f"b-{n}", "", "node-1", "Running", True, labels=LABELS, owner=owner, spec=spec)
         for n, spec in enumerate(specs)
     )
     size = len(specs)
-    counts = {"allowed": allowed, "current": size, "desired": size - allowed, "expected": size}
-    budget = Budget("default", "broker", "broker", selector=Selector.of_labels(LABELS), **counts)
+    counts = {
+        "disruptions_allowed": allowed,
+        "current_healthy": size,
+        "desired_healthy": size - allowed,
+        "expected_pods": size,
+    }
+    budget = DisruptionBudget("default", "broker", "broker", selector=Selector.from_labels(LABELS), **counts)
 
     def add(facts):
         on_node, budgets = facts.on_node["node-1"], facts.budgets["default"]

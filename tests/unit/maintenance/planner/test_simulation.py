@@ -11,7 +11,7 @@ from tests.unit.core.builders import pod, report
 from tests.unit.maintenance.plans import ALL, DRAIN, Edit, budgets, codes, planned, pods, world
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SPEC, World
 from zktui.core.kube.objects import PodSpec
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberDetail, MemberSessions, Mode, Server
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberDetail, MemberSessions, Server, ServerMode
 from zktui.maintenance.model.run import ActionKind, GateName, Level
 from zktui.maintenance.planner.node_order import elections_of, order_of
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
@@ -90,7 +90,9 @@ def test_a_member_that_waits_for_the_uncordon_returns_after_it_and_spends_the_bu
 
 def test_a_closed_budget_is_a_step_that_waits() -> None:
     table = world()
-    found = planned(table, ("node-2",), edit=budgets(lambda b: replace(b, allowed=0, current=2))(table))
+    found = planned(
+        table, ("node-2",), edit=budgets(lambda b: replace(b, disruptions_allowed=0, current_healthy=2))(table)
+    )
     step = next(s for s in found.steps if s.member)
     assert step.waits and step.allowed_before == 0
 
@@ -126,8 +128,8 @@ def test_each_member_says_who_will_feel_it() -> None:
     [
         (MemberSessions(), 1.0, True),  # 2 x tickTime of 500 ms
         (MemberSessions(min_timeout=5000), 5.0, False),
-        (MemberSessions(min_timeout=1000, shortest=3900), 3.9, True),
-        (MemberSessions(min_timeout=1000, shortest=4000), 4.0, False),
+        (MemberSessions(min_timeout=1000, shortest_timeout=3900), 3.9, True),
+        (MemberSessions(min_timeout=1000, shortest_timeout=4000), 4.0, False),
     ],
 )
 def test_the_shortest_session_timeout_is_held_against_the_gap(
@@ -184,7 +186,7 @@ def _seats(*led: tuple[str, str]) -> tuple[Facts, tuple[Ensemble, ...]]:
         ensemble = replace(base, statefulset=owner)
         made = tuple(pod(f"{name}-{n}", owner=owner.uid, node=f"node-{n + 1}") for n in range(3))
         servers = tuple(Server(n + 1, f"{name}-{n}.hs.{NAMESPACE}") for n in range(3))
-        modes = {p.uid: Mode.LEADER if p.node == leader else Mode.FOLLOWER for p in made}
+        modes = {p.uid: ServerMode.LEADER if p.node == leader else ServerMode.FOLLOWER for p in made}
         facts = replace(
             facts,
             pods={**facts.pods, ensemble.key: Reading(0, made, "")},
@@ -216,7 +218,7 @@ def test_of_equal_voters_the_one_with_the_highest_id_is_elected() -> None:
 
 def test_an_observer_is_never_elected() -> None:
     facts, (ensemble,) = _seats(("zk", "node-1"))
-    watching = replace(facts.reports["uid-zk-2"], mode=Mode.OBSERVER)
+    watching = replace(facts.reports["uid-zk-2"], mode=ServerMode.OBSERVER)
     facts = replace(facts, reports={**facts.reports, "uid-zk-2": watching})
     assert elections_of(facts, (ensemble,), ["uid-zk-0", "uid-zk-2", "uid-zk-1"]) == 2, "zk-1 leads after zk-0"
     assert elections_of(facts, (ensemble,), ["uid-zk-0", "uid-zk-2"]) == 1
@@ -239,7 +241,7 @@ def test_of_two_voters_each_eviction_costs_an_election() -> None:
 def test_a_voter_that_is_silent_now_costs_no_election() -> None:
     """The gate waits for it: by the time another goes, it serves."""
     facts, (ensemble,) = _seats(("zk", "node-2"))
-    silent = replace(facts.reports["uid-zk-2"], mode=Mode.SILENT)
+    silent = replace(facts.reports["uid-zk-2"], mode=ServerMode.UNREACHABLE)
     facts = replace(facts, reports={**facts.reports, "uid-zk-2": silent})
     assert elections_of(facts, (ensemble,), ["uid-zk-0"]) == 0
 
@@ -248,7 +250,7 @@ def test_a_voter_that_is_silent_now_costs_no_election() -> None:
 def test_serving_voters_are_counted_unless_quorum_is_unknown(unknown: tuple[str, ...], serving: int | None) -> None:
     def edit(facts: Facts) -> Facts:
         reports = {
-            uid: replace(r, mode=Mode.UNKNOWN) if r.pod.name in unknown else r for uid, r in facts.reports.items()
+            uid: replace(r, mode=ServerMode.UNKNOWN) if r.pod.name in unknown else r for uid, r in facts.reports.items()
         }
         return replace(facts, reports=reports)
 

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.report.test_report import line, seen
 from tests.unit.maintenance.sim.fakes import Bench, bench
-from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary, Refused, Reply, Unanswered
+from zktui.core.interfaces import NoResponse, ProbeGap, ProbeSession, ProbeSummary, Rejection, Reply
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.quorum import Health, Quorum
-from zktui.core.zookeeper.types import Ensemble, MemberReport, Mode
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
+from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.maintenance.engine.quorum_tracker import who_serves
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.eviction_result import judge_reply
@@ -78,11 +78,11 @@ async def test_unknown_counts_to_the_last_poll_and_is_not_zero_of_three(
     table = bench(tmp_path)
     engine = await start_hold(table)
 
-    async def fail_to_list(namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
+    async def fail_to_list(namespace: str, selector: str = "", *, allow_cached: bool = False) -> Reply[tuple[Pod, ...]]:
         await table.clock.sleep(0.01)
-        return Unanswered("connection refused", table.clock.now())
+        return NoResponse("connection refused", table.clock.now())
 
-    monkeypatch.setattr(table.cluster, "pods", fail_to_list)
+    monkeypatch.setattr(table.cluster, "list_pods", fail_to_list)
     await advance(table, 40.0)
     engine.command(Command(CommandKind.ABORT))
     assert table.desk.task is not None
@@ -105,7 +105,7 @@ async def test_a_leader_that_answers_late_is_not_an_outage(tmp_path: Path, monke
         if pod.uid != table.world.leader or sent_at > late_until:
             return await poll(ensemble, pod, timeout, detail=detail)
         await table.clock.sleep(timeout)
-        return MemberReport(pod.key, sent_at, Mode.SILENT, error="no answer", took=timeout)
+        return MemberReport(pod.key, sent_at, ServerMode.UNREACHABLE, error="no answer", duration=timeout)
 
     monkeypatch.setattr(table.members, "poll", poll_late)
     await advance(table, 15.0)
@@ -135,11 +135,11 @@ def test_timeouts_count_once_the_outage_is_proven(later: list[Event]) -> None:
 def test_a_leader_that_a_follower_vouches_for_is_not_an_outage() -> None:
     vouched = with_data(seen(2, 2, "", (5.0, 5.1), (4.5, 4.6)), health="quorum")
     assert report([HEALTHY, vouched, seen(3, 3, "zk-0", (20.0, 20.1), (19.5, 19.6))]).outages == ()
-    assert who_serves(Quorum(Health.QUORUM, 3, 2)) == "2 of 3 voters serve, and a leader that answers late"
+    assert who_serves(QuorumStatus(QuorumHealth.QUORUM, 3, 2)) == "2 of 3 voters serve, and a leader that answers late"
 
 
 def test_an_unknown_voter_count_is_not_zero_of_zero() -> None:
-    assert "0 of 0" not in who_serves(Quorum(Health.NO_QUORUM, 0, 0, why="no member leads"))
+    assert "0 of 0" not in who_serves(QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no member leads"))
     assert "0 of 0" not in to_markdown(report([with_data(replace(LOST, seq=1), serving=0, voters=0)]))
 
 
@@ -173,6 +173,6 @@ def test_a_client_gap_that_is_still_open_is_marked() -> None:
 
 @pytest.mark.parametrize(("message", "cause"), [("HTTP 401", ""), ("Unauthorized", ""), ("no plugin", ": no plugin")])
 def test_an_eviction_rejected_with_401_explains_itself_and_is_retried_soon(message: str, cause: str) -> None:
-    verdict = judge_reply(Refused(401, "Unauthorized", message, 0.0), tries=1)
+    verdict = judge_reply(Rejection(401, "Unauthorized", message, 0.0), tries=1)
     assert verdict.words.startswith(f"401, the API server rejected the credentials{cause}. The pod was not evicted.")
     assert verdict.wait == 1.0

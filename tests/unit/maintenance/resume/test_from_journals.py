@@ -10,8 +10,8 @@ import pytest
 from tests.unit.maintenance.resume.test_from_leases import killed, table_of
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import Bench
-from zktui.core.command_hints import Reach, lead_to
-from zktui.core.interfaces import Place, Refused, Reply
+from zktui.core.command_hints import ConnectionFlags, use_cluster
+from zktui.core.interfaces import ClusterContext, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.model.run import Event
 from zktui.maintenance.report.model import report
@@ -20,13 +20,13 @@ from zktui.maintenance.resume.from_leases import Lookout, Sight
 from zktui.maintenance.state.journal import FileJournal, journals, path_for, read
 from zktui.maintenance.state.journal_header import place_of, to_json
 
-PROD = Place("prod", "c1", "https://prod.example:6443", "ann", NAMESPACE, "/home/ann/.kube/prod")
-STAGING = Place("staging", "c2", "https://staging.example:6443", "ann", NAMESPACE, "/home/ann/.kube/staging")
+PROD = ClusterContext("prod", "c1", "https://prod.example:6443", "ann", NAMESPACE, "/home/ann/.kube/prod")
+STAGING = ClusterContext("staging", "c2", "https://staging.example:6443", "ann", NAMESPACE, "/home/ann/.kube/staging")
 STORED = Path(__file__).parents[1] / "stored"
 """Journals as zktui 0.1 has written them, which name no cluster."""
 
 
-async def cut_off(folder: Path, place: Place | None = PROD) -> Bench:
+async def cut_off(folder: Path, place: ClusterContext | None = PROD) -> Bench:
     """A run in `place` that was killed while it drained, with its journal below `folder`."""
     table = table_of(folder / "written")
     engine = await killed(table)
@@ -44,7 +44,7 @@ def another_cluster(folder: Path) -> Bench:
     return table
 
 
-async def seen(table: Bench, folder: Path, place: Place | None = PROD) -> Sight:
+async def seen(table: Bench, folder: Path, place: ClusterContext | None = PROD) -> Sight:
     lookout = Lookout(table.cluster, table.clock, folder, "ann@laptop/2", place)
     return await table.finish(lookout.sight({NAMESPACE}))
 
@@ -55,9 +55,9 @@ async def test_a_lease_that_may_not_be_read_is_no_sign_of_an_end(
     table = await cut_off(tmp_path)
 
     async def refused(namespace: str, name: str) -> Reply[Lease]:
-        return Refused(403, "Forbidden", 'cannot get resource "leases"', table.clock.now())
+        return Rejection(403, "Forbidden", 'cannot get resource "leases"', table.clock.now())
 
-    monkeypatch.setattr(table.cluster, "lease", refused)
+    monkeypatch.setattr(table.cluster, "get_lease", refused)
     sight = await seen(table, tmp_path)
     assert sight.found == ()
     (unread,) = sight.unread
@@ -73,9 +73,9 @@ async def test_nodes_that_may_not_be_read_are_not_none(tmp_path: Path, monkeypat
     table = await cut_off(tmp_path)
 
     async def refused() -> Reply[tuple[Node, ...]]:
-        return Refused(403, "Forbidden", "nodes is forbidden", table.clock.now())
+        return Rejection(403, "Forbidden", "nodes is forbidden", table.clock.now())
 
-    monkeypatch.setattr(table.cluster, "nodes", refused)
+    monkeypatch.setattr(table.cluster, "list_nodes", refused)
     sight = await seen(table, tmp_path)
     assert sight.nodes is None and [each.what for each in sight.unread] == ["nodes"]
     assert len(sight.found) == 1
@@ -87,13 +87,13 @@ async def test_a_run_of_another_context_is_named_with_the_way_there(tmp_path: Pa
     assert (sight.found, sight.unread) == ((), ())
     (run,) = sight.remembered
     assert (run.here, run.under_way, run.place and run.place.server) == (False, False, PROD.server)
-    assert run.reach.zktui("where", namespace=run.namespace) == (
+    assert run.reach.format_zktui("where", namespace=run.namespace) == (
         "zktui --kubeconfig /home/ann/.kube/prod --context prod -n default where"
     )
 
 
 async def test_a_rehearsal_cluster_ends_with_its_program(tmp_path: Path) -> None:
-    demo = Place("zktui-demo", "c", "https://127.0.0.1:1", "ann", NAMESPACE, demo=True)
+    demo = ClusterContext("zktui-demo", "c", "https://127.0.0.1:1", "ann", NAMESPACE, demo=True)
     await cut_off(tmp_path, demo)
     sight = await seen(another_cluster(tmp_path / "other"), tmp_path, STAGING)
     assert sight.remembered == ()
@@ -118,7 +118,7 @@ async def test_what_was_seen_to_be_over_is_not_brought_up_again(tmp_path: Path) 
 
 @pytest.mark.parametrize("server", ["https://prod.example:6443", "https://ann:secret@prod.example:6443?token=secret"])
 async def test_a_journal_names_its_cluster_and_no_secret(tmp_path: Path, server: str) -> None:
-    place = Place("prod", "c1", server, "ann", "zoo", "/home/ann/.kube/prod")
+    place = ClusterContext("prod", "c1", server, "ann", "zoo", "/home/ann/.kube/prod")
     assert to_json(place) == {
         "context": "prod",
         "server": "https://prod.example:6443",
@@ -133,7 +133,7 @@ async def test_a_journal_names_its_cluster_and_no_secret(tmp_path: Path, server:
 
 
 def test_every_journal_that_is_begun_names_the_cluster_at_hand(tmp_path: Path) -> None:
-    with lead_to(Reach("prod"), PROD):
+    with use_cluster(ConnectionFlags("prod"), PROD):
         journal = FileJournal(tmp_path / "act.jsonl")
     journal.append(Event(0, 1.0, "taint", "take node-1 out of service"))
     journal.append(Event(0, 2.0, "reply", "done"))
@@ -148,6 +148,6 @@ async def test_journals_of_0_1_open_and_name_no_cluster(tmp_path: Path) -> None:
     (run,) = remembered(tmp_path)
     assert (run.run_id, run.place, run.cordoned) == ("20261217-213859-b5c0", None, ("node-2",))
     (still,) = (await seen(another_cluster(tmp_path / "other"), tmp_path, STAGING)).remembered
-    assert still.reach.zktui("where").startswith("zktui --context CONTEXT")
+    assert still.reach.format_zktui("where").startswith("zktui --context CONTEXT")
     still.over.touch()
     assert remembered(tmp_path) == ()

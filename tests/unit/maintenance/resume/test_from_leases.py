@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import Bench, bench
-from zktui.core.interfaces import Evicted, Refused, Reply, Unanswered
+from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply
 from zktui.core.kube.objects import Container, Lease, PodKey, PodSpec, StatefulSet
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import CannotBegin, NotFree, ReadOnlyError, RunUnderWay, WordMissing
@@ -219,7 +219,7 @@ async def test_it_was_renewed_while_somebody_thought_it_over(tmp_path: Path) -> 
     found = await watched(table, desk, 41.0)
     assert found.free
     lease = table.world.leases[NAMESPACE]
-    table.world.put_lease(replace(lease, renewed_at=table.clock.wall()), create=False)
+    table.world.put_lease(replace(lease, renewed_at=table.clock.timestamp()), create=False)
     with pytest.raises(NotFree):
         await table.finish(desk.resume(found, engine.run.id))
     lease = table.world.leases[NAMESPACE]
@@ -228,7 +228,9 @@ async def test_it_was_renewed_while_somebody_thought_it_over(tmp_path: Path) -> 
         await table.finish(desk.resume(found, engine.run.id))
 
 
-@pytest.mark.parametrize("reply", [Refused(500, "InternalError", "leader changed", 0.0), Unanswered("timed out", 0.0)])
+@pytest.mark.parametrize(
+    "reply", [Rejection(500, "InternalError", "leader changed", 0.0), NoResponse("timed out", 0.0)]
+)
 async def test_a_run_that_cannot_be_read_now_is_not_said_to_be_gone(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reply: Reply[Lease]
 ) -> None:
@@ -242,7 +244,7 @@ async def test_a_run_that_cannot_be_read_now_is_not_said_to_be_gone(
 
     for take in (desk.resume, desk.abandon):
         with monkeypatch.context() as patch:
-            patch.setattr(table.cluster, "lease", nothing)
+            patch.setattr(table.cluster, "get_lease", nothing)
             with pytest.raises(CannotBegin, match="is not known: the lease default/zktui-maintenance: ") as refused:
                 await table.finish(take(found))
             assert "Try again" in refused.value.hint
@@ -364,8 +366,8 @@ async def test_ended_while_a_member_serves_but_not_for_long_it_says_so(tmp_path:
 async def test_a_failed_run_goes_on_once_its_cause_is_gone(tmp_path: Path) -> None:
     table = table_of(tmp_path)
 
-    def denied(pod: PodKey) -> Reply[Evicted] | None:
-        return Refused(403, "Forbidden", 'cannot create resource "pods/eviction"', table.clock.now())
+    def denied(pod: PodKey) -> Reply[EvictionReceipt] | None:
+        return Rejection(403, "Forbidden", 'cannot create resource "pods/eviction"', table.clock.now())
 
     table.cluster.on_evict = denied
     await begun(table)
@@ -442,7 +444,7 @@ async def test_no_other_run_begins_where_one_is_unfinished(tmp_path: Path) -> No
 async def test_a_lease_without_a_state_is_taken_once_it_has_expired(tmp_path: Path) -> None:
     """An older program's, or somebody else's of that name: there is nothing to go on with."""
     table = table_of(tmp_path)
-    held = Lease(NAMESPACE, "zktui-maintenance", holder="old@host", duration=30, renewed_at=table.clock.wall())
+    held = Lease(NAMESPACE, "zktui-maintenance", holder="old@host", duration=30, renewed_at=table.clock.timestamp())
     table.world.put_lease(held, create=True)
     assert await table.finish(table.desk.unfinished()) == ()
     await begun(table)
@@ -524,16 +526,16 @@ async def test_whatever_can_not_be_read_raises_nothing(tmp_path: Path, monkeypat
     desk = another_desk(table, tmp_path)
 
     async def refused(namespace: str, name: str) -> Reply[Lease]:
-        return Refused(403, "Forbidden", "leases is forbidden", table.clock.now())
+        return Rejection(403, "Forbidden", "leases is forbidden", table.clock.now())
 
-    monkeypatch.setattr(table.cluster, "lease", refused)
+    monkeypatch.setattr(table.cluster, "get_lease", refused)
     assert await table.finish(desk.unfinished()) == ()
     monkeypatch.undo()
 
     async def unread() -> Reply[tuple[object, ...]]:
-        return Refused(403, "Forbidden", "nodes is forbidden", table.clock.now())
+        return Rejection(403, "Forbidden", "nodes is forbidden", table.clock.now())
 
-    monkeypatch.setattr(table.cluster, "nodes", unread)
+    monkeypatch.setattr(table.cluster, "list_nodes", unread)
     assert (await only(table, desk)).cordoned == ("node-2",), "as recorded, where the nodes can't be read"
     (path,) = journals_of(tmp_path, (await only(table, desk)).run_id)
     path.write_bytes(b"\xff\xfe not a journal\n")
@@ -557,13 +559,13 @@ async def test_lost_answers_on_the_lease_lose_nothing(tmp_path: Path, acted: boo
     async def lost() -> Reply[Lease]:
 
         await table.clock.sleep(0.5)
-        return Unanswered("connection reset", table.clock.now())
+        return NoResponse("connection reset", table.clock.now())
 
     table.cluster.update_lease = lossy
     engine = await begun(table)
     said: list[tuple[str, str] | None] = []
 
-    def look(pod: PodKey) -> Reply[Evicted] | None:
+    def look(pod: PodKey) -> Reply[EvictionReceipt] | None:
         kept = from_record(table.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
         said.append(kept.intent)
         assert kept.intent == ("evict", pod.uid)

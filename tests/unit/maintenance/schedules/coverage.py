@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from zktui.core.interfaces import Answer, Refused, Reply
+from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.maintenance.model.eviction_result import Outcome, judge_reply
 from zktui.maintenance.model.run import CommandKind, GateName, NodeStep, PodStep, RunStatus, Standing
 from zktui.maintenance.state.effects import CordonNode, EvictPod, Input, Replied, Told
@@ -56,7 +56,7 @@ class Tally:
             self.seen["evicted", judge_reply(reply, 1).outcome.value] += 1  # pyright: ignore[reportArgumentType]  # as its change is
         elif isinstance(change, CordonNode):
             verb = "cordoned" if change.unschedulable else "uncordoned"
-            told = str(reply.code) if isinstance(reply, Refused) else _told(reply)
+            told = str(reply.code) if isinstance(reply, Rejection) else _told(reply)
             self.seen[verb, told] += 1
 
     def _steps(self, before: State, after: State) -> None:
@@ -97,7 +97,7 @@ def _name(event: Input) -> str:
 
 
 def _told(reply: Reply[Any]) -> str:
-    return "done" if isinstance(reply, Answer) else "refused" if isinstance(reply, Refused) else "unanswered"
+    return "done" if isinstance(reply, Success) else "refused" if isinstance(reply, Rejection) else "unanswered"
 
 
 def required() -> Iterable[Reached]:

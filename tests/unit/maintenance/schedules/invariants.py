@@ -13,8 +13,8 @@ from tests.unit.maintenance.schedules.unknown_server_invariants import CrewJudge
 from tests.unit.maintenance.sim.cluster import TICK, World
 from tests.unit.maintenance.sim.controllers import SimNode
 from tests.unit.maintenance.sim.servers import SimPod
-from zktui.core.interfaces import Answer, Refused, Reply, Unanswered
-from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, ordinal
+from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
+from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, parse_ordinal
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     STATE_ANNOTATION,
@@ -286,7 +286,11 @@ class Judge:
         for name, uid in self.moved.get((op.run_id, pod.set), {}).items():
             if name != pod.name:
                 back = self.back_since(world, name, uid)
-                dwell = op.plan.options.dwell if op.plan.options.dwell is not None else world.ensemble().dwell
+                dwell = (
+                    op.plan.options.dwell
+                    if op.plan.options.dwell is not None
+                    else world.ensemble().stabilization_period
+                )
                 served = f"serves since {back}" if back is not None else "is not back"
                 assert back is not None and back <= self.now - dwell + TICK, f"{pod.name} goes, and {name} {served}"
 
@@ -301,23 +305,23 @@ class Judge:
             return
         all_there = len(world.members()) == world.wanted
         assert not (all_there and world.statefulset().is_updating), f"{pod.name} goes in a rolling update"
-        again = world.next_revision(ordinal(pod.name))
+        again = world.next_revision(parse_ordinal(pod.name))
         assert pod.revision == again, f"{pod.name} goes as {pod.revision} and comes back as {again}"
 
     def answered(self, op: Operator, change: Change, reply: Reply[object]) -> None:
         """The outcome as the operator hears it."""
-        vague = (isinstance(reply, Unanswered) and reply.sent) or (isinstance(reply, Refused) and reply.code >= 500)
+        vague = (isinstance(reply, NoResponse) and reply.sent) or (isinstance(reply, Rejection) and reply.code >= 500)
         if isinstance(change, EvictPod):
             if vague:
                 self.unread[op.run_id, change.pod.uid] = self.now
-            elif isinstance(reply, Answer):
+            elif isinstance(reply, Success):
                 self.granted.add(change.pod.uid)
         elif isinstance(change, CordonNode):
             key = (op.run_id, change.node.name)
             self.touched[key] = self.now
             if vague:
                 self.doubtful.add(key)
-            elif isinstance(reply, Answer):
+            elif isinstance(reply, Success):
                 self.doubtful.discard(key)
 
     def done(self, op: Operator, change: Change) -> None:

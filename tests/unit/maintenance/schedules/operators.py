@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.schedules.invariants import LEASE, Judge
 from tests.unit.maintenance.sim.cluster import EPOCH, World
 from tests.unit.maintenance.sim.snapshots import SILENCE, Look, Question
-from zktui.core.interfaces import Answer, Cause, Refused, Reply, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.state_machine import begin, step
@@ -212,16 +212,16 @@ class Operator:
         if rng.random() >= self.play.faults.unread:
             return None
         if question.name in ("poll", "sync", "config"):
-            return Unanswered("connection reset", 0.0)
+            return NoResponse("connection reset", 0.0)
         return rng.choice(
             (
-                Unanswered("timed out", 0.0),
-                Unanswered("connection refused", 0.0, sent=False),
-                Refused(500, "InternalError", "etcdserver: request timed out", 0.0),
-                Refused(503, "ServiceUnavailable", "apiserver is shutting down", 0.0),
-                Refused(429, "TooManyRequests", "too many requests", 0.0, retry_after=1.0),
-                Refused(401, "Unauthorized", "Unauthorized", 0.0),
-                Refused(403, "Forbidden", f"cannot list {question.name}", 0.0),
+                NoResponse("timed out", 0.0),
+                NoResponse("connection refused", 0.0, sent=False),
+                Rejection(500, "InternalError", "etcdserver: request timed out", 0.0),
+                Rejection(503, "ServiceUnavailable", "apiserver is shutting down", 0.0),
+                Rejection(429, "TooManyRequests", "too many requests", 0.0, retry_after=1.0),
+                Rejection(401, "Unauthorized", "Unauthorized", 0.0),
+                Rejection(403, "Forbidden", f"cannot list {question.name}", 0.0),
             )
         )
 
@@ -252,21 +252,21 @@ class Operator:
         match rng.randrange(6):
             case 0:
                 self._never_arrives(change)
-                self._answer(now + back, change, Unanswered("connection refused", 0.0, sent=False))
+                self._answer(now + back, change, NoResponse("connection refused", 0.0, sent=False))
             case 1:
                 self._never_arrives(change)
-                self._answer(now + back, change, Unanswered(words, 0.0))
+                self._answer(now + back, change, NoResponse(words, 0.0))
             case 2 | 3:
                 self.play.at(now + there, lambda: self.acted(change))
-                self._answer(now + back, change, Unanswered(words, 0.0))
+                self._answer(now + back, change, NoResponse(words, 0.0))
             case 4:
-                self._answer(now + back, change, Unanswered(words, 0.0))
+                self._answer(now + back, change, NoResponse(words, 0.0))
                 self.play.at(now + back + rng.uniform(0.05, 1.5), lambda: self.acted(change))
             case _:
                 # A gateway gives up; the server behind it does not, or a server dies with its work half done.
                 self.play.at(now + there, lambda: self.acted(change, half=rng.random() < 0.3))
                 code = rng.choice((500, 503, 504))
-                self._answer(now + back, change, Refused(code, "Timeout", "upstream request timeout", 0.0))
+                self._answer(now + back, change, Rejection(code, "Timeout", "upstream request timeout", 0.0))
 
     def _never_arrives(self, change: Change) -> None:
         if isinstance(change, EvictPod):
@@ -287,42 +287,46 @@ class Operator:
 
     def _replied(self, change: Change, reply: Reply[Any]) -> None:
         self.sent = None
-        barred = isinstance(change, LEASE) and isinstance(reply, Refused) and reply.code in (401, 403)
-        if barred or (isinstance(change, UpdateLease) and not change.lease.holder and not isinstance(reply, Answer)):
+        barred = isinstance(change, LEASE) and isinstance(reply, Rejection) and reply.code in (401, 403)
+        if barred or (isinstance(change, UpdateLease) and not change.lease.holder and not isinstance(reply, Success)):
             self.release_failed = True
         self.play.judge.answered(self, change, reply)
         self.play.deliver(self, Replied(change, reply))
 
-    def refusal(self, change: Change) -> Refused:
+    def refusal(self, change: Change) -> Rejection:
         rng = self.play.rng
         choices = [
-            Refused(500, "InternalError", "etcdserver: leader changed", 0.0),
-            Refused(503, "ServiceUnavailable", "apiserver is shutting down", 0.0),
-            Refused(429, "TooManyRequests", "too many requests", 0.0, retry_after=1.0),
-            Refused(429, "TooManyRequests", "too many requests", 0.0),
+            Rejection(500, "InternalError", "etcdserver: leader changed", 0.0),
+            Rejection(503, "ServiceUnavailable", "apiserver is shutting down", 0.0),
+            Rejection(429, "TooManyRequests", "too many requests", 0.0, retry_after=1.0),
+            Rejection(429, "TooManyRequests", "too many requests", 0.0),
         ]
         if isinstance(change, EvictPod):
             webhook = 'admission webhook "keeper.example" denied the request: not now'
             closed = "Cannot evict pod as it would violate the pod's disruption budget."
             two = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
             choices += [
-                Refused(403, "Forbidden", webhook, 0.0),
-                Refused(400, "BadRequest", webhook, 0.0),
-                Refused(403, "Forbidden", "forbidden", 0.0, (Cause("NamespaceTerminating", "is being terminated"),)),
-                Refused(409, "Conflict", "the object has been modified", 0.0),
-                Refused(429, "TooManyRequests", closed, 0.0, (Cause("DisruptionBudget", "is still processed"),), 10.0),
-                Refused(500, "InternalError", two, 0.0),
-                Refused(404, "NotFound", f'pods "{change.pod.name}" not found', 0.0),
-                Refused(422, "Invalid", "is invalid", 0.0),
+                Rejection(403, "Forbidden", webhook, 0.0),
+                Rejection(400, "BadRequest", webhook, 0.0),
+                Rejection(
+                    403, "Forbidden", "forbidden", 0.0, (StatusCause("NamespaceTerminating", "is being terminated"),)
+                ),
+                Rejection(409, "Conflict", "the object has been modified", 0.0),
+                Rejection(
+                    429, "TooManyRequests", closed, 0.0, (StatusCause("DisruptionBudget", "is still processed"),), 10.0
+                ),
+                Rejection(500, "InternalError", two, 0.0),
+                Rejection(404, "NotFound", f'pods "{change.pod.name}" not found', 0.0),
+                Rejection(422, "Invalid", "is invalid", 0.0),
             ]
         else:
-            choices += [Refused(409, "Conflict", "the object has been modified", 0.0)] * 2
-            choices += [Refused(404, "NotFound", "not found", 0.0)]
+            choices += [Rejection(409, "Conflict", "the object has been modified", 0.0)] * 2
+            choices += [Rejection(404, "NotFound", "not found", 0.0)]
         if rng.random() < (0.15 if isinstance(change, CordonNode) else 0.06):
             verb = "create" if isinstance(change, EvictPod | CreateLease) else "patch"
             choices = [
-                Refused(403, "Forbidden", f"cannot {verb} resource", 0.0),
-                Refused(401, "Unauthorized", "Unauthorized", 0.0),
+                Rejection(403, "Forbidden", f"cannot {verb} resource", 0.0),
+                Rejection(401, "Unauthorized", "Unauthorized", 0.0),
             ]
         return rng.choice(choices)
 
@@ -344,7 +348,7 @@ class Operator:
                 reply = world.put_lease(lease, create=False)
             case _:
                 reply = world.mend(change)
-        if isinstance(reply, Answer) and not (isinstance(change, EvictPod) and len(world.evicted) == before):
+        if isinstance(reply, Success) and not (isinstance(change, EvictPod) and len(world.evicted) == before):
             self.play.judge.done(self, change)
         return reply
 

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.schedules.runner import Schedule
 from tests.unit.maintenance.schedules.test_schedules import schedule
 from zktui.core.zookeeper import quorum, quorum_verifier
-from zktui.core.zookeeper.types import Count, EnsembleConfig, Member
+from zktui.core.zookeeper.types import EnsembleConfig, Member, VoterView
 from zktui.maintenance.gates import evaluate as gates
 from zktui.maintenance.model.run import RunStatus
 
@@ -60,13 +60,13 @@ def test_by_weight_the_light_ones_move_and_the_heavy_one_stays() -> None:
 
 
 def test_counting_heads_where_weights_decide_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    weighing = quorum_verifier.left
+    weighing = quorum_verifier.compute_margin
 
-    def heads(count: Count, ids: Collection[int]) -> int:
-        return weighing(Count(tuple(replace(server, group=None) for server in count.servers)), ids)
+    def heads(count: VoterView, ids: Collection[int]) -> int:
+        return weighing(VoterView(tuple(replace(server, group=None) for server in count.servers)), ids)
 
     for module in (quorum_verifier, quorum, gates):
-        monkeypatch.setattr(module, "left", heads)
+        monkeypatch.setattr(module, "compute_margin", heads)
     with pytest.raises(AssertionError, match="zk-2 goes, and those who stay and serve weigh 2 of 12"):
         weighed("node-3").play()
 
@@ -90,11 +90,11 @@ def test_a_leader_that_keeps_the_others_from_going_goes_first(mute: bool) -> Non
 
 @pytest.mark.slow
 def test_taking_every_member_for_one_that_counts_all_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    def smallest(_: Member, config: EnsembleConfig) -> Count:
-        counts = [count for count in (config.counts or {}).values() if count.servers]
-        return min(counts, key=lambda count: len(count.voters), default=Count(config.servers))
+    def smallest(_: Member, config: EnsembleConfig) -> VoterView:
+        counts = [count for count in (config.voter_views or {}).values() if count.servers]
+        return min(counts, key=lambda count: len(count.voters), default=VoterView(config.servers))
 
-    monkeypatch.setattr(quorum, "count_of", smallest)
+    monkeypatch.setattr(quorum, "resolve_voter_view", smallest)
     for each in grown(range(1500)):
         try:
             each.play()

@@ -16,22 +16,22 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.controllers import EPOCH, Controllers, SimNode
 from tests.unit.maintenance.sim.servers import SimPod
-from zktui.core.interfaces import Answer, Cause, Evicted, Refused, Reply
+from zktui.core.interfaces import EvictionReceipt, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.objects import (
     HOSTNAME_TOPOLOGY,
     AffinityTerm,
-    Budget,
-    Claim,
     Container,
+    DisruptionBudget,
     Lease,
     Node,
-    Owner,
+    OwnerReference,
+    PersistentVolume,
     Pod,
     PodKey,
     PodSpec,
     StatefulSet,
-    Volume,
+    VolumeClaim,
 )
 from zktui.core.zookeeper.types import Ensemble, MemberReport, Zxid
 from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod, Mend, TaintNode
@@ -44,9 +44,9 @@ __all__ = ["EPOCH", "NAMESPACE", "SimNode", "SimPod", "World"]
 TICK = 0.25
 NAMESPACE = "default"
 LABELS = {"app": "zk"}
-SELECTOR = Selector.of_labels(LABELS)
+SELECTOR = Selector.from_labels(LABELS)
 APART = AffinityTerm(HOSTNAME_TOPOLOGY, SELECTOR)
-SPEC = PodSpec(containers=(Container("zk", "zookeeper:3.9"),), anti_affinity=(APART,), grace=10)
+SPEC = PodSpec(containers=(Container("zk", "zookeeper:3.9"),), anti_affinity=(APART,), grace_period=10)
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 BROKEN = "Cannot evict pod as it would violate the pod's disruption budget."
 
@@ -144,60 +144,60 @@ class World(Controllers):
 
     # -- the API --
 
-    def evict(self, key: PodKey, *, half: bool = False) -> Reply[Evicted]:
+    def evict(self, key: PodKey, *, half: bool = False) -> Reply[EvictionReceipt]:
         """`half`: the server dies between the budget and the deletion, which then never comes."""
         pod = self.named(key.name)
         if pod is None:
-            return Refused(404, "NotFound", f'pods "{key.name}" not found', self.now)
+            return Rejection(404, "NotFound", f'pods "{key.name}" not found', self.now)
         if pod.deleting is not None:
-            return Answer(Evicted(), self.now, 201)
+            return Success(EvictionReceipt(), self.now, 201)
         if pod.node and pod.running(self.now) and not pod.daemon and pod.crew is None:
             refused = self.of(pod).spend(pod) if pod.member else self._spend_web()
             if refused is not None:
                 return refused
         if pod.uid != key.uid:
-            return Refused(409, "Conflict", "the UID in the precondition does not match", self.now)
+            return Rejection(409, "Conflict", "the UID in the precondition does not match", self.now)
         self.deleted_by_us.add(pod.uid)
         if not half:
             self.evicted.append(key)
             self.delete(pod)
-        return Answer(Evicted(), self.now, 201)
+        return Success(EvictionReceipt(), self.now, 201)
 
-    def spend(self, pod: SimPod) -> Refused | None:
+    def spend(self, pod: SimPod) -> Rejection | None:
         """What the eviction handler asks of the budget; None when it grants, and has taken one."""
         if self.budget_count > 1:
             text = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
-            return Refused(500, "InternalError", text, self.now)
+            return Rejection(500, "InternalError", text, self.now)
         if not self.budget_count:
             return None
         if not self.ready(pod) and (self.unhealthy_policy == "AlwaysAllow" or self.current >= self.desired > 0):
             return None
         if self.observed_generation < self.generation:
             text = "The disruption budget zk-pdb is still being processed by the server."
-            return Refused(429, "TooManyRequests", BROKEN, self.now, (Cause("DisruptionBudget", text),), 10.0)
+            return Rejection(429, "TooManyRequests", BROKEN, self.now, (StatusCause("DisruptionBudget", text),), 10.0)
         if self.allowed < 1:
             text = f"The disruption budget zk-pdb needs {self.desired} healthy pods and has {self.current} currently"
-            return Refused(429, "TooManyRequests", BROKEN, self.now, (Cause("DisruptionBudget", text),))
+            return Rejection(429, "TooManyRequests", BROKEN, self.now, (StatusCause("DisruptionBudget", text),))
         self.allowed -= 1
         self.disrupted[pod.name] = self.wall
         self.budget_version += 1
         return None
 
-    def _spend_web(self) -> Refused | None:
+    def _spend_web(self) -> Rejection | None:
         """The budget of those whose pods are on the nodes as well; it is theirs to open it."""
         if self.web_budget != 0:
             return None
         text = "The disruption budget web-pdb needs 4 healthy pods and has 4 currently"
-        return Refused(429, "TooManyRequests", BROKEN, self.now, (Cause("DisruptionBudget", text),), 10.0)
+        return Rejection(429, "TooManyRequests", BROKEN, self.now, (StatusCause("DisruptionBudget", text),), 10.0)
 
     def cordon(
         self, node: Node, unschedulable: bool, annotations: Mapping[str, str | None] | None = None
     ) -> Reply[Node]:
         mine = self.nodes.get(node.name)
         if mine is None:
-            return Refused(404, "NotFound", f'nodes "{node.name}" not found', self.now)
+            return Rejection(404, "NotFound", f'nodes "{node.name}" not found', self.now)
         if mine.uid != node.uid or str(mine.version) != node.resource_version:
-            return Refused(409, "Conflict", "the object has been modified", self.now)
+            return Rejection(409, "Conflict", "the object has been modified", self.now)
         mine.unschedulable = unschedulable
         mine.cordoned_by_engine = unschedulable
         return self.annotate(node, annotations or {})
@@ -205,14 +205,14 @@ class World(Controllers):
     def annotate(self, node: Node, annotations: Mapping[str, str | None]) -> Reply[Node]:
         mine = self.nodes.get(node.name)
         if mine is None or mine.uid != node.uid:
-            return Refused(404 if mine is None else 409, "Conflict", "another node of that name", self.now)
+            return Rejection(404 if mine is None else 409, "Conflict", "another node of that name", self.now)
         mine.version += 1
         for key, value in annotations.items():
             if value is None:
                 mine.annotations.pop(key, None)
             else:
                 mine.annotations[key] = value
-        return Answer(self.node(mine), self.now)
+        return Success(self.node(mine), self.now)
 
     def mend(self, change: Mend) -> Reply[object]:
         """What an operator has zktui do about a dead end."""
@@ -220,7 +220,7 @@ class World(Controllers):
             case TaintNode(node, taint, present, annotations):
                 mine = self.nodes[node.name]
                 if str(mine.version) != node.resource_version:
-                    return Refused(409, "Conflict", "the object has been modified", self.now)
+                    return Rejection(409, "Conflict", "the object has been modified", self.now)
                 others = tuple(each for each in mine.taints if each != taint)
                 mine.taints = (*others, taint) if present else others
                 self.annotate(node, annotations)
@@ -230,30 +230,30 @@ class World(Controllers):
             case DeletePod(key):
                 pod = self.pods.get(key.uid)
                 if pod is None:
-                    return Refused(404, "NotFound", f'pods "{key.name}" not found', self.now)
+                    return Rejection(404, "NotFound", f'pods "{key.name}" not found', self.now)
                 self.delete(pod)
             case DeleteClaim(claim):
                 self.homes[claim.name.removeprefix("data-")] = ""
             case CreateBudget():
                 self.budget_count = 1
-        return Answer(True, self.now)
+        return Success(True, self.now)
 
     def put_lease(self, lease: Lease, *, create: bool) -> Reply[Lease]:
         old = self.leases.get(lease.namespace)
         if create and old is not None:
-            return Refused(409, "AlreadyExists", "exists", self.now)
+            return Rejection(409, "AlreadyExists", "exists", self.now)
         if not create and (old is None or old.resource_version != lease.resource_version):
-            return Refused(404 if old is None else 409, "Conflict", "the object has been modified", self.now)
+            return Rejection(404 if old is None else 409, "Conflict", "the object has been modified", self.now)
         version, uid = self.new_uid("version"), old.uid if old else self.new_uid("lease")
         kept = replace(lease, uid=uid, resource_version=version)
         self.leases[lease.namespace] = kept
-        return Answer(kept, self.now)
+        return Success(kept, self.now)
 
     def node_lease(self, name: str) -> Reply[Lease]:
         if name not in self.nodes:
-            return Refused(404, "NotFound", "not found", self.now)
+            return Rejection(404, "NotFound", "not found", self.now)
         renewals = int(min(self.now, self.nodes[name].off_since) / self.heartbeat)
-        return Answer(Lease("kube-node-lease", name, resource_version=str(renewals)), self.now)
+        return Success(Lease("kube-node-lease", name, resource_version=str(renewals)), self.now)
 
     def lose_node(self, name: str, *, replaced: bool) -> None:
         """Its object is deleted, and its pods with it; `replaced`: another one registers under its name."""
@@ -303,7 +303,7 @@ class World(Controllers):
 
     @functools.cached_property
     def selector(self) -> Selector:
-        return Selector.of_labels(self.labels)
+        return Selector.from_labels(self.labels)
 
     @functools.cached_property
     def spec(self) -> PodSpec:
@@ -317,20 +317,20 @@ class World(Controllers):
     def ensemble(self) -> Ensemble:
         return Ensemble(self.statefulset(), "zk", tick_time=500, sync_limit=4)
 
-    def claims(self) -> tuple[Claim, ...]:
+    def claims(self) -> tuple[VolumeClaim, ...]:
         names = self.homes if self.tied else ()
         bound = {n: f"volume-{n}" if self.homes[n] else "" for n in names}
-        return tuple(Claim(self.namespace, f"data-{n}", f"claim-{n}", "", volume) for n, volume in bound.items())
+        return tuple(VolumeClaim(self.namespace, f"data-{n}", f"claim-{n}", "", volume) for n, volume in bound.items())
 
-    def volumes(self) -> tuple[Volume, ...]:
+    def volumes(self) -> tuple[PersistentVolume, ...]:
         """Of all ensembles here."""
-        found: list[Volume] = []
+        found: list[PersistentVolume] = []
         for world in (self, *self.company):
             for name, home in world.homes.items() if world.tied else ():
                 if not home:
                     continue  # its claim was made anew, and binds where the pod lands
                 there = ((Requirement(HOSTNAME_TOPOLOGY, "In", (home,)),),)
-                found.append(Volume(f"volume-{name}", f"volume-{name}", there))
+                found.append(PersistentVolume(f"volume-{name}", f"volume-{name}", there))
         return tuple(found)
 
     def pod(self, pod: SimPod) -> Pod:
@@ -351,7 +351,7 @@ class World(Controllers):
             created_at=pod.created,
             deleting_since=pod.deleting,
             labels={"app": "daemon" if pod.daemon else "web"},
-            owner=Owner(kind, pod.name, f"owner-{pod.name}", "apps/v1"),
+            owner=OwnerReference(kind, pod.name, f"owner-{pod.name}", "apps/v1"),
             ip=f"10.0.0.{pod.uid.partition('-')[2]}",
             disruption_target="EvictionByEvictionAPI" if pod.uid in self.deleted_by_us else "",
         )
@@ -370,7 +370,7 @@ class World(Controllers):
             created_at=pod.created,
             deleting_since=pod.deleting,
             labels={**self.labels, "controller-revision-hash": pod.revision},
-            owner=Owner("StatefulSet", self.name, f"sts-{self.name}", "apps/v1"),
+            owner=OwnerReference("StatefulSet", self.name, f"sts-{self.name}", "apps/v1"),
             ip=f"10.0.0.{pod.uid.partition('-')[2]}",
             reason="" if pod.node else "Unschedulable",
             message="" if pod.node else "0 nodes are available",
@@ -378,8 +378,8 @@ class World(Controllers):
             spec=replace(spec, claims=(f"data-{pod.name}",)) if self.tied else spec,
         )
 
-    def budget(self) -> Budget:
-        return Budget(
+    def budget(self) -> DisruptionBudget:
+        return DisruptionBudget(
             self.namespace,
             f"{self.name}-pdb",
             f"pdb-{self.name}",
@@ -389,28 +389,40 @@ class World(Controllers):
             unhealthy_policy=self.unhealthy_policy,
             generation=self.generation,
             observed_generation=self.observed_generation,
-            allowed=self.allowed,
-            current=self.current,
-            desired=self.desired,
-            expected=self.wanted,
-            disrupted=dict(self.disrupted),
+            disruptions_allowed=self.allowed,
+            current_healthy=self.current,
+            desired_healthy=self.desired,
+            expected_pods=self.wanted,
+            disrupted_pods=dict(self.disrupted),
         )
 
-    def budgets(self) -> tuple[Budget, ...]:
+    def budgets(self) -> tuple[DisruptionBudget, ...]:
         """Those of this ensemble's namespace."""
         one = self.budget()
         mine = tuple(replace(one, name=f"{one.name}{'' if n == 0 else n}") for n in range(self.budget_count))
         if self.web_budget is None:
             return mine
-        webs = Selector.of_labels({"app": "web"})
-        theirs = Budget(
-            NAMESPACE, "web-pdb", "web-pdb", f"w{self.web_budget}", webs, generation=1, current=4, desired=4
+        webs = Selector.from_labels({"app": "web"})
+        theirs = DisruptionBudget(
+            NAMESPACE,
+            "web-pdb",
+            "web-pdb",
+            f"w{self.web_budget}",
+            webs,
+            generation=1,
+            current_healthy=4,
+            desired_healthy=4,
         )
-        return (*mine, replace(theirs, observed_generation=1, allowed=self.web_budget, current=4, expected=4))
+        return (
+            *mine,
+            replace(
+                theirs, observed_generation=1, disruptions_allowed=self.web_budget, current_healthy=4, expected_pods=4
+            ),
+        )
 
     def report(self, pod: SimPod) -> MemberReport:
         mode = self.mode(pod)
-        zxid = Zxid(pod.zxid) if mode.serving else None
+        zxid = Zxid(pod.zxid) if mode.is_serving else None
         key = PodKey(self.namespace, pod.name, pod.uid)
-        detail = self.detail(pod) if mode.serving else None
+        detail = self.detail(pod) if mode.is_serving else None
         return MemberReport(key, self.now, mode, zxid, "3.9.4", source="srvr", detail=detail)

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from tests.unit.maintenance.sim.servers import Servers, SimPod
 from zktui.core.kube.objects import Taint
-from zktui.core.zookeeper.types import ordinal
+from zktui.core.zookeeper.types import parse_ordinal
 
 EPOCH = 1_800_000_000.0
 PROBE_FAILS = 3.0
@@ -130,9 +130,9 @@ class Controllers(Servers):
                 return
             if self.ordered and not self.ready(by_name[name]):
                 return
-        extra = [p for p in by_name.values() if ordinal(p.name) >= self.wanted and p.deleting is None]
+        extra = [p for p in by_name.values() if parse_ordinal(p.name) >= self.wanted and p.deleting is None]
         if extra:
-            self.delete(max(extra, key=lambda p: ordinal(p.name)))
+            self.delete(max(extra, key=lambda p: parse_ordinal(p.name)))
         elif self.current_revision != self.update_revision and self.strategy == "RollingUpdate":
             self._roll(list(by_name.values()))
 
@@ -155,9 +155,9 @@ class Controllers(Servers):
     def _roll(self, members: list[SimPod]) -> None:
         if any(p.deleting is not None or not self.ready(p) for p in members):
             return
-        old = [p for p in members if p.revision != self.update_revision and ordinal(p.name) >= self.partition]
+        old = [p for p in members if p.revision != self.update_revision and parse_ordinal(p.name) >= self.partition]
         if old:
-            self.delete(max(old, key=lambda p: ordinal(p.name)))
+            self.delete(max(old, key=lambda p: parse_ordinal(p.name)))
         elif not self.partition:
             self.current_revision = self.update_revision
 

@@ -9,10 +9,10 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.fakes import Bench, FakeCluster, FakeMembers, bench
-from zktui.core.interfaces import Answer, Evicted, Reply
+from zktui.core.interfaces import EvictionReceipt, Reply, Success
 from zktui.core.kube.labels import Labels
-from zktui.core.kube.objects import Container, Owner, Pod, PodKey, PodSpec
-from zktui.core.zookeeper.types import Ensemble, MemberReport, Mode
+from zktui.core.kube.objects import Container, OwnerReference, Pod, PodKey, PodSpec
+from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.maintenance.model.unknown_servers import code_of
 from zktui.maintenance.service import Desk
 
@@ -42,7 +42,7 @@ class Fleet:
     made: int = 0
 
     def add(
-        self, name: str, node: str, owner: Owner | None, serves_at: float = -99.0, labels: Labels | None = None
+        self, name: str, node: str, owner: OwnerReference | None, serves_at: float = -99.0, labels: Labels | None = None
     ) -> None:
         self.made += 1
         uid = f"{name}#{self.made}"
@@ -58,9 +58,9 @@ class Fleet:
         return tuple(replace(p, ready=self.now() >= self.serves_at[p.uid] - self.joins) for p in self.pods.values())
 
     def serving(self) -> list[str]:
-        return [p.name for p in self.seen() if not p.terminating and self.now() >= self.serves_at[p.uid]]
+        return [p.name for p in self.seen() if not p.is_terminating and self.now() >= self.serves_at[p.uid]]
 
-    def evict(self, key: PodKey) -> Reply[Evicted] | None:
+    def evict(self, key: PodKey) -> Reply[EvictionReceipt] | None:
         if key.uid not in {pod.uid for pod in self.seen()}:
             return None
         away = {p.name for p in self.pods.values()} - set(self.serving())
@@ -69,7 +69,7 @@ class Fleet:
         self.evicted.append(key.name)
         self.pods[key.uid] = replace(pod, deleting_since=self.now())
         self.due.append((self.now() + LEAVES, lambda: self._gone(pod)))
-        return Answer(Evicted(), self.now())
+        return Success(EvictionReceipt(), self.now())
 
     def _gone(self, pod: Pod) -> None:
         del self.pods[pod.uid]
@@ -89,14 +89,16 @@ class Fleet:
 class BesideCluster(FakeCluster):
     fleet: Fleet | None = None
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
         if namespace != SPACE or self.fleet is None:
-            return await super().pods(namespace, selector)
+            return await super().list_pods(namespace, selector)
         return await self._give(self.fleet.seen)
 
-    async def pods_on(self, node: str) -> Reply[tuple[Pod, ...]]:
-        found = await super().pods_on(node)
-        assert isinstance(found, Answer) and self.fleet is not None
+    async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
+        found = await super().list_pods_on_node(node)
+        assert isinstance(found, Success) and self.fleet is not None
         return replace(found, value=(*found.value, *(p for p in self.fleet.seen() if p.node == node)))
 
 
@@ -111,8 +113,8 @@ class BesideMembers(FakeMembers):
         await self.clock.sleep(0.01)
         serves = at >= self.fleet.serves_at.get(pod.uid, at + 1)
         if not self.fleet.askable or (self.fleet.hushed and not serves):
-            return MemberReport(pod.key, at, Mode.SILENT, error="connection refused")
-        return MemberReport(pod.key, at, Mode.FOLLOWER if serves else Mode.LOOKING, source="srvr")
+            return MemberReport(pod.key, at, ServerMode.UNREACHABLE, error="connection refused")
+        return MemberReport(pod.key, at, ServerMode.FOLLOWER if serves else ServerMode.LOOKING, source="srvr")
 
 
 def beside(folder: Path) -> tuple[Bench, Fleet]:

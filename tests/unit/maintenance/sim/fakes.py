@@ -11,11 +11,22 @@ from pathlib import Path
 from typing import TypeVar
 
 from tests.unit.maintenance.sim.cluster import NAMESPACE, World
-from zktui.core.cache.view import EnsembleView, View
-from zktui.core.interfaces import Answer, Evicted, Refused, Reply, Unanswered
-from zktui.core.kube.objects import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
-from zktui.core.zookeeper.quorum import judge, members_of
-from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions, Mode
+from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, Success
+from zktui.core.kube.objects import (
+    AttachLimits,
+    DisruptionBudget,
+    Lease,
+    Node,
+    PersistentVolume,
+    Pod,
+    PodKey,
+    StatefulSet,
+    Taint,
+    VolumeClaim,
+)
+from zktui.core.zookeeper.quorum import assemble_members, evaluate_quorum
+from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions, ServerMode
 from zktui.maintenance.service import Desk
 
 T = TypeVar("T")
@@ -33,7 +44,7 @@ class VirtualClock:
     def now(self) -> float:
         return self._now
 
-    def wall(self) -> float:
+    def timestamp(self) -> float:
         return self.world.wall
 
     async def sleep(self, seconds: float) -> None:
@@ -66,7 +77,7 @@ class FakeCluster:
 
     world: World
     clock: VirtualClock
-    on_evict: Callable[[PodKey], Reply[Evicted] | None] = lambda _: None
+    on_evict: Callable[[PodKey], Reply[EvictionReceipt] | None] = lambda _: None
     delay: float = 0.02
     evict_delay: float = 0.05
     calls: list[str] = field(default_factory=list[str])
@@ -75,43 +86,45 @@ class FakeCluster:
     async def _give(self, value: Callable[[], T]) -> Reply[T]:
         at = self.clock.now()
         await self.clock.sleep(self.delay)
-        return Answer(value(), at)
+        return Success(value(), at)
 
-    async def node(self, name: str) -> Reply[Node]:
+    async def get_node(self, name: str) -> Reply[Node]:
         at = self.clock.now()
         await self.clock.sleep(self.delay)
         found = self.world.nodes.get(name)
-        return Answer(self.world.node(found), at) if found else Refused(404, "NotFound", "not found", at)
+        return Success(self.world.node(found), at) if found else Rejection(404, "NotFound", "not found", at)
 
-    async def nodes(self) -> Reply[tuple[Node, ...]]:
+    async def list_nodes(self) -> Reply[tuple[Node, ...]]:
         return await self._give(lambda: tuple(self.world.node(n) for n in self.world.nodes.values()))
 
-    async def pod(self, namespace: str, name: str) -> Reply[Pod]:
+    async def get_pod(self, namespace: str, name: str) -> Reply[Pod]:
         found = self.world.named(name)
         if found is None:
-            return Refused(404, "NotFound", "not found", self.clock.now())
+            return Rejection(404, "NotFound", "not found", self.clock.now())
         return await self._give(lambda: self.world.pod(found))
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
         assert (namespace, selector) == (NAMESPACE, "app=zk"), "only the ensemble's pods are listed"
         return await self._give(lambda: tuple(self.world.pod(p) for p in self.world.members()))
 
-    async def pods_on(self, node: str) -> Reply[tuple[Pod, ...]]:
+    async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
         return await self._give(lambda: tuple(self.world.pod(p) for p in self.world.pods.values() if p.node == node))
 
-    async def budgets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[Budget, ...]]:
+    async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
         return await self._give(self.world.budgets)
 
-    async def statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
+    async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
         return await self._give(self.world.statefulset)
 
-    async def statefulsets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[StatefulSet, ...]]:
+    async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
         return await self._give(lambda: (self.world.statefulset(),))
 
-    async def claims(self, namespace: str) -> Reply[tuple[Claim, ...]]:
+    async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return await self._give(self.world.claims)
 
-    async def volumes(self) -> Reply[tuple[Volume, ...]]:
+    async def list_volumes(self) -> Reply[tuple[PersistentVolume, ...]]:
         return await self._give(self.world.volumes)
 
     async def attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
@@ -138,11 +151,11 @@ class FakeCluster:
         self.calls.append(f"taint {node.name} {taint.key}{'' if present else '-'}")
         return await self._give(lambda: node)
 
-    async def create_budget(self, budget: Budget) -> Reply[Budget]:
+    async def create_budget(self, budget: DisruptionBudget) -> Reply[DisruptionBudget]:
         self.calls.append(f"create budget {budget.name}")
         return await self._give(lambda: budget)
 
-    async def delete_claim(self, claim: Claim) -> Reply[bool]:
+    async def delete_claim(self, claim: VolumeClaim) -> Reply[bool]:
         self.calls.append(f"delete claim {claim.name}")
         return await self._give(lambda: True)
 
@@ -150,18 +163,18 @@ class FakeCluster:
         self.calls.append(f"delete pod {pod.name}")
         return await self._give(lambda: True)
 
-    async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[Evicted]:
+    async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[EvictionReceipt]:
         self.calls.append(f"evict {pod.name}")
         await self.clock.sleep(self.evict_delay)
         return self.on_evict(pod) or self.world.evict(pod)
 
-    async def lease(self, namespace: str, name: str) -> Reply[Lease]:
+    async def get_lease(self, namespace: str, name: str) -> Reply[Lease]:
         at = self.clock.now()
         await self.clock.sleep(self.delay)
         if namespace == "kube-node-lease":
             return self.world.node_lease(name)
         found = self.world.leases.get(namespace)
-        return Answer(found, at) if found else Refused(404, "NotFound", "not found", at)
+        return Success(found, at) if found else Rejection(404, "NotFound", "not found", at)
 
     async def create_lease(self, lease: Lease) -> Reply[Lease]:
         await self.clock.sleep(self.delay)
@@ -171,7 +184,7 @@ class FakeCluster:
         await self.clock.sleep(self.delay)
         return self.world.put_lease(lease, create=False)
 
-    async def allowed(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
+    async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
         return await self._give(lambda: f"{verb} {resource}" not in self.denied)
 
 
@@ -186,9 +199,9 @@ class FakeMembers:
         at = self.clock.now()
         self.order.append((at, pod.name))
         found = self.world.pods.get(pod.uid)
-        if found is None or self.world.mode(found) is Mode.SILENT:
+        if found is None or self.world.mode(found) is ServerMode.UNREACHABLE:
             await self.clock.sleep(timeout)
-            return MemberReport(pod.key, at, Mode.SILENT, error="timed out")
+            return MemberReport(pod.key, at, ServerMode.UNREACHABLE, error="timed out")
         report = self.world.report(found)
         await self.clock.sleep(0.01)
         return MemberReport(pod.key, at, report.mode, report.zxid, source="srvr")
@@ -198,17 +211,17 @@ class FakeMembers:
         await self.clock.sleep(0.01)
         # Servers beside the world's own tell their membership to nobody: that leaves them in no known ensemble.
         told = any(pod.uid in self.world.pods for pod in pods)
-        return Answer(self.world.config(), at) if told else Unanswered("no pod tells it", at)
+        return Success(self.world.config(), at) if told else NoResponse("no pod tells it", at)
 
-    async def synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
+    async def check_synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
         await self.clock.sleep(0.01)
         found = self.world.pods.get(pod.uid)
-        return Answer(found is not None and found.joined, self.clock.now())
+        return Success(found is not None and found.joined, self.clock.now())
 
-    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+    async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()
 
-    async def sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
+    async def read_sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
         await self.clock.sleep(0.01)
         return MemberSessions()
 
@@ -235,14 +248,14 @@ class Bench:
             read_only=self.read_only,
         )
 
-    def view(self) -> View:
+    def view(self) -> ClusterView:
         world = self.world
         pods = tuple(world.pod(p) for p in world.members())
         reports = {p.uid: world.report(p) for p in world.members()}
-        members = members_of(pods, reports, world.config())
-        quorum = judge(members, world.config(), world.now)
+        members = assemble_members(pods, reports, world.config())
+        quorum = evaluate_quorum(members, world.config(), world.now)
         shown = EnsembleView(world.ensemble(), members, quorum, (world.budget(),), world.config())
-        return View(1, world.now, world.wall, {}, (shown,), (), pods, (), (), {}, {})
+        return ClusterView(1, world.now, world.wall, {}, (shown,), (), pods, (), (), {}, {})
 
     async def finish(self, work: Awaitable[T], limit: float = 600.0) -> T:
         """Await something while virtual time passes."""

@@ -9,8 +9,8 @@ import random
 from tests.unit.maintenance.schedules.invariants import Judge
 from tests.unit.maintenance.schedules.operators import Operator
 from tests.unit.maintenance.sim.cluster import SimPod, World
-from zktui.core.zookeeper.quorum import majority
-from zktui.core.zookeeper.types import ordinal
+from zktui.core.zookeeper.quorum import majority_size
+from zktui.core.zookeeper.types import parse_ordinal
 from zktui.maintenance.model.run import GateName
 
 SHARE = 0.3
@@ -24,7 +24,7 @@ def grow(world: World, seed: int) -> None:
     if world.voters < 5 or world.outside or rng.random() >= SHARE:
         return
     for pod in world.members():
-        if ordinal(pod.name) < BEFORE and rng.random() < 0.6:
+        if parse_ordinal(pod.name) < BEFORE and rng.random() < 0.6:
             pod.counts = BEFORE
     if rng.random() < 0.5:
         _never_joined(world)
@@ -37,15 +37,15 @@ def weigh(world: World, seed: int) -> None:
     if plain and world.voters > 2 and rng.random() < SHARE / 2:
         heavy = rng.choice((2, 3, 10))
         world.weights = (*(rng.choice((1, 1, 1, 0, heavy)) for _ in range(world.voters - 1)), heavy)
-        world.leader = next(p.uid for p in world.members() if ordinal(p.name) == world.voters - 1)
+        world.leader = next(p.uid for p in world.members() if parse_ordinal(p.name) == world.voters - 1)
 
 
 def _never_joined(world: World) -> None:
     """The new ones never came up, and no budget keeps anybody: what the others count is all that does."""
     world.budget_count = 0
-    before = [pod for pod in world.members() if ordinal(pod.name) < BEFORE]
+    before = [pod for pod in world.members() if parse_ordinal(pod.name) < BEFORE]
     for pod in world.members():
-        if ordinal(pod.name) >= BEFORE:
+        if parse_ordinal(pod.name) >= BEFORE:
             pod.up_at, pod.joined, pod.true_since, pod.last_true = math.inf, False, math.inf, -math.inf
     able = [pod for pod in before if world.enough(pod, before)]
     world.leader = able[-1].uid
@@ -66,11 +66,13 @@ class CountingJudge(Judge):
             return
         stay = [p for p in world.members() if p.uid != pod.uid and world.votes(p) and self._served(p)]
         assert stay, f"{pod.name} goes, and nobody stays"
-        ids = {ordinal(p.name) for p in stay}
+        ids = {parse_ordinal(p.name) for p in stay}
         for other in stay:
             counted = world.counted(other)
             left = len(counted & ids)
-            assert left >= majority(len(counted)), f"{pod.name} goes: {other.name} counts {len(counted)}, {left} serve"
+            assert left >= majority_size(len(counted)), (
+                f"{pod.name} goes: {other.name} counts {len(counted)}, {left} serve"
+            )
 
     def _weight_stays(self, op: Operator, world: World, pod: SimPod) -> None:
         others = [p for p in world.members() if p.uid != pod.uid and world.votes(p)]

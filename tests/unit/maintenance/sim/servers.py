@@ -13,7 +13,15 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from zktui.core.zookeeper.types import Count, EnsembleConfig, MemberDetail, Mode, Server, ServerRole, ordinal
+from zktui.core.zookeeper.types import (
+    EnsembleConfig,
+    MemberDetail,
+    Server,
+    ServerMode,
+    ServerRole,
+    VoterView,
+    parse_ordinal,
+)
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.sim.unknown_servers import Crew
@@ -112,16 +120,16 @@ class Servers:
         if self.weights:
             return self.weigh(pods) > sum(self.weights) / 2
         counted = self.counted(leader)
-        return len(counted & {ordinal(p.name) for p in self._voting(pods)}) > len(counted) // 2
+        return len(counted & {parse_ordinal(p.name) for p in self._voting(pods)}) > len(counted) // 2
 
     def weigh(self, pods: list[SimPod]) -> int:
-        return sum(self.weights[number] for number in {ordinal(p.name) for p in self._voting(pods)})
+        return sum(self.weights[number] for number in {parse_ordinal(p.name) for p in self._voting(pods)})
 
     def members(self) -> list[SimPod]:
         return [p for p in self.pods.values() if p.member and p.set == self.name]
 
     def votes(self, pod: SimPod) -> bool:
-        return ordinal(pod.name) < self.voters
+        return parse_ordinal(pod.name) < self.voters
 
     def serve(self) -> None:
         """What the servers do in one tick."""
@@ -193,17 +201,17 @@ class Servers:
         serving = [p for p in self.members() if p.joined and p.up(self.now)]
         return leader is not None and leader.up(self.now) and self.enough(leader, serving)
 
-    def mode(self, pod: SimPod) -> Mode:
+    def mode(self, pod: SimPod) -> ServerMode:
         """What it answers to `srvr`: a follower of a frozen leader goes on saying so until it notices."""
         if not pod.up(self.now):
-            return Mode.SILENT
+            return ServerMode.UNREACHABLE
         if pod.uid == self.deposed != self.leader and self.now < pod.frozen_until + 1.0:
-            return Mode.LEADER
+            return ServerMode.LEADER
         if not pod.joined:
-            return Mode.LOOKING
+            return ServerMode.LOOKING
         if not self.votes(pod):
-            return Mode.OBSERVER
-        return Mode.LEADER if pod.uid == self.leader else Mode.FOLLOWER
+            return ServerMode.OBSERVER
+        return ServerMode.LEADER if pod.uid == self.leader else ServerMode.FOLLOWER
 
     def freeze(self, pod: SimPod, seconds: float) -> None:
         pod.frozen_at, pod.frozen_until = self.now, self.now + seconds
@@ -225,12 +233,12 @@ class Servers:
         if not any(p.counts or p.mute for p in self.members()):
             return EnsembleConfig(tuple(servers), at=self.now)
         counts = {
-            p.uid: Count(why="conf is closed")
+            p.uid: VoterView(error="conf is closed")
             if p.mute
-            else Count(tuple(s for s in servers if s.myid - 1 in self.counted(p) or s.role is ServerRole.OBSERVER))
+            else VoterView(tuple(s for s in servers if s.myid - 1 in self.counted(p) or s.role is ServerRole.OBSERVER))
             for p in self.members()
         }
-        return EnsembleConfig(tuple(servers), at=self.now, counts=counts)
+        return EnsembleConfig(tuple(servers), at=self.now, voter_views=counts)
 
     def detail(self, pod: SimPod) -> MemberDetail | None:
         """What `mntr` adds. A leader goes on counting a follower as synced for a while after it froze."""

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.cluster import NAMESPACE, World
 from tests.unit.maintenance.sim.servers import SimPod
-from zktui.core.interfaces import Answer, Refused, Reply, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import EnsembleKey, MemberReport, Mode
+from zktui.core.zookeeper.types import EnsembleKey, MemberReport, ServerMode
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, OwnerKey, Reading, reading_of
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.snapshot.scope import Scope
@@ -57,7 +57,7 @@ class Look:
         yield [self._pods(e.key) for e in self.scope.ensembles]
         self._begin_round()
         pods = self._to_ask()
-        first = [pod for pod in pods if pod.terminating or pod.uid in self.scope.leaders | self.scope.proven]
+        first = [pod for pod in pods if pod.is_terminating or pod.uid in self.scope.leaders | self.scope.proven]
         yield [*self._objects(), *self._polls(first), *self._configs(), *self._syncs(pods)]
         self._begin_round()
         yield [*self._polls([pod for pod in pods if pod not in first]), *self._more()]
@@ -69,7 +69,7 @@ class Look:
         """See what the question asks for, at this very moment; or the fault that comes in its place."""
         reply = fault if fault is not None else question.ask()
         # Evidence is as old as its question, by the asker's clock.
-        if isinstance(reply, Answer):
+        if isinstance(reply, Success):
             question.keep(Reading(self.asked_at, reply.value, ""))
         else:
             question.keep(reading_of(replace(reply, at=self.asked_at), question.name))
@@ -86,8 +86,8 @@ class Look:
     def _in(self, namespace: str) -> list[World]:
         return [w for w in (self.world, *self.world.company) if w.namespace == namespace]
 
-    def _yes(self, value: Any) -> Answer[Any]:
-        return Answer(value, 0.0)
+    def _yes(self, value: Any) -> Success[Any]:
+        return Success(value, 0.0)
 
     # -- the rounds --
 
@@ -164,11 +164,11 @@ class Look:
 
     def _node(self, name: str) -> Reply[Any]:
         found = self.world.nodes.get(name)
-        return self._yes(self.world.node(found)) if found else Refused(404, "NotFound", "not found", 0.0)
+        return self._yes(self.world.node(found)) if found else Rejection(404, "NotFound", "not found", 0.0)
 
     def _lease(self, namespace: str) -> Reply[Any]:
         found = self.world.leases.get(namespace)
-        return self._yes(found) if found else Refused(404, "NotFound", "not found", 0.0)
+        return self._yes(found) if found else Rejection(404, "NotFound", "not found", 0.0)
 
     # -- members --
 
@@ -181,7 +181,7 @@ class Look:
                 if pod.phase == "Running":
                     running.append(pod)
                 else:
-                    report = MemberReport(pod.key, facts.at, Mode.SILENT, error=f"the pod is {pod.status}")
+                    report = MemberReport(pod.key, facts.at, ServerMode.UNREACHABLE, error=f"the pod is {pod.status}")
                     self._report(pod, report)
         return running
 
@@ -194,14 +194,14 @@ class Look:
             def keep(reading: Reading[Any], pod: Pod = pod) -> None:
                 told: MemberReport | None = reading.value
                 waited = SILENCE if reading.why.endswith("timed out") else 0.0
-                silence = MemberReport(pod.key, reading.at, Mode.SILENT, error=reading.why, took=waited)
+                silence = MemberReport(pod.key, reading.at, ServerMode.UNREACHABLE, error=reading.why, duration=waited)
                 self._report(pod, replace(told, at=reading.at) if told is not None else silence)
 
             yield Question("poll", lambda p=pod: self._poll(p), keep, lambda p=pod: self._waits(p))
 
     def _waits(self, pod: Pod) -> bool:
         reply = self._poll(pod)
-        return isinstance(reply, Unanswered) and reply.why == "timed out"
+        return isinstance(reply, NoResponse) and reply.error == "timed out"
 
     def _sim(self, pod: Pod) -> SimPod | None:
         return self.world.pods.get(pod.uid)
@@ -211,9 +211,9 @@ class Look:
         if found is not None and found.crew is not None:
             return found.crew.answer(found)
         report = self.world.of(found).report(found) if found is not None else None
-        if report is None or report.mode is Mode.SILENT:
-            return Unanswered("timed out", 0.0)
-        return Answer(report, 0.0)
+        if report is None or report.mode is ServerMode.UNREACHABLE:
+            return NoResponse("timed out", 0.0)
+        return Success(report, 0.0)
 
     def _configs(self) -> Iterator[Question]:
         if not self.scope.decide or not self.scope.counts:
@@ -221,12 +221,12 @@ class Look:
         facts = self.facts
         for ensemble in (e for e in self.scope.ensembles if e.name):
             mine = self._of(ensemble.key)
-            pods = [p for p in facts.members_pods(ensemble) if p.phase == "Running" and not p.terminating]
+            pods = [p for p in facts.members_pods(ensemble) if p.phase == "Running" and not p.is_terminating]
 
             def ask(world: World = mine, pods: list[Pod] = pods) -> Reply[Any]:
                 up = [p for p in map(self._sim, pods) if p is not None and p.up(world.now)]
                 config = replace(world.config(), at=self.asked_at)
-                return self._yes(config) if up else Unanswered("no member tells its configuration", 0.0)
+                return self._yes(config) if up else NoResponse("no member tells its configuration", 0.0)
 
             yield Question("config", ask, self._put("configs", ensemble.key))
 
@@ -244,7 +244,7 @@ class Look:
         found = self._sim(pod)
         mine = self.world.of(found) if found is not None else self.world
         through = found is not None and found.joined and mine.quorum() and mine.syncs
-        return Answer(True, 0.0) if through else Unanswered("timed out", 0.0)
+        return Success(True, 0.0) if through else NoResponse("timed out", 0.0)
 
 
 def read(world: World, scope: Scope, broken: frozenset[str] = frozenset()) -> Facts:
@@ -252,7 +252,7 @@ def read(world: World, scope: Scope, broken: frozenset[str] = frozenset()) -> Fa
     look = Look(world, scope)
     for questions in look.rounds():
         for question in questions:
-            fault = Unanswered(f"{question.name}: timed out", 0.0) if question.name in broken else None
+            fault = NoResponse(f"{question.name}: timed out", 0.0) if question.name in broken else None
             look.answer(question, fault)
     return look.facts
 

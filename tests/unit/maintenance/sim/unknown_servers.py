@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 from tests.unit.maintenance.sim.cluster import World
 from tests.unit.maintenance.sim.controllers import EPOCH, PROBE_FAILS
 from tests.unit.maintenance.sim.servers import SimPod
-from zktui.core.interfaces import Answer, Reply, Unanswered
-from zktui.core.kube.objects import Container, Owner, Pod, PodKey, PodSpec
-from zktui.core.zookeeper.types import MemberReport, Mode
+from zktui.core.interfaces import NoResponse, Reply, Success
+from zktui.core.kube.objects import Container, OwnerReference, Pod, PodKey, PodSpec
+from zktui.core.zookeeper.types import MemberReport, ServerMode
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.runner import Schedule
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 SHARE = 0.2
 """Of the worlds that have such servers."""
 SPECS = (
-    PodSpec(containers=(Container("main", "zookeeper:3.9"),), grace=10),
-    PodSpec(containers=(Container("main", "acme/kafka:3", ("start-zookeeper",)),), grace=10),
+    PodSpec(containers=(Container("main", "zookeeper:3.9"),), grace_period=10),
+    PodSpec(containers=(Container("main", "acme/kafka:3", ("start-zookeeper",)),), grace_period=10),
 )
 """Known by its image, and by its command."""
 
@@ -125,23 +125,27 @@ class Crew:
     def answer(self, pod: SimPod) -> Reply[MemberReport]:
         """To `srvr`."""
         if not self.askable:
-            return Unanswered("connection refused", 0.0)
+            return NoResponse("connection refused", 0.0)
         if not pod.up(self.now):
-            return Unanswered("timed out", 0.0)
+            return NoResponse("timed out", 0.0)
         serves = self.serves(pod)
         if self.hushed and not serves:
-            return Unanswered("connection refused", 0.0)
+            return NoResponse("connection refused", 0.0)
         key = PodKey(self.namespace, pod.name, pod.uid)
-        return Answer(MemberReport(key, self.now, Mode.FOLLOWER if serves else Mode.LOOKING, source="srvr"), 0.0)
+        return Success(
+            MemberReport(key, self.now, ServerMode.FOLLOWER if serves else ServerMode.LOOKING, source="srvr"), 0.0
+        )
 
     def shown(self, pod: SimPod) -> Pod:
         """As the API has it."""
-        owner = Owner(self.kind, self.name, f"{self.kind}-{self.name}", "example.com/v1") if self.kind else None
+        owner = (
+            OwnerReference(self.kind, self.name, f"{self.kind}-{self.name}", "example.com/v1") if self.kind else None
+        )
         labels: dict[str, str] = {}
         if self.kind == "ReplicaSet":
             made = f"r{self.revision}"
             labels = {"pod-template-hash": made}
-            owner = Owner(self.kind, f"{self.name}-{made}", f"rs-{self.name}-{made}", "apps/v1")
+            owner = OwnerReference(self.kind, f"{self.name}-{made}", f"rs-{self.name}-{made}", "apps/v1")
         return Pod(
             self.namespace,
             pod.name,

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 from tests.unit.core.builders import pod, report, statefulset
 from tests.unit.core.discovery.test_membership import ZOOS, deployed, told
 from zktui.clients.zookeeper.status.multi_owner import CrewMembers, Servers
-from zktui.core.discovery.workloads import discover
-from zktui.core.interfaces import Answer, Cluster, Members, Reply, Unanswered
+from zktui.core.discovery.workloads import detect_ensembles
+from zktui.core.interfaces import KubeClient, MemberClient, NoResponse, Reply, Success
 from zktui.core.kube.objects import Pod, StatefulSet
-from zktui.core.kube.overrides import Override, Word
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, Mode
+from zktui.core.kube.overrides import Override, OverrideValue
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
 from zktui.maintenance.snapshot.affected_ensembles import find_ensembles
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
 
@@ -26,16 +26,18 @@ class Told:
 
     pods_: Sequence[Pod]
     lines: dict[str, EnsembleConfig] = field(default_factory=dict[str, EnsembleConfig])
-    mode: Mode = Mode.FOLLOWER
+    mode: ServerMode = ServerMode.FOLLOWER
     asked: list[tuple[str, ...]] = field(default_factory=list[tuple[str, ...]])
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
-        return Answer(tuple(each for each in self.pods_ if each.namespace == namespace), 1.0)
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
+        return Success(tuple(each for each in self.pods_ if each.namespace == namespace), 1.0)
 
     async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         self.asked.append(tuple(each.name for each in pods))
         found = next((self.lines[each.name] for each in pods if each.name in self.lines), None)
-        return Answer(found, 1.0) if found is not None else Unanswered("it tells nobody", 1.0)
+        return Success(found, 1.0) if found is not None else NoResponse("it tells nobody", 1.0)
 
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
         return report(pod.key, self.mode, at=1.0)
@@ -46,7 +48,7 @@ async def found(servers: Told, node: str, *shown: Ensemble, sets: Sequence[State
     facts = Facts(
         1.0, 1.0, on_node={node: Reading(1.0, here, "")}, statefulsets={"default": Reading(1.0, tuple(sets), "")}
     )
-    cluster, members = cast(Cluster, servers), cast(Members, servers)
+    cluster, members = cast(KubeClient, servers), cast(MemberClient, servers)
     return [each.name for each in await find_ensembles(cluster, members, shown, facts)]
 
 
@@ -61,12 +63,12 @@ async def test_one_server_on_the_node_brings_all_of_its_ensemble() -> None:
 
 async def test_who_tells_nothing_belongs_to_no_ensemble_unless_it_stands_alone() -> None:
     assert await found(Told(ZOOS[:1]), "n1") == []
-    assert await found(Told(ZOOS[:1], mode=Mode.STANDALONE), "n1") == ["zoo1"]
+    assert await found(Told(ZOOS[:1], mode=ServerMode.STANDALONE), "n1") == ["zoo1"]
 
 
 async def test_what_the_user_calls_one_ensemble_is_one_whoever_tells_nothing() -> None:
     """Its gates stay closed then: it is not known who votes."""
-    together = Override(ensemble=Word("registry", "config.toml line 1"))
+    together = Override(ensemble=OverrideValue("registry", "config.toml line 1"))
     assert await found(Told([replace(each, override=together) for each in ZOOS]), "n1") == ["registry"]
 
 
@@ -89,12 +91,12 @@ async def test_the_rest_of_its_ensemble_may_be_another_statefulset_with_no_pod_o
         on_node={"n": Reading(1.0, (pods[2],), "")},
         statefulsets={"default": Reading(1.0, tuple(sets), "")},
     )
-    (whole,) = await find_ensembles(cast(Cluster, servers), cast(Members, servers), (), facts)
+    (whole,) = await find_ensembles(cast(KubeClient, servers), cast(MemberClient, servers), (), facts)
     assert [crew.name for crew in whole.parts] == ["main", "spare"]
 
 
 async def test_what_is_on_the_screen_comes_first() -> None:
-    (shown,) = discover([statefulset("zz", uid="other")])
+    (shown,) = detect_ensembles([statefulset("zz", uid="other")])
     servers = Told([pod("zk-0")], {"zk-0": told("zk-0.zk")})
     assert await found(servers, "node-1", shown, sets=[statefulset()]) == ["zz", "zk"]
 
@@ -103,17 +105,17 @@ async def test_crews_are_asked_each_by_itself_and_tell_together() -> None:
     (zoo,) = await find_ensembles_of(ZOOS)
     servers = Told(ZOOS, {each.name: LINES for each in ZOOS[:2]})
     reply = await CrewMembers(cast(Servers, servers)).config(zoo, ZOOS)
-    assert isinstance(reply, Answer)
+    assert isinstance(reply, Success)
     assert servers.asked == [(each.name,) for each in ZOOS]
     assert [server.host for server in reply.value.servers] == ["zoo1", "zoo2", "zoo3"]
     silent = Told(ZOOS)
-    assert isinstance(await CrewMembers(cast(Servers, silent)).config(zoo, ZOOS), Unanswered)
+    assert isinstance(await CrewMembers(cast(Servers, silent)).config(zoo, ZOOS), NoResponse)
 
 
 async def find_ensembles_of(pods: Sequence[Pod]) -> tuple[Ensemble, ...]:
     servers = Told(pods, {each.name: LINES for each in pods})
     facts = Facts(1.0, 1.0, on_node={"n1": Reading(1.0, tuple(pods), "")})
-    return await find_ensembles(cast(Cluster, servers), cast(Members, servers), (), facts)
+    return await find_ensembles(cast(KubeClient, servers), cast(MemberClient, servers), (), facts)
 
 
 async def test_a_deployments_next_revision_is_of_the_same_ensemble() -> None:

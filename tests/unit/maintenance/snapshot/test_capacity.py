@@ -11,9 +11,9 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.snapshot.test_placement import DRIVER, SELECTOR, ZONE, node, pod
-from zktui.core.interfaces import Answer, Cluster, Refused, Reply
+from zktui.core.interfaces import KubeClient, Rejection, Reply, Success
 from zktui.core.kube.labels import Selector
-from zktui.core.kube.objects import AffinityTerm, AttachLimits, Claim, Pod, PodSpec, Volume
+from zktui.core.kube.objects import AffinityTerm, AttachLimits, PersistentVolume, Pod, PodSpec, VolumeClaim
 from zktui.maintenance.snapshot.capacity import AT_ONCE, BATCHES, Rooms, look_for_room
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
 from zktui.maintenance.snapshot.placement import landing
@@ -34,19 +34,21 @@ class Counting:
     def _on(self, number: int) -> tuple[Pod, ...]:
         return () if number in self.free else (pod(f"w{number}", f"n{number}", PodSpec(cpu=500)),)
 
-    async def pods_on(self, name: str) -> Reply[tuple[Pod, ...]]:
+    async def list_pods_on_node(self, name: str) -> Reply[tuple[Pod, ...]]:
         self.asked["node"] += 1
-        return Answer(self._on(int(name[1:])), 0.0)
+        return Success(self._on(int(name[1:])), 0.0)
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
         self.asked[f"pods {namespace or 'everywhere'} {selector}".strip()] += 1
         if self.denied:
-            return Refused(403, "Forbidden", "not allowed", 0.0)
-        return Answer(tuple(p for n in range(NODES) for p in self._on(n)), 0.0)
+            return Rejection(403, "Forbidden", "not allowed", 0.0)
+        return Success(tuple(p for n in range(NODES) for p in self._on(n)), 0.0)
 
-    async def attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
+    async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
         self.asked["limits"] += 1
-        return Answer((), 0.0)
+        return Success((), 0.0)
 
 
 def look(cluster: Counting, me: Pod = ME, *, hopeful: tuple[str, ...] = (), everywhere: bool = False) -> Facts:
@@ -55,11 +57,11 @@ def look(cluster: Counting, me: Pod = ME, *, hopeful: tuple[str, ...] = (), ever
         0,
         nodes=Reading(0, (node("a"), *(node(f"n{n}") for n in range(NODES))), ""),
         on_node={"a": Reading(0, (me,), "")},
-        claims={"default": Reading(0, (Claim("default", "data-zk-0", "c", volume="pv-0"),), "")},
-        volumes=Reading(0, (Volume("pv-0", "v", driver=DRIVER),), ""),
+        claims={"default": Reading(0, (VolumeClaim("default", "data-zk-0", "c", volume="pv-0"),), "")},
+        volumes=Reading(0, (PersistentVolume("pv-0", "v", driver=DRIVER),), ""),
         labelled={("default", SELECTOR): Reading(0, (me,), "")},
     )
-    rooms = Rooms(cast("Cluster", cluster), {"a": (me,)}, {}, hopeful, everywhere=everywhere)
+    rooms = Rooms(cast("KubeClient", cluster), {"a": (me,)}, {}, hopeful, everywhere=everywhere)
     return asyncio.run(look_for_room(rooms, facts))
 
 
@@ -95,7 +97,7 @@ def test_a_gate_looks_where_the_plan_found_room_and_does_not_look_for_ever() -> 
 
 
 def test_what_only_some_rules_need_is_asked_for_them_alone() -> None:
-    other = Selector.of_labels({"app": "web"})
+    other = Selector.from_labels({"app": "web"})
     by_zone = replace(ME, spec=PodSpec(anti_affinity=(AffinityTerm(ZONE, SELECTOR), AffinityTerm(ZONE, other))))
     cluster = Counting(frozenset(range(NODES)))
     look(cluster, by_zone)

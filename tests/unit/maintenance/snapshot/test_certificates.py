@@ -17,7 +17,7 @@ from tests.deadline import DEADLINE
 from tests.ui.fakes import FakeLogs
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
 from tests.unit.maintenance.sim.fakes import bench
-from zktui.core.interfaces import Answer, Executed, Refused, Reply
+from zktui.core.interfaces import ExecResult, Rejection, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
 from zktui.core.log_buffer import LogLine
 from zktui.maintenance.model.errors import CannotBegin, PlanStopped
@@ -64,7 +64,7 @@ class Shell:
         os.utime(path, (modified, modified))
         return path
 
-    async def run(self, pod: PodKey, container: str, command: Sequence[str], **_: float) -> Reply[Executed]:
+    async def run(self, pod: PodKey, container: str, command: Sequence[str], **_: float) -> Reply[ExecResult]:
         if pod.name in self.hung:
             await asyncio.Event().wait()
         self.commands.append(command)
@@ -72,7 +72,7 @@ class Shell:
         sent = " ".join((*command, result.stdout, result.stderr))
         for secret in ("SECRET", *(issued.key_pem.splitlines()[2] for issued in (OLD, SOON, VALID))):
             assert secret not in sent
-        return Answer(Executed(result.stdout, result.stderr, result.returncode), 0.0)
+        return Success(ExecResult(result.stdout, result.stderr, result.returncode), 0.0)
 
     def execute(self, argv: list[str]) -> subprocess.CompletedProcess[str]:
         options = {"capture_output": True, "text": True, "stdin": subprocess.DEVNULL, "timeout": DEADLINE}
@@ -80,8 +80,8 @@ class Shell:
 
 
 class Forbidden:
-    async def run(self, *_: object, **__: object) -> Reply[Executed]:
-        return Refused(403, "Forbidden", 'cannot create resource "pods/exec"', 0.0)
+    async def run(self, *_: object, **__: object) -> Reply[ExecResult]:
+        return Rejection(403, "Forbidden", 'cannot create resource "pods/exec"', 0.0)
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 import pytest
 
-from zktui.core.interfaces import Refused
+from zktui.core.interfaces import Rejection
 from zktui.maintenance.snapshot.cluster_snapshot import reading_of
 
 
@@ -10,6 +10,6 @@ from zktui.maintenance.snapshot.cluster_snapshot import reading_of
     ("message", "told"), [("Unauthorized", "log in again"), ("The plugin failed: run sso login", "run sso login")]
 )
 def test_a_login_that_has_ended_says_what_to_do(message, told):
-    reading = reading_of(Refused(401, "Unauthorized", message, 0.0), "pods")
+    reading = reading_of(Rejection(401, "Unauthorized", message, 0.0), "pods")
     assert reading.denied
     assert reading.why.endswith(told)

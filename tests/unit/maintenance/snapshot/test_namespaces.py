@@ -8,9 +8,9 @@ from typing import cast
 from msgspec.structs import replace
 
 from tests.unit.core.discovery.test_remote_voters import NOW, part, reports
-from zktui.core.discovery.membership import Joined
-from zktui.core.discovery.remote_voters import judge_afar
-from zktui.core.interfaces import Answer, Cluster, Members, Reply, Unanswered
+from zktui.core.discovery.membership import MergedEnsemble
+from zktui.core.discovery.remote_voters import evaluate_with_remote_voters
+from zktui.core.interfaces import KubeClient, MemberClient, NoResponse, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.maintenance.model.run import Options
@@ -25,33 +25,35 @@ from zktui.maintenance.state.stored_ensemble import crews_from_json, crews_to_js
 class Namespaces:
     """A cluster and its servers, with one part of an ensemble in each namespace."""
 
-    def __init__(self, *parts: Joined) -> None:
+    def __init__(self, *parts: MergedEnsemble) -> None:
         self.parts = {joined.ensemble.namespace: joined for joined in parts}
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
-        return Answer(self.parts[namespace].pods, NOW)
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
+        return Success(self.parts[namespace].pods, NOW)
 
     async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         config = self.parts[ensemble.namespace].config
-        return Answer(config, NOW) if config is not None else Unanswered("no answer", NOW)
+        return Success(config, NOW) if config is not None else NoResponse("no answer", NOW)
 
     async def find(self) -> tuple[Ensemble, ...]:
         shown = [joined.ensemble for joined in self.parts.values()]
-        return await find_ensembles(cast(Cluster, self), cast(Members, self), shown, Facts(NOW, NOW))
+        return await find_ensembles(cast(KubeClient, self), cast(MemberClient, self), shown, Facts(NOW, NOW))
 
 
 async def test_the_parts_are_one_ensemble_with_all_pods() -> None:
     cluster = Namespaces(part("two", 3), part("one", 1, 2))
     (ensemble,) = await cluster.find()
     assert (ensemble.namespace, [crew.namespace for crew in ensemble.parts]) == ("one", ["one", "two"])
-    pods = list((await pods_of(cast(Cluster, cluster), ensemble)).value or ())
+    pods = list((await pods_of(cast(KubeClient, cluster), ensemble)).value or ())
     assert [pod.uid for pod in pods] == ["one-0", "one-1", "two-0"]
     assert successors(pods[0].key, None, pods) == [], "two/zk-0 does not replace one/zk-0"
 
 
 async def test_a_part_that_does_not_answer_still_belongs() -> None:
     silent = part("two", 3)
-    silent = silent._replace(config=None, crews=(silent.crews[0]._replace(config=None),))
+    silent = silent._replace(config=None, owner_groups=(silent.owner_groups[0]._replace(config=None),))
     assert len(await Namespaces(part("one", 1, 2), silent).find()) == 1
 
 
@@ -60,7 +62,7 @@ async def test_status_and_maintenance_agree_on_hosts_without_svc() -> None:
     one, two = part("one", 1, 2, hosts=hosts), part("two", 3, hosts=hosts)
     one = one._replace(ensemble=replace(one.ensemble, statefulset=replace(one.ensemble.statefulset, replicas=2)))
     assert len(await Namespaces(one, two).find()) == 1
-    status = judge_afar(one, (one, two), reports(one, two, leader="two-0"), NOW)
+    status = evaluate_with_remote_voters(one, (one, two), reports(one, two, leader="two-0"), NOW)
     assert status is not None and status[1].serving == 3
 
 

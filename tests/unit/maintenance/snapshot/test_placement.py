@@ -13,23 +13,23 @@ from zktui.core.kube.objects import (
     NODE_NAME_FIELD,
     AffinityTerm,
     AttachLimits,
-    Claim,
     HostPort,
     Node,
-    Owner,
+    OwnerReference,
+    PersistentVolume,
     Pod,
     PodSpec,
     SpreadConstraint,
     Taint,
     Toleration,
-    Volume,
+    VolumeClaim,
 )
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
 from zktui.maintenance.snapshot.placement import landing, openings
 from zktui.maintenance.snapshot.scheduling_state import terrain_of
 
 ZK = {"app": "zk"}
-SELECTOR = Selector.of_labels(ZK)
+SELECTOR = Selector.from_labels(ZK)
 ZONE = "topology.kubernetes.io/zone"
 HOST = AffinityTerm(HOSTNAME_TOPOLOGY, SELECTOR)
 
@@ -41,7 +41,7 @@ def node(name: str, zone: str = "a", **fields: object) -> Node:
 
 
 def pod(name: str, on: str, spec: PodSpec | None = None, labels: dict[str, str] | None = None) -> Pod:
-    owner = Owner("StatefulSet", "zk", "sts")
+    owner = OwnerReference("StatefulSet", "zk", "sts")
     return Pod(
         "default",
         name,
@@ -60,8 +60,8 @@ def facts(nodes: list[Node], pods: list[Pod]) -> Facts:
         0,
         nodes=Reading(0, tuple(nodes), ""),
         on_node={n.name: Reading(0, tuple(p for p in pods if p.node == n.name), "") for n in nodes},
-        claims={"default": Reading(0, (Claim("default", "data-zk-0", "c", volume="pv-0"),), "")},
-        volumes=Reading(0, (Volume("pv-0", "v", ((Requirement(HOSTNAME_TOPOLOGY, "In", ("a",)),),)),), ""),
+        claims={"default": Reading(0, (VolumeClaim("default", "data-zk-0", "c", volume="pv-0"),), "")},
+        volumes=Reading(0, (PersistentVolume("pv-0", "v", ((Requirement(HOSTNAME_TOPOLOGY, "In", ("a",)),),)),), ""),
     )
 
 
@@ -92,9 +92,9 @@ def fits(spec: PodSpec, nodes: list[Node], *others: Pod) -> tuple[str, ...]:
         (node("b"), PodSpec(claims=("never-seen",)), False),
         (node("b"), PodSpec(node_affinity=((Requirement(NODE_NAME_FIELD, "In", ("b",)),),)), True),
         (node("b"), PodSpec(node_affinity=((Requirement(NODE_NAME_FIELD, "NotIn", ("b",)),),)), False),
-        (node("b", more={"hugepages-2Mi": 4}), PodSpec(more=(("hugepages-2Mi", 4),)), True),
-        (node("b", more={"hugepages-2Mi": 4}), PodSpec(more=(("hugepages-2Mi", 5),)), False),
-        (node("b"), PodSpec(more=(("ephemeral-storage", 1),)), False),
+        (node("b", other_allocatable={"hugepages-2Mi": 4}), PodSpec(other_requests=(("hugepages-2Mi", 4),)), True),
+        (node("b", other_allocatable={"hugepages-2Mi": 4}), PodSpec(other_requests=(("hugepages-2Mi", 5),)), False),
+        (node("b"), PodSpec(other_requests=(("ephemeral-storage", 1),)), False),
     ],
 )
 def test_one_rule_at_a_time(other: Node, spec: PodSpec, ok: bool) -> None:
@@ -115,7 +115,7 @@ def test_anti_affinity_counts_both_ways_and_by_any_topology() -> None:
 
 def test_required_affinity() -> None:
     nodes = [node("a"), node("b"), node("c")]
-    beside = PodSpec(affinity=(AffinityTerm(HOSTNAME_TOPOLOGY, Selector.of_labels({"app": "web"})),))
+    beside = PodSpec(affinity=(AffinityTerm(HOSTNAME_TOPOLOGY, Selector.from_labels({"app": "web"})),))
     assert fits(beside, nodes, pod("web", "c", labels={"app": "web"})) == ("c",)
     itself = PodSpec(affinity=(HOST,))
     assert fits(itself, nodes) == ("b", "c"), "the first of its group may go anywhere"
@@ -174,8 +174,12 @@ def test_a_port_of_the_node_is_taken_once(taken: HostPort, wanted: HostPort, ok:
 
 
 def test_what_others_have_requested_is_not_free() -> None:
-    asks = PodSpec(more=(("ephemeral-storage", 6),))
-    nodes = [node("a"), node("b", more={"ephemeral-storage": 10}), node("c", more={"ephemeral-storage": 20})]
+    asks = PodSpec(other_requests=(("ephemeral-storage", 6),))
+    nodes = [
+        node("a"),
+        node("b", other_allocatable={"ephemeral-storage": 10}),
+        node("c", other_allocatable={"ephemeral-storage": 20}),
+    ]
     assert fits(asks, nodes, pod("w1", "b", asks), pod("w2", "c", asks)) == ("c",)
 
 
@@ -198,7 +202,8 @@ OLD_ZONE, NEW_ZONE = "failure-domain.beta.kubernetes.io/zone", ZONE
 def test_a_volume_is_mounted_where_its_zone_labels_say(labels: dict[str, str], place: Requirement, ok: bool) -> None:
     me = pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
     seen = replace(
-        facts([node("a"), node("b", labels=labels)], [me]), volumes=Reading(0, (Volume("pv-0", "v", places=(place,)),))
+        facts([node("a"), node("b", labels=labels)], [me]),
+        volumes=Reading(0, (PersistentVolume("pv-0", "v", topology=(place,)),)),
     )
     assert (landing(me, terrain_of(seen, drained="a")).nodes == ("b",)) is ok
 
@@ -210,9 +215,9 @@ def attaching(limit: Reading[tuple[AttachLimits, ...]]) -> tuple[Pod, Facts]:
     """A member with one volume, and a node that has two by pods of a namespace whose claims were not read."""
     me = pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
     others = [replace(pod(f"w{n}", "b", PodSpec(claims=(f"c{n}",))), namespace="web") for n in range(2)]
-    volumes = [Volume(f"pv-w{n}", f"v{n}", driver=DRIVER, claim=("web", f"c{n}")) for n in range(2)]
+    volumes = [PersistentVolume(f"pv-w{n}", f"v{n}", driver=DRIVER, claim=("web", f"c{n}")) for n in range(2)]
     seen = facts([node("a"), node("b")], [me, *others])
-    return me, replace(seen, volumes=Reading(0, (Volume("pv-0", "v", driver=DRIVER), *volumes)), attach=limit)
+    return me, replace(seen, volumes=Reading(0, (PersistentVolume("pv-0", "v", driver=DRIVER), *volumes)), attach=limit)
 
 
 @pytest.mark.parametrize(
@@ -239,7 +244,7 @@ WEB, FAST = {"app": "web"}, {"app": "web", "tier": "fast"}
 def test_all_affinity_terms_hold_for_one_pod() -> None:
     nodes = [node("a"), node("b"), node("c", zone="c")]
     both = tuple(
-        AffinityTerm(key, Selector.of_labels(labels))
+        AffinityTerm(key, Selector.from_labels(labels))
         for key, labels in ((HOSTNAME_TOPOLOGY, {"app": "web"}), (ZONE, {"tier": "fast"}))
     )
     apart = pod("w1", "b", labels=WEB), pod("w2", "b", labels={"tier": "fast"})
@@ -257,9 +262,9 @@ def test_the_first_of_a_group_needs_the_labels_of_its_topology() -> None:
 def test_a_namespace_that_is_chosen_by_unknown_labels_keeps_apart_and_is_no_company() -> None:
     nodes = [node("a"), node("b")]
     there = replace(pod("web", "b", labels=WEB), namespace="shop")
-    term = AffinityTerm(HOSTNAME_TOPOLOGY, Selector.of_labels(WEB))
+    term = AffinityTerm(HOSTNAME_TOPOLOGY, Selector.from_labels(WEB))
     named, other, unknown = (
-        replace(term, namespace_selector=Selector.of_labels(labels))
+        replace(term, namespace_selector=Selector.from_labels(labels))
         for labels in (
             {"kubernetes.io/metadata.name": "shop"},
             {"kubernetes.io/metadata.name": "zoo"},
@@ -360,7 +365,7 @@ def test_company_is_judged_as_defined(seed: int) -> None:
 
     def terms(most: int) -> tuple[AffinityTerm, ...]:
         count = dice.choice((0, 0, *range(1, most + 1)))
-        return tuple(AffinityTerm(dice.choice(KEYS), Selector.of_labels(labels())) for _ in range(count))
+        return tuple(AffinityTerm(dice.choice(KEYS), Selector.from_labels(labels())) for _ in range(count))
 
     agreed = {True: 0, False: 0}
     for _ in range(250):
@@ -375,7 +380,9 @@ def test_company_is_judged_as_defined(seed: int) -> None:
             for n in range(dice.randrange(6))
         ]
         spread = tuple(
-            SpreadConstraint(dice.choice((1, 2)), dice.choice(KEYS), Selector.of_labels(labels()), dice.choice((1, 3)))
+            SpreadConstraint(
+                dice.choice((1, 2)), dice.choice(KEYS), Selector.from_labels(labels()), dice.choice((1, 3))
+            )
             for _ in range(dice.choice((0, 0, 1, 2)))
         )
         spec = PodSpec(anti_affinity=terms(1), affinity=terms(2), spread=spread)

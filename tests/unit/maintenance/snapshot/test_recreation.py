@@ -8,15 +8,15 @@ from msgspec.structs import replace
 from tests.unit.core.builders import budget, pod
 from tests.unit.core.discovery.test_membership import ZOOS, crews, deployed, told
 from tests.unit.core.discovery.test_membership import pod as made
-from zktui.core.discovery.membership import join
-from zktui.core.discovery.owner_groups import crews_in
-from zktui.core.kube.objects import Owner, Pod
-from zktui.core.kube.pdb import Allowance, judge_eviction
+from zktui.core.discovery.membership import merge_owner_groups
+from zktui.core.discovery.owner_groups import group_pods_by_owner
+from zktui.core.kube.objects import OwnerReference, Pod
+from zktui.core.kube.pdb import EvictionAllowance, predict_eviction
 from zktui.maintenance.gates.remediations import limit_in_words
 from zktui.maintenance.model.run import Standing
 from zktui.maintenance.snapshot.recreation import learned, line_of, made_again, remaking_findings, successors, updating
 
-PODSET = Owner("StrimziPodSet", "zk", "ps", "core.strimzi.io/v1beta2")
+PODSET = OwnerReference("StrimziPodSet", "zk", "ps", "core.strimzi.io/v1beta2")
 
 
 def again(old: Pod, name: str) -> Pod:
@@ -51,39 +51,41 @@ def test_pods_that_were_there_before_are_nobodys_successors() -> None:
 
 def test_a_bare_pod_goes_by_its_typed_word_alone() -> None:
     bare = made("zk", None)
-    ((crew, _),) = crews_in([bare])
+    ((crew, _),) = group_pods_by_owner([bare])
     gate = made_again(crew, bare, 0.0)
     assert (gate.standing, gate.action is not None) == (Standing.BLOCKED, True)
     assert "it will not be recreated" in gate.evidence
-    ((crew, _),) = crews_in([made("zk-0", PODSET)])
+    ((crew, _),) = group_pods_by_owner([made("zk-0", PODSET)])
     assert made_again(crew, made("zk-0", PODSET), 0.0).open
 
 
 def test_a_deployment_with_pods_of_two_revisions_is_being_updated() -> None:
     old, new = deployed("zoo1"), deployed("zoo1", "7ff")
-    ((crew, _),) = crews_in([old])
+    ((crew, _),) = group_pods_by_owner([old])
     assert updating(crew, [old, deployed("zoo2")]) == ""
     assert updating(crew, [old, new]) == "deployment/zoo1 is being updated: its pods are of 2 revisions"
 
 
 def test_strimzis_own_way_is_told() -> None:
-    ((crew, _),) = crews_in([made("zk-0", PODSET)])
+    ((crew, _),) = group_pods_by_owner([made("zk-0", PODSET)])
     (finding,) = remaking_findings(crew)
     assert "strimzi.io/manual-rolling-update=true" in finding.text
-    ((crew, _),) = crews_in(ZOOS[:1])
+    ((crew, _),) = group_pods_by_owner(ZOOS[:1])
     assert remaking_findings(crew) == []
 
 
 @pytest.mark.parametrize(("owner", "limit"), [(PODSET, "minAvailable: 2"), (None, "maxUnavailable: 1")])
-def test_a_budget_counts_pods_where_their_owner_has_no_scale(owner: Owner | None, limit: str) -> None:
+def test_a_budget_counts_pods_where_their_owner_has_no_scale(owner: OwnerReference | None, limit: str) -> None:
     lines = told("zoo1", "zoo2", "zoo3")
     pods = [made(f"zk-{n}", owner) for n in range(3)] if owner is not None else ZOOS
-    (found,) = join(crews(pods, *[lines] * (1 if owner else 3)))
+    (found,) = merge_owner_groups(crews(pods, *[lines] * (1 if owner else 3)))
     assert limit_in_words(found.ensemble) == limit
 
 
 def test_a_budget_that_can_not_be_counted_allows_nothing() -> None:
-    failed = budget(allowed=1, error="strimzipodsets.core.strimzi.io does not implement the scale subresource")
-    verdict = judge_eviction(pod(), [failed])
-    assert verdict.allowance is Allowance.NO
-    assert "scale subresource" in verdict.why
+    failed = budget(
+        disruptions_allowed=1, error="strimzipodsets.core.strimzi.io does not implement the scale subresource"
+    )
+    verdict = predict_eviction(pod(), [failed])
+    assert verdict.allowance is EvictionAllowance.NO
+    assert "scale subresource" in verdict.reason

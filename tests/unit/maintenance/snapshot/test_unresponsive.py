@@ -10,7 +10,7 @@ from tests.unit.maintenance.engine.test_runner import QUICK
 from tests.unit.maintenance.sim.cluster import World
 from tests.unit.maintenance.sim.fakes import Bench, FakeMembers
 from zktui.cli.handlers.maintain import go_or_no_go
-from zktui.core.zookeeper.types import DataDirs, MemberReport, Mode
+from zktui.core.zookeeper.types import DataDirs, MemberReport, ServerMode
 from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.snapshot.collect import survey
 from zktui.maintenance.snapshot.scope import Scope
@@ -22,14 +22,14 @@ class WaitingMembers(FakeMembers):
     unreachable = False
 
     def is_down(self, pod):
-        return pod.uid in self.world.pods and self.world.mode(self.world.pods[pod.uid]) is Mode.SILENT
+        return pod.uid in self.world.pods and self.world.mode(self.world.pods[pod.uid]) is ServerMode.UNREACHABLE
 
     async def poll(self, ensemble, pod, timeout=1.5, *, detail=True):
         if not (self.unreachable and self.is_down(pod)):
             return await super().poll(ensemble, pod, timeout, detail=detail)
         asked = self.clock.now()
         await self.clock.sleep(4.0)
-        return MemberReport(pod.key, asked, Mode.UNKNOWN, error="the port-forward timed out", took=4.0)
+        return MemberReport(pod.key, asked, ServerMode.UNKNOWN, error="the port-forward timed out", duration=4.0)
 
     async def config(self, ensemble, pods):
         reply = await super().config(ensemble, pods)
@@ -80,7 +80,7 @@ async def test_its_data_directories_are_taken_from_a_pod_of_the_same_template(tm
         assert asked.uid != pod.uid
         return DataDirs("/zk", "/txn")
 
-    bench.members.data_dirs = data_dirs
+    bench.members.read_data_dirs = data_dirs
     scope = Scope((bench.world.ensemble(),), (pod.node,), decide=True)
     facts = await bench.finish(survey(bench.cluster, bench.members, bench.clock, scope))
     assert facts.data_dirs == {pod.uid: DataDirs("/zk", "/txn")}
@@ -93,6 +93,6 @@ async def test_the_survey_keeps_its_report_and_renews_everything_else(tmp_path):
     facts = await bench.finish(survey(bench.cluster, bench.members, bench.clock, scope))
     now = bench.clock.now()
     assert facts.reports[pod.uid].error == "the port-forward timed out"
-    assert sum(report.serving(now) for report in facts.reports.values()) == 2
+    assert sum(report.is_serving(now) for report in facts.reports.values()) == 2
     readings = (facts.budgets_in("default"), facts.pods[ensemble.key], facts.configs[ensemble.key], facts.nodes)
     assert all(reading.fresh(now) for reading in readings)

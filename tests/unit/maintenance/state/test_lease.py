@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.cluster import NAMESPACE, World
 from tests.unit.maintenance.sim.fakes import FakeCluster, VirtualClock, bench
-from zktui.core.interfaces import Refused, Reply, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.gates.remediations import out_of_service_offer
 from zktui.maintenance.model.errors import CannotBegin, LeaseDenied, SomebodyElse
@@ -30,15 +30,17 @@ class Leases(FakeCluster):
     """`renews` is who writes the lease anew before each look; `on_write` may answer in the server's place."""
 
     renews: str = ""
-    on_write: list[tuple[bool, Refused | Unanswered]] = field(default_factory=list[tuple[bool, "Refused | Unanswered"]])
+    on_write: list[tuple[bool, Rejection | NoResponse]] = field(
+        default_factory=list[tuple[bool, "Rejection | NoResponse"]]
+    )
     """Each with whether it was carried out."""
     on_read: Callable[[], Reply[Lease] | None] = lambda: None
 
-    async def lease(self, namespace: str, name: str) -> Reply[Lease]:
+    async def get_lease(self, namespace: str, name: str) -> Reply[Lease]:
         held = self.world.leases.get(namespace)
         if held is not None and held.holder == self.renews:
             self.world.put_lease(held, create=False)
-        return self.on_read() or await super().lease(namespace, name)
+        return self.on_read() or await super().get_lease(namespace, name)
 
     async def update_lease(self, lease: Lease) -> Reply[Lease]:
         if not self.on_write:
@@ -136,12 +138,12 @@ async def test_it_is_renewed_when_it_is_time_and_given_up_in_the_end() -> None:
 async def test_an_answer_that_was_lost_is_settled_by_reading(done: bool) -> None:
     table = Table("", annotations={})
     table.world.put_lease(Lease(NAMESPACE, LEASE_NAME), create=True)
-    table.cluster.on_write = [(done, Unanswered("cut", 0.0))]
+    table.cluster.on_write = [(done, NoResponse("cut", 0.0))]
     holder = table.holder()
     await table.finish(holder.take())
     assert (table.lease.holder, holder.lease) == (ANN, table.lease)
     await table.finish(table.clock.sleep(6))
-    table.cluster.on_write = [(done, Unanswered("cut", 0.0))]
+    table.cluster.on_write = [(done, NoResponse("cut", 0.0))]
     assert await table.finish(holder.keep())
     assert holder.lease == table.lease
 
@@ -162,7 +164,7 @@ async def test_while_it_can_not_be_renewed_nothing_may_be_changed_and_in_the_end
     table = Table()
     holder = table.holder()
     await table.finish(holder.take())
-    down = Unanswered("connection refused", 0.0)
+    down = NoResponse("connection refused", 0.0)
     table.cluster.on_read = lambda: down
     for _ in range(6):
         table.cluster.on_write = [(False, down)]
@@ -198,13 +200,13 @@ async def test_a_repair_is_not_begun_beside_somebody_who_moves_members(
     table = bench(tmp_path)
     table.world.nodes["node-2"].ready = False
     table.world.put_lease(Lease(NAMESPACE, LEASE_NAME, holder=BOB, duration=40), create=True)
-    read = table.cluster.lease
+    read = table.cluster.get_lease
 
     async def renewed(namespace: str, name: str) -> Reply[Lease]:
         table.world.put_lease(table.world.leases[NAMESPACE], create=False)
         return await read(namespace, name)
 
-    monkeypatch.setattr(table.cluster, "lease", renewed)
+    monkeypatch.setattr(table.cluster, "get_lease", renewed)
     with pytest.raises(SomebodyElse, match="bob@desk/7 is running a drill"):
         await table.finish(table.desk.act(out_of_service_offer("node-2"), POWERED_OFF))
     assert table.cluster.calls == []
@@ -213,11 +215,11 @@ async def test_a_repair_is_not_begun_beside_somebody_who_moves_members(
 async def test_a_user_without_the_right_gets_a_plain_sentence() -> None:
     table = Table()
     table.world.put_lease(Lease(NAMESPACE, LEASE_NAME), create=True)
-    table.cluster.on_write = [(False, Refused(403, "Forbidden", "no update for eve", 0.0))]
+    table.cluster.on_write = [(False, Rejection(403, "Forbidden", "no update for eve", 0.0))]
     with pytest.raises(
         LeaseDenied, match=r"You may not update leases.coordination.k8s.io in default.*no update for eve"
     ):
         await table.finish(table.holder().take())
-    refused = Refused(403, "Forbidden", "no get for eve", 0.0)
+    refused = Rejection(403, "Forbidden", "no get for eve", 0.0)
     table.cluster.on_read = lambda: refused
     assert "You may not get leases" in await table.finish(anybody_else(table.cluster, table.clock, NAMESPACE))

@@ -32,7 +32,7 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.state.lease_payload import LIMIT, RecordError, from_record, to_record, too_large
 from zktui.maintenance.state.run_state import State
 
-ENSEMBLE = Ensemble(StatefulSet("default", "zk", "sts", selector=Selector.of_labels({"app": "zk"})), "zk")
+ENSEMBLE = Ensemble(StatefulSet("default", "zk", "sts", selector=Selector.from_labels({"app": "zk"})), "zk")
 ODD = Options(
     grace_period=0,
     timeout=1.5,

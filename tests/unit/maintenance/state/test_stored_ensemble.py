@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from tests.unit.core.builders import statefulset
 from tests.unit.core.discovery.test_membership import ZOOS, crews, deployed, told
 from tests.unit.maintenance.state.test_lease_payload import state
-from zktui.core.discovery.membership import Crew, join
-from zktui.core.discovery.workloads import discover
+from zktui.core.discovery.membership import OwnerGroup, merge_owner_groups
+from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.state.lease_payload import from_record, to_record
 from zktui.maintenance.state.stored_ensemble import crews_from_json, crews_to_json
@@ -24,18 +24,24 @@ def again(ensemble: Ensemble, *sets: Ensemble) -> Ensemble | None:
 
 
 def test_three_deployments_are_found_without_a_pod() -> None:
-    (zoo,) = (joined.ensemble for joined in join(crews(ZOOS, LINES, LINES, LINES)))
+    (zoo,) = (joined.ensemble for joined in merge_owner_groups(crews(ZOOS, LINES, LINES, LINES)))
     found = again(zoo)
     assert found is not None
-    assert (found.key, found.owners, found.dwell) == (zoo.key, zoo.owners, zoo.dwell)
+    assert (found.key, found.owner_names, found.stabilization_period) == (
+        zoo.key,
+        zoo.owner_names,
+        zoo.stabilization_period,
+    )
     assert found.statefulset.replicas == 3
     assert all(found.owns(deployed(f"zoo{n}", "7ff")) for n in (1, 2, 3))
     assert [str(crew.statefulset.selector) for crew in found.parts] == ["app=zk"] * 3
 
 
 def test_statefulsets_are_taken_as_they_are_now() -> None:
-    one, other = discover([statefulset("zk-a"), statefulset("zk-b")])
-    (both,) = (joined.ensemble for joined in join([Crew(one, (), LINES), Crew(other, (), LINES)]))
+    one, other = detect_ensembles([statefulset("zk-a"), statefulset("zk-b")])
+    (both,) = (
+        joined.ensemble for joined in merge_owner_groups([OwnerGroup(one, (), LINES), OwnerGroup(other, (), LINES)])
+    )
     now = replace(one, statefulset=replace(one.statefulset, replicas=5))
     found = again(both, now, other)
     assert found is not None
@@ -49,7 +55,7 @@ def test_a_record_has_nothing_of_it_where_each_ensemble_is_one_statefulset() -> 
 
 
 def test_a_record_keeps_it_for_those_that_are_more() -> None:
-    (zoo,) = (joined.ensemble for joined in join(crews(ZOOS, LINES, LINES, LINES)))
+    (zoo,) = (joined.ensemble for joined in merge_owner_groups(crews(ZOOS, LINES, LINES, LINES)))
     with_both = replace(state(), ensembles=(*state().ensembles, zoo))
     plain, kept = from_record(to_record(with_both)).crews
     assert plain == []

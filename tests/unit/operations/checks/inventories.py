@@ -9,7 +9,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from tests.unit.core.builders import config, pod, statefulset
-from zktui.core.interfaces import Executed
+from zktui.core.interfaces import ExecResult
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import AffinityTerm, Container, Pod, PodSpec
 from zktui.core.zookeeper.types import Ensemble
@@ -66,15 +66,15 @@ def conf(number: int) -> str:
     )
 
 
-def ran(out: str = "", code: int = 0, err: str = "") -> Known[Executed]:
-    return Known(Executed(out, err, code), "")
+def ran(out: str = "", code: int = 0, err: str = "") -> Known[ExecResult]:
+    return Known(ExecResult(out, err, code), "")
 
 
-DENIED = Known[Executed](None, "not permitted: pods/exec is forbidden")
+DENIED = Known[ExecResult](None, "not permitted: pods/exec is forbidden")
 
 
 def ensemble(**changes: Any) -> Ensemble:
-    apart = AffinityTerm("kubernetes.io/hostname", Selector.of_labels({"app": "zk"}))
+    apart = AffinityTerm("kubernetes.io/hostname", Selector.from_labels({"app": "zk"}))
     template = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9", COMMAND),), anti_affinity=(apart,))
     fields: dict[str, Any] = {"service": "zk-hs", "template": template, **changes}
     return Ensemble(statefulset(**fields), "zookeeper")
@@ -179,7 +179,7 @@ def healthy() -> Inventory:
     )
 
 
-def with_command(inventory: Inventory, name: str, outcome: Known[Executed], members: Iterable[str] = ()) -> Inventory:
+def with_command(inventory: Inventory, name: str, outcome: Known[ExecResult], members: Iterable[str] = ()) -> Inventory:
     """The same with another outcome of one command in these members (in all when none is named)."""
     spoiled = {n: replace(i, commands={**i.commands, name: outcome}) for n, i in inventory.inside.items()}
     kept = {n: spoiled[n] if n in (members or NAMES) else i for n, i in inventory.inside.items()}

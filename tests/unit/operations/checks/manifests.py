@@ -16,12 +16,12 @@ from tests.unit.core.builders import report
 from tests.unit.operations.checks.inventories import DF, node, ran
 from zktui.clients.kube.codec import decode, structs
 from zktui.clients.zookeeper.admin.parsers import named, parse_config
-from zktui.core.discovery.membership import Crew, join
-from zktui.core.discovery.owner_groups import crews_in
-from zktui.core.discovery.workloads import recognise
+from zktui.core.discovery.membership import OwnerGroup, merge_owner_groups
+from zktui.core.discovery.owner_groups import group_pods_by_owner
+from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.quorum import members_of
-from zktui.core.zookeeper.types import EnsembleConfig, Mode
+from zktui.core.zookeeper.quorum import assemble_members
+from zktui.core.zookeeper.types import EnsembleConfig, ServerMode
 from zktui.operations.checks.inventory.member_paths import places
 from zktui.operations.checks.inventory.model import Inside, Inventory, Known
 
@@ -85,17 +85,17 @@ def inventory_of(objects: Sequence[Object], namespace: str = "default", ip: str 
     sets = [one for one in workloads if one["kind"] == "StatefulSet"]
     for one in sets:
         one["metadata"] = {**one["metadata"], "namespace": namespace, "uid": f"uid-{one['metadata']['name']}"}
-    found = [recognise(decode.statefulset(decoded(one, structs.StatefulSet))) for one in sets]
+    found = [detect_ensemble(decode.statefulset(decoded(one, structs.StatefulSet))) for one in sets]
     crews = [(crew, tuple(p for p in pods if crew.owns(p))) for crew in found if crew is not None]
-    told = [Crew(crew, mine, _config(mine, files, ids)) for crew, mine in (*crews, *crews_in(pods))]
-    (joined,) = join(told)
+    told = [OwnerGroup(crew, mine, _config(mine, files, ids)) for crew, mine in (*crews, *group_pods_by_owner(pods))]
+    (joined,) = merge_owner_groups(told)
     ensemble, config = joined.ensemble, joined.config
     assert config is not None
     services = [_with_address(one, n) for n, one in enumerate((o for o in objects if o["kind"] == "Service"), 1)]
-    reports = {p.uid: report(p.key, Mode.LEADER if n == 0 else Mode.FOLLOWER) for n, p in enumerate(pods)}
+    reports = {p.uid: report(p.key, ServerMode.LEADER if n == 0 else ServerMode.FOLLOWER) for n, p in enumerate(pods)}
     addresses = _addresses(config, pods, services)
     inside = {
-        p.name: _inside(ensemble.crew_of(p), p, document, files[p.uid], ids[p.uid], addresses)
+        p.name: _inside(ensemble.get_owner_group(p), p, document, files[p.uid], ids[p.uid], addresses)
         for p, document in zip(pods, documents, strict=True)
     }
     makers = {f"{one['kind'].lower()}/{one['metadata']['name']}": Known(_updated(one), "") for one in workloads}
@@ -106,7 +106,7 @@ def inventory_of(objects: Sequence[Object], namespace: str = "default", ip: str 
         words={(pod.name, "conf"): Known(files[pod.uid], "") for pod in pods},
         pods=tuple(pods),
         reports=reports,
-        members=members_of(pods, reports, config),
+        members=assemble_members(pods, reports, config),
         config=Known(config, ""),
         inside=inside,
         statefulset=makers.get(f"statefulset/{ensemble.name}", Known()),
@@ -137,7 +137,7 @@ def _zoo_cfg(document: Object, pod: Pod, myid: int) -> str:
 def _config(pods: Sequence[Pod], files: Mapping[str, str], ids: Mapping[str, int]) -> EnsembleConfig:
     """As the first of them tells it."""
     told = named(parse_config(files[pods[0].uid]), pods[0])
-    return replace(told, source="conf", ids={pod.uid: ids[pod.uid] for pod in pods})
+    return replace(told, source="conf", server_ids={pod.uid: ids[pod.uid] for pod in pods})
 
 
 def _with_address(service: Object, number: int) -> Object:
@@ -157,7 +157,7 @@ def _slice(service: Object, pods: Sequence[Pod]) -> Object:
 def _addresses(config: EnsembleConfig, pods: Sequence[Pod], services: Sequence[Object]) -> dict[str, str]:
     """What cluster DNS answers for the names in the server lines."""
     found: dict[str, str] = {}
-    for host in (host for server in config.servers for host in (server.host, *server.more_hosts)):
+    for host in (host for server in config.servers for host in (server.host, *server.extra_hosts)):
         first, _, rest = host.partition(".")
         for service in services:
             name, headless = service["metadata"]["name"], service["spec"]["clusterIP"] == "None"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from tests.unit.operations.checks.inventories import DENIED, check_of, healthy, node, results, with_command
-from zktui.core.zookeeper.quorum import members_of
+from zktui.core.zookeeper.quorum import assemble_members
 from zktui.operations.checks.inventory.model import Known
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
 from zktui.operations.checks.rules.configuration import configuration
@@ -44,7 +44,7 @@ def test_names_do_not_resolve_to_pods_without_an_address() -> None:
 
 def test_members_that_were_not_reached_are_not_zero_of_three() -> None:
     inventory = healthy()
-    inventory = replace(inventory, members=members_of(inventory.pods, {}, inventory.config.value))
+    inventory = replace(inventory, members=assemble_members(inventory.pods, {}, inventory.config.value))
     check = check_of(nodes, inventory, "nodes.single-node")
     assert check.result is Result.UNKNOWN
     assert "0 of 3" not in check.evidence[0].text

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from tests.unit.core.builders import report
 from tests.unit.operations.checks.inventories import check_of, ensemble, healthy
-from zktui.core.zookeeper.quorum import members_of
-from zktui.core.zookeeper.types import EnsembleConfig, Mode
+from zktui.core.zookeeper.quorum import assemble_members
+from zktui.core.zookeeper.types import EnsembleConfig, ServerMode
 from zktui.operations.checks.inventory.collect import configured
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Result
@@ -20,18 +20,18 @@ from zktui.operations.checks.rules.process import process
 UNTOLD = Known[EnsembleConfig](None, "a standalone server has no membership")
 
 
-def alone(mode: Mode = Mode.STANDALONE) -> Inventory:
+def alone(mode: ServerMode = ServerMode.STANDALONE) -> Inventory:
     pods = healthy().pods[:1]
     reports = {pods[0].uid: report(pods[0].key, mode)}
     config = configured(ensemble(replicas=1), pods, reports, UNTOLD)
-    members = members_of(pods, reports, config.value)
+    members = assemble_members(pods, reports, config.value)
     return replace(healthy(), ensemble=ensemble(replicas=1), pods=pods, reports=reports, members=members, config=config)
 
 
-@pytest.mark.parametrize("mode", [Mode.LOOKING, Mode.SILENT, Mode.UNKNOWN])
-def test_only_a_server_that_says_so_stands_alone(mode: Mode) -> None:
+@pytest.mark.parametrize("mode", [ServerMode.LOOKING, ServerMode.UNREACHABLE, ServerMode.UNKNOWN])
+def test_only_a_server_that_says_so_stands_alone(mode: ServerMode) -> None:
     assert alone(mode).config is UNTOLD
-    three = {pod.uid: report(pod.key, Mode.STANDALONE) for pod in healthy().pods}
+    three = {pod.uid: report(pod.key, ServerMode.STANDALONE) for pod in healthy().pods}
     assert configured(ensemble(), healthy().pods, three, UNTOLD) is UNTOLD
 
 

@@ -8,14 +8,14 @@ from msgspec.structs import replace
 from tests.context_flags import bare
 from tests.unit.operations.checks.inventories import ensemble, healthy
 from zktui.core import command_hints
-from zktui.core.command_hints import Reach
+from zktui.core.command_hints import ConnectionFlags
 from zktui.core.kube.labels import Selector
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.registry import judge
 from zktui.operations.checks.tutorial_commands import for_ensemble
 
 OTHER = ensemble(
-    name="zoo", namespace="prod", replicas=5, service="zoo-headless", selector=Selector.of_labels({"app": "zoo"})
+    name="zoo", namespace="prod", replicas=5, service="zoo-headless", selector=Selector.from_labels({"app": "zoo"})
 )
 
 
@@ -59,7 +59,7 @@ def test_every_check_has_them() -> None:
 
 def test_every_line_of_every_check_leads_to_the_cluster_that_was_looked_at() -> None:
     """Also those within advice and evidence: a bare one would go to the shell's current context."""
-    with command_hints.lead_to(Reach("prod", "/kc")):
+    with command_hints.use_cluster(ConnectionFlags("prod", "/kc")):
         checks = [
             check for inventory in (healthy(), Inventory(healthy().ensemble, 0.0)) for check in judge(inventory).checks
         ]

@@ -12,11 +12,11 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.cluster import World
 from tests.unit.maintenance.sim.fakes import FakeCluster, FakeMembers, VirtualClock
-from zktui.core.interfaces import Answer, Executed, Place, Refused, Reply, Unanswered, Where
-from zktui.core.kube.objects import Lease, Owner, Pod, PodKey, StatefulSet
+from zktui.core.interfaces import ApiResource, ClusterContext, ExecResult, NoResponse, Rejection, Reply, Success
+from zktui.core.kube.objects import Lease, OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.types import Ensemble, Zxid
-from zktui.core.zookeeper.write_check import Found, Round
+from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
 from zktui.maintenance.model.run import Event
 from zktui.operations.drills.model import DrillPorts
 from zktui.operations.drills.service import Drills
@@ -26,7 +26,7 @@ PS = (
     "zookeep+       1       0  1 20:00 ?        00:00:09 java "
     "org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg\n"
 )
-PLACE = Place("prod", "prod", "https://prod:6443", "ann", "default", str(Path.home() / ".kube" / "config"))
+PLACE = ClusterContext("prod", "prod", "https://prod:6443", "ann", "default", str(Path.home() / ".kube" / "config"))
 FIRST = "sts-zk"
 
 
@@ -40,28 +40,30 @@ class DrillCluster(FakeCluster):
     """Who renews the lease before each look at it."""
 
     def _owned(self, pod: Pod) -> Pod:
-        owner = Owner("StatefulSet", "zk", self.owner) if self.owner else None
+        owner = OwnerReference("StatefulSet", "zk", self.owner) if self.owner else None
         return replace(pod, owner=owner, spec=replace(pod.spec, claims=self.claims_of_pods))
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
-        reply = await super().pods(namespace, selector)
-        return replace(reply, value=tuple(map(self._owned, reply.value))) if isinstance(reply, Answer) else reply
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
+        reply = await super().list_pods(namespace, selector)
+        return replace(reply, value=tuple(map(self._owned, reply.value))) if isinstance(reply, Success) else reply
 
-    async def lease(self, namespace: str, name: str) -> Reply[Lease]:
+    async def get_lease(self, namespace: str, name: str) -> Reply[Lease]:
         held = self.world.leases.get(namespace)
         if held is not None and held.holder == self.alive:
             self.world.put_lease(held, create=False)
-        return await super().lease(namespace, name)
+        return await super().get_lease(namespace, name)
 
-    async def statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
+    async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
         if not self.owner:
-            return Refused(404, "NotFound", "not found", self.clock.now())
-        reply = await super().statefulset(namespace, name)
-        return replace(reply, value=replace(reply.value, uid=self.owner)) if isinstance(reply, Answer) else reply
+            return Rejection(404, "NotFound", "not found", self.clock.now())
+        reply = await super().get_statefulset(namespace, name)
+        return replace(reply, value=replace(reply.value, uid=self.owner)) if isinstance(reply, Success) else reply
 
-    async def statefulsets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        one = await self.statefulset(namespace, "zk")
-        return Answer((one.value,), one.at) if isinstance(one, Answer) else Answer((), one.at)
+    async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
+        one = await self.get_statefulset(namespace, "zk")
+        return Success((one.value,), one.at) if isinstance(one, Success) else Success((), one.at)
 
 
 @dataclass
@@ -80,14 +82,14 @@ class FakeObjects:
         server = {"name": "zk", "namespace": "default", "uid": self.cluster.owner, "resourceVersion": "7"}
         return {"metadata": {**server, **self.metadata}, "spec": self.spec, "status": {"replicas": 3}}
 
-    async def read(self, where: Where, namespace: str, name: str) -> Reply[Document]:
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
         at = self.cluster.clock.now()
         await self.cluster.clock.sleep(0.02)
-        if where.plural == "pods":
-            return Answer(self._pod(name), at)
+        if resource.plural == "pods":
+            return Success(self._pod(name), at)
         if not self.cluster.owner:
-            return Refused(404, "NotFound", "not found", at)
-        return Answer(self.document(), at)
+            return Rejection(404, "NotFound", "not found", at)
+        return Success(self.document(), at)
 
     def _pod(self, name: str) -> dict[str, Any]:
         world = self.cluster.world
@@ -102,21 +104,21 @@ class FakeObjects:
         ready = {"type": "Ready", "status": str(world.ready(pod))}
         return {"metadata": {"uid": pod.uid}, "status": {"containerStatuses": [status], "conditions": [ready]}}
 
-    async def list(self, where: Where, namespace: str = "", selector: str = "") -> Reply[tuple[Document, ...]]:
+    async def list(self, resource: ApiResource, namespace: str = "", selector: str = "") -> Reply[tuple[Document, ...]]:
         raise AssertionError("drills list nothing")
 
     async def apply(
-        self, where: Where, document: Document, *, force: bool = False, dry: bool = False
+        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
     ) -> Reply[Document]:
         self.changes.append("apply")
         return await self._made(document)
 
     async def patch(
-        self, where: Where, namespace: str, name: str, patch: Document | Sequence[Document]
+        self, resource: ApiResource, namespace: str, name: str, patch: Document | Sequence[Document]
     ) -> Reply[Document]:
         raise AssertionError("drills patch nothing")
 
-    async def create(self, where: Where, document: Document) -> Reply[Document]:
+    async def create(self, resource: ApiResource, document: Document) -> Reply[Document]:
         self.changes.append("create")
         return await self._made(document)
 
@@ -127,12 +129,12 @@ class FakeObjects:
         if (reply := self.on_create()) is not None:
             return reply
         if self.cluster.owner:
-            return Refused(409, "AlreadyExists", "exists", at)
+            return Rejection(409, "AlreadyExists", "exists", at)
         self.cluster.owner = f"sts-{len(self.changes)}"
-        return Answer(self.document(), at, 201)
+        return Success(self.document(), at, 201)
 
     async def delete(
-        self, where: Where, namespace: str, name: str, *, uid: str, orphan: bool = False
+        self, resource: ApiResource, namespace: str, name: str, *, uid: str, orphan: bool = False
     ) -> Reply[Document]:
         at = self.cluster.clock.now()
         self.changes.append(f"delete{' orphan' if orphan else ''}")
@@ -140,11 +142,11 @@ class FakeObjects:
         if (reply := self.on_delete()) is not None:
             return reply
         if uid != self.cluster.owner:
-            return Refused(409, "Conflict", "another uid", at)
+            return Rejection(409, "Conflict", "another uid", at)
         self.cluster.owner = ""
         for pod in () if orphan else self.cluster.world.members():
             self.cluster.world.delete(pod)
-        return Answer({}, at)
+        return Success({}, at)
 
 
 @dataclass
@@ -156,26 +158,26 @@ class FakeExecutor:
     slow: float = 0.0
     """Seconds from the end of a server until the command that ended it returns."""
     ran: list[tuple[str, ...]] = field(default_factory=list[tuple[str, ...]])
-    on_kill: Callable[[], Reply[Executed] | None] = lambda: None
+    on_kill: Callable[[], Reply[ExecResult] | None] = lambda: None
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
-    ) -> Reply[Executed]:
+    ) -> Reply[ExecResult]:
         clock = self.objects.cluster.clock
         at = clock.now()
         self.ran.append((pod.name, *command))
         await clock.sleep(0.05)
         if command[0] == "ps":
-            return Answer(Executed(self.listing), at)
+            return Success(ExecResult(self.listing), at)
         if command[0] != "kill":
-            return Answer(Executed("", f"{command[0]}: not found", 127), at)
+            return Success(ExecResult("", f"{command[0]}: not found", 127), at)
         if (reply := self.on_kill()) is not None:
             return reply
         found = self.objects.cluster.world.pods[pod.uid]
         self.objects.cluster.world.crash(found, self.away)
         self.objects.restarts[pod.uid] = self.objects.restarts.get(pod.uid, 0) + 1
         await clock.sleep(self.slow)
-        return Unanswered("the connection to the container was cut", at)
+        return NoResponse("the connection to the container was cut", at)
 
 
 @dataclass
@@ -183,29 +185,31 @@ class FakeRounds:
     """What was written stands in `znodes`, with the number of its transaction; `lost` members do not have it."""
 
     clock: VirtualClock
-    znodes: dict[str, Found] = field(default_factory=dict[str, Found])
+    znodes: dict[str, SyncedZnode] = field(default_factory=dict[str, SyncedZnode])
     lost: frozenset[str] = frozenset()
     refuse: str = ""
 
-    async def play(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float = 10.0) -> Round:
+    async def run_check(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float = 10.0) -> WriteCheckResult:
         raise AssertionError("drills play no rounds")
 
-    async def create(self, ensemble: Ensemble, pod: Pod, path: str, data: bytes, timeout: float = 10.0) -> Reply[Found]:
+    async def create(
+        self, ensemble: Ensemble, pod: Pod, path: str, data: bytes, timeout: float = 10.0
+    ) -> Reply[SyncedZnode]:
         await self.clock.sleep(0.02)
         if self.refuse:
-            return Refused(403, "", self.refuse, self.clock.now())
-        self.znodes[path] = Found(data, Zxid(0x100000007))
-        return Answer(self.znodes[path], self.clock.now())
+            return Rejection(403, "", self.refuse, self.clock.now())
+        self.znodes[path] = SyncedZnode(data, Zxid(0x100000007))
+        return Success(self.znodes[path], self.clock.now())
 
-    async def find(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[Found]:
+    async def read(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[SyncedZnode]:
         await self.clock.sleep(0.02)
         if path not in self.znodes or pod.name in self.lost:
-            return Refused(404, "", "it is gone", self.clock.now())
-        return Answer(self.znodes[path], self.clock.now())
+            return Rejection(404, "", "it is gone", self.clock.now())
+        return Success(self.znodes[path], self.clock.now())
 
-    async def remove(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[bool]:
+    async def delete(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[bool]:
         await self.clock.sleep(0.02)
-        return Answer(self.znodes.pop(path, None) is not None, self.clock.now())
+        return Success(self.znodes.pop(path, None) is not None, self.clock.now())
 
 
 class DrillBench:

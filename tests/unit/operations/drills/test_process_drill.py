@@ -9,9 +9,9 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.operations.drills.fakes import PS, DrillBench
-from zktui.core.discovery.membership import of_crews
-from zktui.core.interfaces import Answer, Executed, Refused
-from zktui.core.kube.objects import Lease, Owner, StatefulSet
+from zktui.core.discovery.membership import combine_ensembles
+from zktui.core.interfaces import ExecResult, Rejection, Success
+from zktui.core.kube.objects import Lease, OwnerReference, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import CannotBegin, ReadOnlyError, WordMissing
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, GateName, Standing
@@ -62,8 +62,10 @@ async def test_an_ensemble_of_several_owners_is_no_statefulset_that_is_gone(tmp_
     bench = DrillBench(tmp_path)
     one = bench.world.ensemble()
     stand_in = StatefulSet("default", "zoo4", "uid-4", selector=one.statefulset.selector)
-    deployed = Ensemble(stand_in, "server", maker=Owner("Deployment", "zoo4", "uid-4"))
-    found = await bench.finish(bench.drills.review_process(of_crews((deployed, one), "registry"), bench.follower))
+    deployed = Ensemble(stand_in, "server", controller=OwnerReference("Deployment", "zoo4", "uid-4"))
+    found = await bench.finish(
+        bench.drills.review_process(combine_ensembles((deployed, one), "registry"), bench.follower)
+    )
     gate = next(gate for gate in found.gates if gate.name is GateName.RETURN)
     assert (gate.standing, found.process is not None) == (Standing.OK, True), gate.evidence
 
@@ -166,7 +168,10 @@ async def test_without_one_server_to_end_nothing_is_ended(tmp_path: Path, listin
 
 @pytest.mark.parametrize(
     "reply",
-    [Refused(403, "Forbidden", "pods/exec is forbidden", 0.0), Answer(Executed("", "kill: no such process", 1), 0.0)],
+    [
+        Rejection(403, "Forbidden", "pods/exec is forbidden", 0.0),
+        Success(ExecResult("", "kill: no such process", 1), 0.0),
+    ],
 )
 async def test_a_kill_that_does_not_work_is_told(tmp_path: Path, reply: Any) -> None:
     bench = DrillBench(tmp_path)

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tests.unit.operations.drills.fakes import DrillBench
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import Ensemble, MemberReport, Mode
+from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.maintenance.model.errors import CannotBegin, Unacknowledged
 from zktui.maintenance.model.run import Finding, GateName, Level
 from zktui.operations.drills import monitoring
@@ -22,8 +22,8 @@ def make_standalone(bench: DrillBench, name: str, applies: Callable[[Pod], bool]
 
     async def poll_standalone(ensemble: Ensemble, pod: Pod, *args: Any, **kwargs: Any) -> MemberReport:
         report = await poll(ensemble, pod, *args, **kwargs)
-        standalone = pod.name == name and report.mode.serving and applies(pod)
-        return replace(report, mode=Mode.STANDALONE) if standalone else report
+        standalone = pod.name == name and report.mode.is_serving and applies(pod)
+        return replace(report, mode=ServerMode.STANDALONE) if standalone else report
 
     bench.members.poll = poll_standalone
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from tests.unit.operations.drills.fakes import FIRST, PLACE, DrillBench
-from zktui.core.interfaces import Refused, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import CannotBegin, ReadOnlyError, WordMissing
 from zktui.maintenance.model.run import LEASE_NAME
@@ -200,7 +200,7 @@ async def test_nothing_is_deleted_that_could_not_be_found_again(tmp_path: Path) 
 
 async def test_a_deletion_that_is_refused(tmp_path: Path) -> None:
     bench = DrillBench(tmp_path)
-    bench.objects.on_delete = lambda: Refused(403, "Forbidden", "statefulsets is forbidden", 0.0)
+    bench.objects.on_delete = lambda: Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0)
     with pytest.raises(CannotBegin, match="It was not deleted: statefulsets is forbidden"):
         await drilled(bench)
     assert bench.cluster.owner == FIRST
@@ -213,7 +213,7 @@ async def test_a_creation_whose_answer_is_lost_is_looked_at_before_it_is_sent_ag
 
     def lost() -> Any:
         bench.cluster.owner = "sts-new"  # it had arrived
-        return Unanswered("the connection was cut", 0.0)
+        return NoResponse("the connection was cut", 0.0)
 
     bench.objects.on_create = lost
     outcome = await drilled(bench)
@@ -223,7 +223,7 @@ async def test_a_creation_whose_answer_is_lost_is_looked_at_before_it_is_sent_ag
 
 async def test_a_creation_that_fails_for_good_names_the_way_back(tmp_path: Path) -> None:
     bench = DrillBench(tmp_path)
-    bench.objects.on_create = lambda: Refused(403, "Forbidden", "statefulsets is forbidden", 0.0)
+    bench.objects.on_create = lambda: Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0)
     outcome = await drilled(bench)
     assert not outcome.well
     assert str(folder_of(bench)) in outcome.why
@@ -290,14 +290,14 @@ async def _left_behind(bench: DrillBench, at: str) -> Undo:
         shutil.copytree(bench.folder / "drills", copy / "drills")
 
     if at == "before":
-        bench.objects.on_delete = lambda: snapshot() or Refused(500, "", "died", 0.0)
+        bench.objects.on_delete = lambda: snapshot() or Rejection(500, "", "died", 0.0)
     else:
 
         def creating() -> Any:
             snapshot()
             if at == "created":
                 bench.cluster.owner = "sts-again"
-            return Refused(500, "", "died", 0.0)
+            return Rejection(500, "", "died", 0.0)
 
         bench.objects.on_create = creating
     found = await reviewed(bench)

@@ -10,7 +10,17 @@ from typing import Any, cast
 from msgspec.structs import replace
 
 from tests.unit.core.builders import config, pod, statefulset
-from zktui.core.interfaces import Answer, Cluster, Evicted, Members, Objects, Refused, Reply, Unanswered, Where
+from zktui.core.interfaces import (
+    ApiResource,
+    DynamicClient,
+    EvictionReceipt,
+    KubeClient,
+    MemberClient,
+    NoResponse,
+    Rejection,
+    Reply,
+    Success,
+)
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey, PodSpec, StatefulSet
 from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.types import (
@@ -19,9 +29,9 @@ from zktui.core.zookeeper.types import (
     EnsembleConfig,
     MemberDetail,
     MemberReport,
-    Mode,
+    ServerMode,
     Zxid,
-    ordinal,
+    parse_ordinal,
 )
 from zktui.operations.rollout.snapshot import Ports
 
@@ -64,11 +74,11 @@ class World:
     lease: Lease | None = None
     renews: str = ""
     """Who writes the lease anew before each look at it."""
-    on_lease: Refused | None = None
+    on_lease: Rejection | None = None
     """What becomes of every write of the lease."""
     versions: int = 0
-    on_evict: list[Refused] = field(default_factory=list[Refused])
-    on_patch: list[Refused | Unanswered] = field(default_factory=list["Refused | Unanswered"])
+    on_evict: list[Rejection] = field(default_factory=list[Rejection])
+    on_patch: list[Rejection | NoResponse] = field(default_factory=list["Rejection | NoResponse"])
     carried_out: bool = True
     """Whether a patch whose answer is lost was carried out."""
     comes_back: bool = True
@@ -94,7 +104,7 @@ class World:
     def now(self) -> float:
         return self.time
 
-    def wall(self) -> float:
+    def timestamp(self) -> float:
         return 1_700_000_000.0 + self.time
 
     async def sleep(self, seconds: float) -> None:
@@ -106,7 +116,7 @@ class World:
     def _reconcile(self) -> None:
         for name, server in self.servers.items():
             if server.dying_at is not None and self.time >= server.dying_at + GONE:
-                held = self.strategy == "RollingUpdate" and ordinal(name) < (self.partition or 0)
+                held = self.strategy == "RollingUpdate" and parse_ordinal(name) < (self.partition or 0)
                 revision = OLD if held else self.newest
                 broken = not self.comes_back or (name, revision) == self.fails_on
                 self.servers[name] = Server(f"{server.uid}'", revision, self.time, broken=broken)
@@ -157,8 +167,8 @@ class World:
         made: list[Pod] = []
         for name, server in self.servers.items():
             labels = {"app": "zk", "controller-revision-hash": server.revision}
-            dying = None if server.dying_at is None else self.wall()
-            ready, since = self.serves(name), self.wall() - self.time + server.since + READY
+            dying = None if server.dying_at is None else self.timestamp()
+            ready, since = self.serves(name), self.timestamp() - self.time + server.since + READY
             made.append(
                 pod(
                     name,
@@ -208,37 +218,39 @@ class World:
         return Ensemble(self.sts(), "zookeeper")
 
     def ports(self) -> Ports:
-        cluster, members = cast(Cluster, _Cluster(self)), cast(Members, _Members(self))
-        return Ports(cluster, members, cast(Objects, _Objects(self)), self, "ann@laptop/1")
+        cluster, members = cast(KubeClient, _Cluster(self)), cast(MemberClient, _Members(self))
+        return Ports(cluster, members, cast(DynamicClient, _Objects(self)), self, "ann@laptop/1")
 
 
 @dataclass
 class _Cluster:
     world: World
 
-    async def statefulsets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        return Answer((self.world.sts(),), self.world.time)
+    async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
+        return Success((self.world.sts(),), self.world.time)
 
-    async def nodes(self) -> Reply[tuple[Node, ...]]:
-        return Answer(self.world.nodes, self.world.time)
+    async def list_nodes(self) -> Reply[tuple[Node, ...]]:
+        return Success(self.world.nodes, self.world.time)
 
-    async def _list_nothing(self, namespace: str = "", *, waiting: bool = False) -> Reply[tuple[()]]:
-        return Answer((), self.world.time)
+    async def _list_nothing(self, namespace: str = "", *, allow_cached: bool = False) -> Reply[tuple[()]]:
+        return Success((), self.world.time)
 
-    budgets = claims = volumes = _list_nothing
+    list_budgets = list_claims = list_volumes = _list_nothing
 
-    async def statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
-        return Answer(self.world.sts(), self.world.time)
+    async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
+        return Success(self.world.sts(), self.world.time)
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
-        return Answer(self.world.pods(), self.world.time)
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
+        return Success(self.world.pods(), self.world.time)
 
-    async def lease(self, namespace: str, name: str) -> Reply[Lease]:
+    async def get_lease(self, namespace: str, name: str) -> Reply[Lease]:
         if self.world.lease is None:
-            return Refused(404, "NotFound", "not found", self.world.time)
+            return Rejection(404, "NotFound", "not found", self.world.time)
         if self.world.lease.holder == self.world.renews:
             self.world.put_lease(self.world.lease)
-        return Answer(self.world.lease, self.world.time)
+        return Success(self.world.lease, self.world.time)
 
     async def create_lease(self, lease: Lease) -> Reply[Lease]:
         return await self.update_lease(lease)
@@ -248,16 +260,16 @@ class _Cluster:
             return self.world.on_lease
         held = self.world.lease
         if held is not None and held.resource_version != lease.resource_version:
-            return Refused(409, "Conflict", "the object has been modified", self.world.time)
-        return Answer(self.world.put_lease(lease), self.world.time)
+            return Rejection(409, "Conflict", "the object has been modified", self.world.time)
+        return Success(self.world.put_lease(lease), self.world.time)
 
-    async def evict(self, key: PodKey, grace: int | None = None) -> Reply[Evicted]:
+    async def evict(self, key: PodKey, grace: int | None = None) -> Reply[EvictionReceipt]:
         if self.world.on_evict:
             return self.world.on_evict.pop(0)
         assert self.world.servers[key.name].uid == key.uid, "an eviction names the very pod"
         self.world.evicted.append(key.name)
         self.world.servers[key.name].dying_at = self.world.time
-        return Answer(Evicted(), self.world.time)
+        return Success(EvictionReceipt(), self.world.time)
 
 
 @dataclass
@@ -267,48 +279,48 @@ class _Members:
     async def poll(self, ensemble: Ensemble, one: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
         world = self.world
         if not world.serves(one.name):
-            return MemberReport(one.key, world.time, Mode.SILENT, error="refused")
-        mode = Mode.LEADER if one.name == world.leader else Mode.FOLLOWER
+            return MemberReport(one.key, world.time, ServerMode.UNREACHABLE, error="refused")
+        mode = ServerMode.LEADER if one.name == world.leader else ServerMode.FOLLOWER
         if world.servers[one.name].standalone or world.replicas == 1:
-            mode = Mode.STANDALONE
+            mode = ServerMode.STANDALONE
         mntr = MemberDetail(synced_followers=world.synced_followers)
         return MemberReport(one.key, world.time, mode, Zxid(world.epoch << 32 | world.counter), detail=mntr)
 
     async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         if self.world.replicas == 1:
-            return Unanswered("a standalone server has no membership", self.world.time)
-        return Answer(config(self.world.replicas), self.world.time)
+            return NoResponse("a standalone server has no membership", self.world.time)
+        return Success(config(self.world.replicas), self.world.time)
 
-    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+    async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()
 
     async def synced_read(self, ensemble: Ensemble, one: Pod, timeout: float = 5.0) -> Reply[bool]:
-        return Answer(self.world.serves(one.name), self.world.time)
+        return Success(self.world.serves(one.name), self.world.time)
 
 
 @dataclass
 class _Objects:
     world: World
 
-    async def read(self, where: Where, namespace: str, name: str) -> Reply[Document]:
-        return Answer(self.world.document(), self.world.time)
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+        return Success(self.world.document(), self.world.time)
 
     async def patch(
-        self, where: Where, namespace: str, name: str, patch: Document | Sequence[Document]
+        self, resource: ApiResource, namespace: str, name: str, patch: Document | Sequence[Document]
     ) -> Reply[Document]:
         if self.world.on_patch:
             lost = self.world.on_patch.pop(0)
-            if isinstance(lost, Unanswered) and self.world.carried_out:
+            if isinstance(lost, NoResponse) and self.world.carried_out:
                 self.world.change(patch)
             return lost
         self.world.change(patch)
-        return Answer(self.world.document(), self.world.time)
+        return Success(self.world.document(), self.world.time)
 
     async def list(
-        self, where: Where, namespace: str = "", selector: str = "", *, fields: str = ""
+        self, resource: ApiResource, namespace: str = "", selector: str = "", *, fields: str = ""
     ) -> Reply[tuple[Document, ...]]:
         """Its revisions: the older one is that of NEW."""
-        return Answer(tuple(_revision(*each) for each in ((1, NEW, "3.8"), (2, OLD, "3.9"))), self.world.time)
+        return Success(tuple(_revision(*each) for each in ((1, NEW, "3.8"), (2, OLD, "3.9"))), self.world.time)
 
 
 def _revision(number: int, name: str, version: str) -> Document:

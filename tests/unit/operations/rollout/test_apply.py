@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from zktui.core.interfaces import Answer, Cause, Refused, Reply, Unanswered, Where
+from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.unstructured import Document
 from zktui.operations.rollout.apply import (
     Conflict,
@@ -31,8 +31,8 @@ SET: Document = {
     },
 }
 FIELD = '.spec.template.spec.containers[name="zk"].image'
-CAUSES = (Cause("FieldManagerConflict", 'conflict with "kubectl-edit" using apps/v1', FIELD),)
-CONFLICT = Refused(409, "Conflict", "Apply failed with 1 conflict: …", 0.0, CAUSES)
+CAUSES = (StatusCause("FieldManagerConflict", 'conflict with "kubectl-edit" using apps/v1', FIELD),)
+CONFLICT = Rejection(409, "Conflict", "Apply failed with 1 conflict: …", 0.0, CAUSES)
 
 
 class Api:
@@ -42,14 +42,14 @@ class Api:
         self.live, self.reply = live, reply
         self.sent: list[tuple[Document, bool, bool]] = []
 
-    async def read(self, where: Where, namespace: str, name: str) -> Reply[Document]:
-        return Answer(self.live, 0.0) if self.live is not None else Refused(404, "NotFound", "not found", 0.0)
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+        return Success(self.live, 0.0) if self.live is not None else Rejection(404, "NotFound", "not found", 0.0)
 
     async def apply(
-        self, where: Where, document: Document, *, force: bool = False, dry: bool = False
+        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
     ) -> Reply[Document]:
-        self.sent.append((document, force, dry))
-        return self.reply or Answer(document, 0.0)
+        self.sent.append((document, force, dry_run))
+        return self.reply or Success(document, 0.0)
 
 
 async def look(api: Any, document: Document = SET, **options: Any) -> Any:
@@ -98,16 +98,16 @@ def test_our_own_earlier_patch_is_known_as_such() -> None:
 
 
 def test_another_409_is_no_conflict_of_managers() -> None:
-    assert conflicts_in(Refused(409, "Conflict", "the object has been modified", 0.0)) == ()
+    assert conflicts_in(Rejection(409, "Conflict", "the object has been modified", 0.0)) == ()
 
 
 @pytest.mark.parametrize(
     ("reply", "verdict", "forbidden"),
     [
-        (Refused(409, "Conflict", "the object has been modified", 0.0), Verdict.REFUSED, False),
-        (Refused(422, "Invalid", "field is immutable", 0.0), Verdict.REFUSED, False),
-        (Refused(403, "Forbidden", "not allowed", 0.0), Verdict.REFUSED, True),
-        (Unanswered("cut", 0.0), Verdict.UNKNOWN, False),
+        (Rejection(409, "Conflict", "the object has been modified", 0.0), Verdict.REFUSED, False),
+        (Rejection(422, "Invalid", "field is immutable", 0.0), Verdict.REFUSED, False),
+        (Rejection(403, "Forbidden", "not allowed", 0.0), Verdict.REFUSED, True),
+        (NoResponse("cut", 0.0), Verdict.UNKNOWN, False),
     ],
 )
 async def test_what_does_not_go(reply: Any, verdict: Verdict, forbidden: bool) -> None:

@@ -8,7 +8,7 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from zktui.core.kube.unstructured import Document, objects, text
+from zktui.core.kube.unstructured import Document, get_objects, get_text
 from zktui.operations.rollout.apply import title
 from zktui.operations.rollout.manifest import MODERN, TUTORIAL, Wanted, as_yaml, manifest, objection_to, source
 
@@ -100,7 +100,7 @@ def test_what_brings_a_member_back_in_seconds() -> None:
     assert "networkaddress.cache.negative.ttl=0" in scripts["dns.security"]
     assert {"start-zookeeper", "zookeeper-ready"} <= scripts.keys()
     mounted = {volume["name"]: volume["configMap"]["name"] for volume in spec["volumes"]}
-    assert mounted == {"scripts": text(of_kind(documents, "ConfigMap"), "metadata", "name")}
+    assert mounted == {"scripts": get_text(of_kind(documents, "ConfigMap"), "metadata", "name")}
 
 
 def test_the_tutorial_s_own_fields() -> None:
@@ -121,8 +121,8 @@ def test_the_tutorial_s_own_fields() -> None:
 def test_options() -> None:
     wanted = Wanted("prod", "zoo", 5, "fast", "2048Mi", "registry.example/zk:3.9", "0.25", "2Gi", "1G")
     documents = manifest(wanted)
-    assert {text(d, "metadata", "namespace") for d in documents} == {"prod"}
-    assert {text(d, "metadata", "name") for d in documents} == {"zoo-hs", "zoo-cs", "zoo-pdb", "zoo-scripts", "zoo"}
+    assert {get_text(d, "metadata", "namespace") for d in documents} == {"prod"}
+    assert {get_text(d, "metadata", "name") for d in documents} == {"zoo-hs", "zoo-cs", "zoo-pdb", "zoo-scripts", "zoo"}
     spec = of_kind(documents, "StatefulSet")["spec"]
     assert (spec["replicas"], spec["serviceName"]) == (5, "zoo-hs")
     (claim,) = spec["volumeClaimTemplates"]
@@ -135,14 +135,14 @@ def test_options() -> None:
     assert {"--servers=5", "--heap=1G"} <= set(command)
     assert spec["template"]["spec"]["volumes"][0]["configMap"]["name"] == "zoo-scripts"
     for service in (d for d in documents if d["kind"] == "Service"):
-        assert service["spec"] and text(service, "spec", "selector", "app") == "zoo"
+        assert service["spec"] and get_text(service, "spec", "selector", "app") == "zoo"
     assert "zk-" not in yaml.safe_dump([d for d in documents if d["kind"] != "ConfigMap"])
 
 
 def test_no_option_leaves_everything_but_the_spelling() -> None:
     written = {entry["metadata"]["name"]: entry for entry in yaml.safe_load_all(source(MODERN))}
     for document in manifest(PLAIN):
-        entry = written[text(document, "metadata", "name")]
+        entry = written[get_text(document, "metadata", "name")]
         if entry["kind"] == "StatefulSet":
             (container,) = entry["spec"]["template"]["spec"]["containers"]
             container["resources"]["requests"]["cpu"] = "500m"
@@ -164,5 +164,5 @@ def test_yaml_for_people() -> None:
         "status": {},
     }
     assert as_yaml(document) == "metadata:\n  name: a\ndata:\n  s: |\n    a\n    b\n"
-    (container,) = objects(manifest(PLAIN)[-1], "spec", "template", "spec", "containers")
+    (container,) = get_objects(manifest(PLAIN)[-1], "spec", "template", "spec", "containers")
     assert yaml.safe_load(as_yaml(container)) == container

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from zktui.core.zookeeper.jvm_heap import heap_of
+from zktui.core.zookeeper.jvm_heap import find_max_heap
 from zktui.operations.rollout.resources import BadQuantity, Wish, objection, parse, patch
 
 
@@ -58,5 +58,5 @@ def test_objections(held: dict[str, Any], wish: Wish, words: str) -> None:
     ],
 )
 def test_heaps(command: list[str], env: dict[str, str], mebibytes: int | None) -> None:
-    found = heap_of(command, env)
+    found = find_max_heap(command, env)
     assert (None if found is None else found >> 20) == mebibytes

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from zktui.core.interfaces import Refused
+from zktui.core.interfaces import Rejection
 from zktui.operations.rollout.revisions import CAUSE, chosen, revisions_of
 
 
@@ -33,6 +33,6 @@ def test_an_undo_goes_to_the_one_before_or_to_the_one_named() -> None:
     assert chosen(revisions, None) is revisions[1]
     assert chosen(revisions, 1) is revisions[0]
     missing, alone = chosen(revisions, 9), chosen(revisions[:1], None)
-    assert isinstance(missing, Refused)
+    assert isinstance(missing, Rejection)
     assert "there are 1, 2, 3" in missing.message
-    assert isinstance(alone, Refused)
+    assert isinstance(alone, Rejection)

@@ -9,9 +9,9 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.operations.rollout.simulator import NEW, World, _Cluster
-from zktui.core.interfaces import Refused, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
-from zktui.core.zookeeper.types import MemberReport, Mode
+from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.operations.rollout.member_order import order
 from zktui.operations.rollout.partition import HELD_ANNOTATION, holding, released
 from zktui.operations.rollout.preconditions import obstacles
@@ -75,7 +75,7 @@ async def test_a_failed_read_never_releases_the_partition_early(monkeypatch, req
 
         async def fail_once(self, *args, calls=calls, failing=failing, **kwargs):
             return (
-                Unanswered("timed out", self.world.time)
+                NoResponse("timed out", self.world.time)
                 if next(calls) == failing
                 else await send(self, *args, **kwargs)
             )
@@ -165,7 +165,7 @@ async def test_under_ondelete_they_are_evicted_the_leader_last() -> None:
 
 
 async def test_a_closed_budget_is_waited_for() -> None:
-    refused = Refused(429, "TooManyRequests", "Cannot evict pod", 0.0, retry_after=3.0)
+    refused = Rejection(429, "TooManyRequests", "Cannot evict pod", 0.0, retry_after=3.0)
     world = World("OnDelete", leader="zk-0", on_evict=[refused, refused])
     end, told = await roll(world)
     assert (end.status, world.evicted) == (Status.DONE, ["zk-2", "zk-1", "zk-0"])
@@ -173,7 +173,7 @@ async def test_a_closed_budget_is_waited_for() -> None:
 
 
 async def test_an_eviction_that_is_not_permitted_ends_it() -> None:
-    world = World("OnDelete", on_evict=[Refused(403, "Forbidden", "no evictions", 0.0)])
+    world = World("OnDelete", on_evict=[Rejection(403, "Forbidden", "no evictions", 0.0)])
     end, _ = await roll(world)
     assert (end.status, end.forbidden, world.evicted) == (Status.BLOCKED, True, [])
 
@@ -200,7 +200,7 @@ async def test_who_sets_the_partition_meanwhile_has_the_update() -> None:
 
 @pytest.mark.parametrize("carried_out", [True, False])
 async def test_a_lost_answer_is_settled_by_reading(carried_out: bool) -> None:
-    world = World(on_patch=[Unanswered("cut", 0.0)], carried_out=carried_out)
+    world = World(on_patch=[NoResponse("cut", 0.0)], carried_out=carried_out)
     end, _ = await roll(world)
     if carried_out:
         assert (end.status, len(end.replaced)) == (Status.DONE, 3)
@@ -212,7 +212,7 @@ async def test_a_lost_answer_is_settled_by_reading(carried_out: bool) -> None:
 
 async def test_a_lost_change_of_what_is_held_already_lets_nobody_go() -> None:
     """Partition and note read the same with it and without it; the generation tells."""
-    lost = [Unanswered("cut", 0.0)]
+    lost = [NoResponse("cut", 0.0)]
     world = World(partition=3, annotations={HELD_ANNOTATION: "0"}, newest=NEW, on_patch=[*lost], carried_out=False)
     end, _ = await roll(world)
     assert (end.status, world.patches, world.partition) == (Status.FAILED, [], 3)
@@ -225,7 +225,7 @@ async def test_a_lost_release_is_settled_by_the_note(carried_out: bool) -> None:
 
     def last(w: World) -> None:
         if w.born == ["zk-2", "zk-1", "zk-0"] and not w.on_patch:
-            w.on_patch, w.carried_out = [Unanswered("cut", 0.0)], carried_out
+            w.on_patch, w.carried_out = [NoResponse("cut", 0.0)], carried_out
 
     world.hooks.append(last)
     end, _ = await roll(world)
@@ -234,7 +234,7 @@ async def test_a_lost_release_is_settled_by_the_note(carried_out: bool) -> None:
 
 
 async def test_a_refused_change_changes_nothing() -> None:
-    world = World(on_patch=[Refused(403, "Forbidden", "not allowed to patch", 0.0)])
+    world = World(on_patch=[Rejection(403, "Forbidden", "not allowed to patch", 0.0)])
     end, _ = await roll(world)
     assert (end.status, end.forbidden, world.patches) == (Status.FAILED, True, [])
     assert end.message.endswith("not allowed to patch. Nothing was changed")
@@ -250,8 +250,8 @@ async def test_elections_are_counted_and_the_leader_last_saves_some(strategy: st
 @pytest.mark.parametrize(
     ("mode", "lowest", "said"),
     [
-        (Mode.UNKNOWN, 2, "2 voters serving at worst"),
-        (Mode.LOOKING, 0, "no voters serving at worst"),
+        (ServerMode.UNKNOWN, 2, "2 voters serving at worst"),
+        (ServerMode.LOOKING, 0, "no voters serving at worst"),
     ],
 )
 async def test_members_out_of_reach_are_not_reported_as_an_outage(monkeypatch, mode, lowest, said) -> None:
@@ -353,7 +353,7 @@ def test_who_holds_or_releases_an_update_names_the_very_statefulset() -> None:
 
 
 async def test_who_may_not_hold_the_lease_changes_nothing() -> None:
-    world = World(on_lease=Refused(403, "Forbidden", "eve can't create leases", 0.0))
+    world = World(on_lease=Rejection(403, "Forbidden", "eve can't create leases", 0.0))
     end, _ = await roll(world)
     assert (end.status, end.forbidden, world.patches) == (Status.BLOCKED, True, [])
     assert "You may not create leases.coordination.k8s.io in default" in end.message
@@ -414,7 +414,7 @@ async def test_whoever_was_started_anew_by_others_serves_for_the_dwell_as_well()
 
 
 async def test_each_try_of_an_eviction_is_judged_anew() -> None:
-    refused = Refused(429, "TooManyRequests", "Cannot evict pod", 0.0, retry_after=3.0)
+    refused = Rejection(429, "TooManyRequests", "Cannot evict pod", 0.0, retry_after=3.0)
     world = World("OnDelete", leader="zk-0", on_evict=[refused])
     world.hooks.append(lambda w: setattr(w.servers["zk-1"], "broken", True))
     end, _ = await roll(world)

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from tests.unit.core.builders import statefulset
 from tests.unit.operations.rollout.simulator import World
-from zktui.core.interfaces import Answer, Refused, Reply, Where
-from zktui.core.kube.unstructured import Document, text
+from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
+from zktui.core.kube.unstructured import Document, get_text
 from zktui.maintenance.model.errors import CannotBegin, ReadOnlyError, WordMissing
 from zktui.operations.rollout.deploy import another_size
 from zktui.operations.rollout.manifest import Wanted
@@ -115,24 +115,24 @@ class Api:
         self._refuses = refuses
         self.applied: list[str] = []
 
-    async def read(self, where: Where, namespace: str, name: str) -> Reply[Document]:
-        if where.plural in self._missing:
-            return Refused(404, "NotFound", "not found", 0.0)
-        return await self._objects.read(where, namespace, name)
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+        if resource.plural in self._missing:
+            return Rejection(404, "NotFound", "not found", 0.0)
+        return await self._objects.read(resource, namespace, name)
 
-    async def patch(self, where: Where, namespace: str, name: str, patch: Document) -> Reply[Document]:
-        return await self._objects.patch(where, namespace, name, patch)
+    async def patch(self, resource: ApiResource, namespace: str, name: str, patch: Document) -> Reply[Document]:
+        return await self._objects.patch(resource, namespace, name, patch)
 
     async def apply(
-        self, where: Where, document: Document, *, force: bool = False, dry: bool = False
+        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
     ) -> Reply[Document]:
-        if not dry and where.plural == self._refuses:
-            return Refused(403, "Forbidden", "no", 0.0)
-        if not dry:
-            self.applied.append(text(document, "kind"))
-            if where.plural == "statefulsets":
+        if not dry_run and resource.plural == self._refuses:
+            return Rejection(403, "Forbidden", "no", 0.0)
+        if not dry_run:
+            self.applied.append(get_text(document, "kind"))
+            if resource.plural == "statefulsets":
                 self._world.change({"spec": {"template": document["spec"]["template"]}})
-        return Answer(document, 0.0)
+        return Success(document, 0.0)
 
 
 def with_api(world: World, api: Api) -> Workloads:
@@ -177,7 +177,7 @@ async def test_somebody_else_at_work_keeps_it_from_beginning() -> None:
     world = World()
     workloads = with_api(world, api := Api(world))
     planned = await workloads.review_deployment(WANTED)
-    world.on_lease = Refused(403, "Forbidden", "no leases", 0.0)
+    world.on_lease = Rejection(403, "Forbidden", "no leases", 0.0)
     with pytest.raises(CannotBegin, match=r"Nothing was applied\.$"):
         await workloads.deploy(planned, "", lambda _: None, lambda _: None)
     assert (api.applied, world.patches) == ([], [])

@@ -11,9 +11,9 @@ from tests.unit.core.builders import statefulset
 from tests.unit.operations.rollout.simulator import NEW, OLD, World
 from tests.unit.operations.rollout.test_rolling_update import roll
 from zktui.cli.handlers.rollout_common import ended, exit_code
-from zktui.core.interfaces import Refused, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Container, Node, PodSpec, Taint
-from zktui.core.zookeeper.quorum import Health, Quorum
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.errors import CannotBegin, Unacknowledged
 from zktui.maintenance.model.run import Finding, Level
 from zktui.operations.rollout import findings
@@ -28,7 +28,7 @@ from zktui.operations.rollout.template_change import Review, Update, Verb
 
 UNDO: dict[str, Any] = {"spec": {"template": {"revision": OLD}}}
 DATA_LOSS = "data-loss:default/zk-0"
-NO_VOLUME = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9"),), lasting=())
+NO_VOLUME = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9"),), durable_volumes=())
 
 
 async def review(world: World, verb: Verb = Verb.RESTART) -> Review:
@@ -123,7 +123,7 @@ async def test_under_ordered_ready_an_undo_evicts_a_broken_highest_member() -> N
 
 
 async def test_without_the_right_to_evict_a_repair_waits_for_a_manual_deletion() -> None:
-    world = create_stuck_rollout(on_evict=[Refused(403, "Forbidden", "no evictions", 0.0)])
+    world = create_stuck_rollout(on_evict=[Rejection(403, "Forbidden", "no evictions", 0.0)])
     world.hooks.append(lambda w: setattr(w.servers["zk-1"], "dying_at", w.time) if w.time == 1010 else None)
     end, lines = await roll(world, UNDO, rollback=True)
     assert (end.status, world.evicted, world.born) == (Status.DONE, [], ["zk-1", "zk-2"])
@@ -198,11 +198,11 @@ async def test_an_expired_certificate_needs_its_own_code(monkeypatch: pytest.Mon
 
 
 async def test_override_does_not_pass_a_review_that_could_not_list_the_pods(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def time_out(*_: object, **__: object) -> Unanswered:
-        return Unanswered("timed out", 0.0)
+    async def time_out(*_: object, **__: object) -> NoResponse:
+        return NoResponse("timed out", 0.0)
 
     world = World()
-    monkeypatch.setattr(type(world.ports().cluster), "pods", time_out)
+    monkeypatch.setattr(type(world.ports().cluster), "list_pods", time_out)
     with pytest.raises(CannotBegin, match="pods can't be read"):
         await restart(world)
     assert world.patches == []
@@ -211,5 +211,5 @@ async def test_override_does_not_pass_a_review_that_could_not_list_the_pods(monk
 async def test_an_unknown_quorum_is_not_described_as_a_count() -> None:
     world = World()
     reading = await read(world.ensemble(), world.ports())
-    unknown = replace(reading, quorum=Quorum(Health.UNKNOWN, 3, 0, why="nothing new from zk-0"))
+    unknown = replace(reading, quorum=QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="nothing new from zk-0"))
     assert quorum_words(unknown) == "quorum not known: nothing new from zk-0"

@@ -14,7 +14,16 @@ import pytest
 import zktui
 from tests.unit.znodes.editing import AgreeingUser, apply, undo_last
 from tests.unit.znodes.memory_client import Memory
-from zktui.core.interfaces.znodes import Acl, Create, Delete, LinkLost, Mode, Why, Write, ZnodeError
+from zktui.core.interfaces.znodes import (
+    AclEntry,
+    ConnectionLostError,
+    CreateMode,
+    CreateOp,
+    DeleteOp,
+    SetDataOp,
+    ZnodeError,
+    ZnodeErrorReason,
+)
 from zktui.znodes.acl import OPEN, parse_acl
 from zktui.znodes.edit import basic
 from zktui.znodes.edit.backup import list_backups
@@ -50,7 +59,7 @@ def many_znodes(count=1200):
 def random_tree(chance: random.Random) -> Memory:
     """Return a tree with arbitrary bytes and any names that ZooKeeper accepts."""
     memory, paths = Memory(), [""]
-    acls = [OPEN, (Acl(1, "world", "anyone"), Acl(31, "x509", "CN=a:b,O=ü")), (Acl(17, "ip", "::1/64"),)]
+    acls = [OPEN, (AclEntry(1, "world", "anyone"), AclEntry(31, "x509", "CN=a:b,O=ü")), (AclEntry(17, "ip", "::1/64"),)]
     while len(paths) < 150:
         codes = (chance.choice((chance.randrange(32, 127), chance.randrange(0xA0, 0xFFF0))) for _ in range(5))
         path = f"{chance.choice(paths)}/{''.join(map(chr, codes))}"
@@ -105,7 +114,7 @@ def test_import_keeps_the_parent_of_a_znode_that_the_export_has(tmp_path):
 
 def test_import_creates_the_parents_of_the_part_that_was_chosen(tmp_path):
     lines, memory = list(encode_export(export(Memory().make(a__b=b"1", c=b"")))), Memory()
-    assert import_lines(memory, tmp_path, lines, "/x/y", only=("/x/y/a/b",)).error.gone
+    assert import_lines(memory, tmp_path, lines, "/x/y", only=("/x/y/a/b",)).error.not_found
     assert import_lines(memory, tmp_path, lines, "/x/y", only=("/x/y/a/b",), parents=True).made == 4
     assert memory.nodes["/x/y/a/b"].data == b"1"
 
@@ -133,9 +142,9 @@ def test_without_write_access_nothing_is_asked_or_sent():
 @pytest.mark.parametrize(
     "interference",
     [
-        [Write("/a/b", b"theirs", 0)],
-        [Delete("/a/b", 0), Create("/a/b", b"1", OPEN)],
-        [Create("/a/b/new", b"", OPEN)],
+        [SetDataOp("/a/b", b"theirs", 0)],
+        [DeleteOp("/a/b", 0), CreateOp("/a/b", b"1", OPEN)],
+        [CreateOp("/a/b/new", b"", OPEN)],
     ],
     ids=["written", "recreated", "new child"],
 )
@@ -151,12 +160,12 @@ def test_a_znode_that_changed_during_the_question_is_not_deleted(tmp_path, edit,
 
 def test_a_znode_that_is_recreated_while_the_backup_is_written_is_not_deleted(tmp_path, monkeypatch):
     memory = Memory().make(a=b"1")
-    monkeypatch.setattr(os, "fsync", lambda _: memory.commit([Delete("/a", 0), Create("/a", b"theirs", OPEN)]))
-    assert apply(memory, tmp_path, delete("/a")).error.why is Why.CHANGED
+    monkeypatch.setattr(os, "fsync", lambda _: memory.commit([DeleteOp("/a", 0), CreateOp("/a", b"theirs", OPEN)]))
+    assert apply(memory, tmp_path, delete("/a")).error.code is ZnodeErrorReason.BAD_VERSION
     assert memory.nodes["/a"].data == b"theirs"
 
 
-@pytest.mark.parametrize("interference", [Delete("/b", 0), Write("/b", b"2", 0)])
+@pytest.mark.parametrize("interference", [DeleteOp("/b", 0), SetDataOp("/b", b"2", 0)])
 @pytest.mark.parametrize("acl", [None, CLOSED_PARENT])
 def test_a_move_keeps_its_source_if_a_target_with_the_same_data_changes(tmp_path, interference, acl):
     memory = Memory().make(a=b"1", b=b"1")
@@ -179,7 +188,7 @@ def test_a_move_keeps_its_source_if_a_target_with_the_same_data_changes(tmp_path
 )
 def test_a_move_that_would_lose_data_is_refused(tmp_path, source, target, reason):
     memory = Memory().make(a__b__b=b"1", zookeeper__quota=b"")
-    memory.put("/locks/e", b"", Mode.EPHEMERAL)
+    memory.put("/locks/e", b"", CreateMode.EPHEMERAL)
     with pytest.raises(ChangeRefused, match=reason):
         apply(memory, tmp_path, copy(source, target, move=True, overwrite=True))
     assert not memory.commits
@@ -243,8 +252,13 @@ def test_undo_leaves_what_was_changed_since_and_restores_the_rest(tmp_path):
     memory = Memory().make(a=b"1", b=b"2", d=b"3")
     lines = encode_export(export(Memory().make(a=b"mine", c=b"", d=b"mine", e__f=b"", g__h=b"")))
     import_lines(memory, tmp_path, lines, overwrite=True, delete=True)
-    theirs = [Write("/a", b"theirs", 1), Create("/b", b"theirs", OPEN), Delete("/c", 0), Create("/c", b"", OPEN)]
-    memory.reopen().commit([*theirs, Create("/e/theirs", b"", OPEN)])
+    theirs = [
+        SetDataOp("/a", b"theirs", 1),
+        CreateOp("/b", b"theirs", OPEN),
+        DeleteOp("/c", 0),
+        CreateOp("/c", b"", OPEN),
+    ]
+    memory.reopen().commit([*theirs, CreateOp("/e/theirs", b"", OPEN)])
     assert undo_last(memory, tmp_path) == {
         "/a": "it has been changed since",
         "/b": "it has been recreated since",
@@ -262,10 +276,10 @@ def test_one_refused_znode_does_not_block_the_others_or_earlier_changes(tmp_path
 
     def refuse_one(changes):
         if any(change.path == "/a/0007" for change in changes):
-            raise ZnodeError("/a/0007", Why.QUOTA)
+            raise ZnodeError("/a/0007", ZnodeErrorReason.QUOTA_EXCEEDED)
 
     memory.before = refuse_one
-    assert undo_last(memory, tmp_path) == {"/a/0007": Why.QUOTA.value}
+    assert undo_last(memory, tmp_path) == {"/a/0007": ZnodeErrorReason.QUOTA_EXCEEDED.value}
     assert len(memory.below["/a"]) == 19
     undo_last(memory, tmp_path)
     assert memory.nodes["/flag"].data == b"old"
@@ -312,7 +326,7 @@ def test_a_lost_reply_is_looked_up_and_never_sent_again(tmp_path, server_returns
         memory.lose_answer = len(memory.commits) == 1
 
     def refuse_connection():
-        raise LinkLost("no member serves")
+        raise ConnectionLostError("no member serves")
 
     def lose_server(changes):
         lose_second_reply(changes)
@@ -368,7 +382,7 @@ def test_nothing_is_sent_without_a_backup(tmp_path):
 
 def test_a_member_without_quorum_is_not_changed(tmp_path):
     memory = Memory().make(a=b"1")
-    memory.read_only = True
+    memory.is_read_only = True
     with pytest.raises(ChangeRefused, match="zk-0 has no quorum"):
         apply(memory, tmp_path, delete("/a"))
 

@@ -13,7 +13,7 @@ import pytest
 
 from tests.unit.znodes.editing import apply, undo_last
 from tests.unit.znodes.memory_client import Memory
-from zktui.core.interfaces.znodes import LinkLost
+from zktui.core.interfaces.znodes import ConnectionLostError
 from zktui.znodes.acl import OPEN, InvalidAcl, parse_acl, parse_entry
 from zktui.znodes.edit.backup import BackupEntry, list_backups, read_entries
 from zktui.znodes.edit.undo import undo
@@ -126,7 +126,7 @@ def test_a_failed_export_leaves_the_previous_file(tmp_path):
     assert save_export(file, Export(memory, "/", Pace())).replaced
     before = file.read_bytes()
     memory.close()
-    with pytest.raises(LinkLost):
+    with pytest.raises(ConnectionLostError):
         save_export(file, Export(memory, "/", Pace()))
     assert [(path, path.read_bytes()) for path in tmp_path.iterdir()] == [(file, before)]
 

@@ -120,13 +120,13 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli import bootstrap
     from zktui.cli.handlers.znode.auth import access_of
     from zktui.cli.handlers.znode.common import Request, attend, offline, through
-    from zktui.core.interfaces.znodes import Access
+    from zktui.core.interfaces.znodes import ClientCredentials
 
     work = work_of(args, settings)
     rate = float(args.rate) if args.rate else None
     if args.connect and args.port:
         raise UsageError("--port applies to pods, not to --connect.", "Give the port as --connect HOST:PORT.")
-    access = Access()
+    access = ClientCredentials()
     is_offline = args.operation == "undo" and args.list
     if not is_offline:
         access = access_of(args.auth, args.password_file, args.tls, args.tls_ca, args.tls_cert, args.tls_key, args.port)

@@ -13,7 +13,7 @@ from zktui.util.errors import UsageError
 
 if TYPE_CHECKING:
     from zktui.cli.handlers.znode.common import Work
-    from zktui.core.interfaces.znodes import Acl, Mode
+    from zktui.core.interfaces.znodes import AclEntry, CreateMode
     from zktui.znodes.edit.merge import AclChoice
 
 _ENTRY = "SCHEME:ID:PERMS"
@@ -131,7 +131,7 @@ def build_work(args: argparse.Namespace) -> Work:
             )
 
 
-def _parse_acl(texts: Sequence[str]) -> tuple[Acl, ...]:
+def _parse_acl(texts: Sequence[str]) -> tuple[AclEntry, ...]:
     from zktui.znodes.acl import InvalidAcl, parse_acl
 
     try:
@@ -168,14 +168,14 @@ def _read_value(args: argparse.Namespace) -> bytes | None:
     return sys.stdin.buffer.read()
 
 
-def _create_mode(args: argparse.Namespace) -> Mode:
-    from zktui.core.interfaces.znodes import Mode
+def _create_mode(args: argparse.Namespace) -> CreateMode:
+    from zktui.core.interfaces.znodes import CreateMode
 
     has_ttl = args.ttl is not None
     if (args.ephemeral and (args.container or has_ttl)) or (args.container and (args.sequential or has_ttl)):
         raise UsageError("ZooKeeper does not combine these modes.", "Give one, or --sequential with another.")
     if args.container:
-        return Mode.CONTAINER
+        return CreateMode.CONTAINER
     if has_ttl:
-        return Mode.TTL_SEQUENTIAL if args.sequential else Mode.TTL
-    return Mode(args.ephemeral + 2 * args.sequential)
+        return CreateMode.TTL_SEQUENTIAL if args.sequential else CreateMode.TTL
+    return CreateMode(args.ephemeral + 2 * args.sequential)

@@ -9,7 +9,7 @@ import re
 import sys
 from pathlib import Path
 
-from zktui.core.interfaces.znodes import PASSWORD, Access, Login, Tls
+from zktui.core.interfaces.znodes import PASSWORD_ENV_VAR, ClientCredentials, Login, TlsFiles
 from zktui.util.errors import UsageError
 
 KEY_PASSWORD = "ZKTUI_KEY_PASSWORD"  # noqa: S105
@@ -18,7 +18,7 @@ PASSWORD_FILE_LIMIT = 64 << 10
 """The number of bytes of a password file within which its first line must end."""
 
 
-def access_of(auth: str, file: str, tls: bool, ca: str, cert: str, key: str, port: int | None) -> Access:
+def access_of(auth: str, file: str, tls: bool, ca: str, cert: str, key: str, port: int | None) -> ClientCredentials:
     """What the flags say. Raises UsageError."""
     if key and not cert:
         raise UsageError("--tls-key belongs to a certificate.", "Give --tls-cert too.")
@@ -26,8 +26,8 @@ def access_of(auth: str, file: str, tls: bool, ca: str, cert: str, key: str, por
         if not os.access(name, os.R_OK):
             raise UsageError(f"{name} can't be read.")
     word = _key_password(key or cert) if cert else ""
-    secured = Tls(ca, cert, key, word) if tls or ca or cert else None
-    return Access(_login(auth, file) if auth else None, secured, port)
+    secured = TlsFiles(ca, cert, key, word) if tls or ca or cert else None
+    return ClientCredentials(_login(auth, file) if auth else None, secured, port)
 
 
 def _login(auth: str, file: str) -> Login:
@@ -36,7 +36,7 @@ def _login(auth: str, file: str) -> Login:
         raise UsageError("--auth takes digest:USER or sasl:USER.")
     if ":" in user:
         why = "--auth takes no password: every user of this machine could read it."
-        raise UsageError(why, f"Put it in --password-file or {PASSWORD}, or be asked for it.")
+        raise UsageError(why, f"Put it in --password-file or {PASSWORD_ENV_VAR}, or be asked for it.")
     return Login(scheme, user, _password(file, user))
 
 
@@ -54,10 +54,10 @@ def _key_password(file: str) -> str:
 def _password(file: str, user: str) -> str:
     if file:
         return _read_password_file(file)
-    if (found := os.environ.get(PASSWORD)) is not None:
+    if (found := os.environ.get(PASSWORD_ENV_VAR)) is not None:
         return found
     if not sys.stdin.isatty():
-        raise UsageError(f"There is no password for {user}.", f"Give --password-file, or set {PASSWORD}.")
+        raise UsageError(f"There is no password for {user}.", f"Give --password-file, or set {PASSWORD_ENV_VAR}.")
     return getpass.getpass(f"Password of {user}: ")
 
 

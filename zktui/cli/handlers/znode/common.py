@@ -20,8 +20,14 @@ from zktui.cli.handlers.status import nothing_found, settle
 from zktui.cli.handlers.znode.output import Out
 from zktui.core import command_hints
 from zktui.core.cache.view import EnsembleView
-from zktui.core.interfaces.znode_browser import TreeError
-from zktui.core.interfaces.znodes import Access, Link, LinkLost, Why, ZnodeError
+from zktui.core.interfaces.znode_browser import BrowserError
+from zktui.core.interfaces.znodes import (
+    ClientCredentials,
+    ConnectionLostError,
+    ZnodeClient,
+    ZnodeError,
+    ZnodeErrorReason,
+)
 from zktui.core.kube.objects import Pod
 from zktui.session import Session
 from zktui.util import terminal
@@ -42,7 +48,7 @@ from zktui.znodes.errors import ChangeRefused, InvalidExport, StorageError
 from zktui.znodes.progress import Pace, Stopped
 from zktui.znodes.reader import preferred
 
-OpenLink = Callable[[str, Access], Link]
+OpenLink = Callable[[str, ClientCredentials], ZnodeClient]
 """A new session through the member of that name; through any where it is empty. It blocks."""
 PATIENCE = 5.0
 """Seconds after Ctrl-C for the answer to what was sent last."""
@@ -61,7 +67,7 @@ class Request(Struct, frozen=True):
     """Empty if changes are allowed."""
     way: tuple[str, ...] = ()
     """Flags that lead to the same ensemble as the same user."""
-    access: Access = Access()
+    access: ClientCredentials = ClientCredentials()
 
 
 class Desk:
@@ -74,23 +80,23 @@ class Desk:
         self.out = Out(json=request.json)
         self.asking = False
         self._loop = loop
-        self._links: list[Link] = []
+        self._links: list[ZnodeClient] = []
         self._shown = 0.0
         self._began = time.monotonic()
 
     def command(self, *words: str) -> str:
         """A line to be typed, for the same ensemble."""
-        return command_hints.zktui("znode", *words, *self.request.way)
+        return command_hints.format_zktui("znode", *words, *self.request.way)
 
-    def link(self, member: str = "") -> Link:
+    def link(self, member: str = "") -> ZnodeClient:
         """A session, closed with the desk. Says so where it reads from the past."""
         link = self._open(member or self.request.member, self.request.access)
         self._links.append(link)
-        if link.read_only:
-            warn(f"{sanitize(link.through)} has no quorum: it answers reads alone, and what it tells may be old.")
+        if link.is_read_only:
+            warn(f"{sanitize(link.member_name)} has no quorum: it answers reads alone, and what it tells may be old.")
         return link
 
-    def writable_link(self) -> Link:
+    def writable_link(self) -> ZnodeClient:
         """Open a session that can change data, for `execute`. It is closed when the command ends."""
         link = self._open(self.request.member, replace(self.request.access, writable=True))
         self._links.append(link)
@@ -179,7 +185,7 @@ def _carry_out(desk: Desk, work: Work) -> int:
         code = work(desk)
     except Stopped:
         return EXIT_FAILED if terminal.is_stdout_lost() else EXIT_INTERRUPTED
-    except (TreeError, ChangeRefused, InvalidExport, StorageError) as error:
+    except (BrowserError, ChangeRefused, InvalidExport, StorageError) as error:
         raise failure(error) from error
     except OSError as error:
         raise ZktuiError(f"{error.filename or 'A file'}: {error.strerror or error}.") from error
@@ -193,10 +199,10 @@ def failure(error: Exception) -> ZktuiError:
     """For people, with its exit code."""
     said = f"{sanitize(str(error)).rstrip('.')}."
     if isinstance(error, ZnodeError):
-        if error.why is Why.DENIED:
+        if error.code is ZnodeErrorReason.NO_AUTH:
             return NotPermittedError(said, "Log in with --auth SCHEME:USER.")
-        return ZktuiError(said) if error.gone else BlockedError(said)
-    if isinstance(error, LinkLost):
+        return ZktuiError(said) if error.not_found else BlockedError(said)
+    if isinstance(error, ConnectionLostError):
         if error.sent:
             return BlockedError(said, "What was sent last may have been done: look before you try again.")
         return ConnectionFailedError(said)
@@ -211,15 +217,15 @@ def code_of(error: Exception | None) -> int:
         return 0
     if isinstance(error, Stopped):
         return EXIT_INTERRUPTED
-    if isinstance(error, ZnodeError) and error.why is Why.DENIED:
+    if isinstance(error, ZnodeError) and error.code is ZnodeErrorReason.NO_AUTH:
         return EXIT_FORBIDDEN
     return EXIT_BLOCKED
 
 
 async def through(session: Session, request: Request, work: Work) -> int:
     """Work on the one ensemble that is meant. Raises ZktuiError."""
-    await settle(session, "what is there is used", lambda view: view.loaded)
-    found = list(session.store.view().ensembles)
+    await settle(session, "what is there is used", lambda view: view.is_loaded)
+    found = list(session.store.get_view().ensembles)
     if not found:
         raise nothing_found(session)
     if len(found) > 1:
@@ -229,9 +235,9 @@ async def through(session: Session, request: Request, work: Work) -> int:
     if links is None:
         raise ZktuiError("There is no way to the servers here.")
 
-    def open_link(member: str, access: Access) -> Link:
+    def open_link(member: str, access: ClientCredentials) -> ZnodeClient:
         """As the pods are by then."""
-        now = session.store.view().ensembles
+        now = session.store.get_view().ensembles
         view = next((each for each in now if each.key == found[0].key), found[0])
         return links.open(view.ensemble, _pods(view, member), access)
 
@@ -242,8 +248,8 @@ async def through(session: Session, request: Request, work: Work) -> int:
 def offline(request: Request, work: Work) -> int:
     """What needs no ensemble."""
 
-    def nowhere(_member: str, _access: Access) -> Link:
-        raise LinkLost("there is no ensemble here")
+    def nowhere(_member: str, _access: ClientCredentials) -> ZnodeClient:
+        raise ConnectionLostError("there is no ensemble here")
 
     return _carry_out(Desk(nowhere, request, None), work)
 

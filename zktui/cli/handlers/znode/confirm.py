@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from zktui.cli.handlers.output import warn
 from zktui.cli.handlers.znode.common import Desk, code_of
-from zktui.core.interfaces.znodes import Link, ZnodeError
+from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError
 from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError
 from zktui.util.text import sanitize
 from zktui.znodes.acl import format_entry
@@ -59,8 +59,8 @@ def run_edit(
     confirmation: Confirmation,
     presentation: Presentation,
     *,
-    reader: Link | None = None,
-    hold: Callable[[Link], None] | None = None,
+    reader: ZnodeClient | None = None,
+    hold: Callable[[ZnodeClient], None] | None = None,
 ) -> int:
     """Execute the edit and return the exit code."""
     access = None

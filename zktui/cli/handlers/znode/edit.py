@@ -15,7 +15,7 @@ from zktui.cli.handlers.znode.confirm import (
     outcome_document,
     run_edit,
 )
-from zktui.core.interfaces.znodes import Acl, Link
+from zktui.core.interfaces.znodes import AclEntry, ZnodeClient
 from zktui.util.errors import EXIT_OK, BlockedError, UsageError
 from zktui.util.text import format_count, format_time
 from zktui.znodes.acl import format_acl
@@ -48,7 +48,7 @@ def run_set(desk: Desk, path: str, data: bytes | None, version: int | None, conf
 
 def run_create(desk: Desk, znode: CreateZnode, confirmation: Confirmation, *, parents: bool) -> int:
     """Create a znode. An ephemeral one is held until Ctrl-C, because it ends with the session."""
-    held: list[Link] = []
+    held: list[ZnodeClient] = []
     presentation = Presentation(
         lambda _, outcome: f"Created {outcome.last.path if outcome.last is not None else znode.path}",
         json_fields=lambda _: {"path": znode.path},
@@ -60,10 +60,10 @@ def run_create(desk: Desk, znode: CreateZnode, confirmation: Confirmation, *, pa
     desk.out.flush()
     warn("The znode exists until this command ends. Press Ctrl-C to end it.")
     pace = Pace(stop=desk.stop)
-    while held[0].alive:
+    while held[0].is_alive:
         desk.stop.wait(0.2)
         pace.check()
-    raise BlockedError(f"The session through {held[0].through} was lost, so the server will delete the znode.")
+    raise BlockedError(f"The session through {held[0].member_name} was lost, so the server will delete the znode.")
 
 
 def run_remove(desk: Desk, path: str, version: int | None, confirmation: Confirmation, *, recursive: bool) -> int:
@@ -77,7 +77,9 @@ def run_remove(desk: Desk, path: str, version: int | None, confirmation: Confirm
     return run_edit(desk, delete(path, recursive=recursive, version=version), confirmation, presentation)
 
 
-def run_set_acl(desk: Desk, path: str, acl: tuple[Acl, ...], confirmation: Confirmation, *, recursive: bool) -> int:
+def run_set_acl(
+    desk: Desk, path: str, acl: tuple[AclEntry, ...], confirmation: Confirmation, *, recursive: bool
+) -> int:
     presentation = Presentation(
         lambda _, outcome: f"Changed the ACL of {format_count(outcome.made, 'znode')}",
         question=f"Type {path} to set {format_acl(acl)}:" if recursive else "",
@@ -129,15 +131,17 @@ def run_import(desk: Desk, path: str, file: str, options: ImportOptions, confirm
         return run_edit(desk, import_tree(path, records, options, print_verdict), confirmation, presentation)
 
 
-def run_undo(desk: Desk, backup_id: str, acl: tuple[Acl, ...] | None, confirmation: Confirmation) -> int:
+def run_undo(desk: Desk, backup_id: str, acl: tuple[AclEntry, ...] | None, confirmation: Confirmation) -> int:
     """Undo the change with this id or, without one, the last change of this ensemble that is not undone."""
     reader, state = desk.link(), desk.request.state
     if backup_id:
         backup = next((backup for backup in list_backups(state) if backup.id == backup_id), None)
     else:
-        backup = find_last_change(state, reader.place)
+        backup = find_last_change(state, reader.ensemble_id)
     if backup is None:
-        missing = f"There is no change {backup_id}" if backup_id else f"There is no change to undo on {reader.place}"
+        missing = (
+            f"There is no change {backup_id}" if backup_id else f"There is no change to undo on {reader.ensemble_id}"
+        )
         raise UsageError(f"{missing}.", f"See {desk.command('undo', '--list')}")
     presentation = Presentation(
         lambda _, outcome: f"Undid {format_count(outcome.made, 'change')}",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import time
 
-from zktui.core.kube.unstructured import as_json
+from zktui.core.kube.unstructured import dump_json
 from zktui.core.zookeeper.types import Stat
 from zktui.util import terminal
 from zktui.util.text import format_rfc3339, sanitize
@@ -38,7 +38,7 @@ class Out:
 
     def document(self, document: dict[str, object]) -> None:
         """One JSON object a line."""
-        self._parts.append(as_json(document, ascii_only=not terminal.supports_unicode()) + "\n")
+        self._parts.append(dump_json(document, ascii_only=not terminal.supports_unicode()) + "\n")
         self._size += 100
         if self._size >= _CHUNK or time.monotonic() >= self._due:
             self.flush()
@@ -85,7 +85,7 @@ def document(record: Record, path: str, *, data: bool) -> dict[str, object]:
 def stat_document(stat: Stat) -> dict[str, object]:
     return {
         "version": stat.version,
-        "children": stat.children,
+        "children": stat.num_children,
         "size": stat.data_length,
         "created": moment(stat.ctime),
         "changed": moment(stat.mtime),

@@ -14,8 +14,8 @@ from zktui.cli.handlers.output import TextColumn, table, warn
 from zktui.cli.handlers.znode.common import Desk
 from zktui.cli.handlers.znode.output import document, moment, stat_document
 from zktui.core.interfaces import Znode
-from zktui.core.interfaces.znode_browser import TreeError
-from zktui.core.interfaces.znodes import Happening, Link, LinkLost, ZnodeError
+from zktui.core.interfaces.znode_browser import BrowserError
+from zktui.core.interfaces.znodes import ConnectionLostError, WatchEventType, ZnodeClient, ZnodeError
 from zktui.core.zookeeper.types import Stat
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK
 from zktui.util.natsort import sort_lexically
@@ -59,7 +59,7 @@ def _row(found: ZnodeState) -> str:
         return f"{'?':>10} {'?':>9} {'?':>6}  {found.problem:<20}"
     life = "e" if stat.ephemeral_owner else "-"
     version, changed = f"v{stat.version}", moment(stat.mtime) or "–"
-    return f"{life}{stat.children:>9,} {size(stat.data_length):>9} {version:>6}  {changed:<20}"
+    return f"{life}{stat.num_children:>9,} {size(stat.data_length):>9} {version:>6}  {changed:<20}"
 
 
 def tree(desk: Desk, path: str, *, depth: int | None = None) -> int:
@@ -72,8 +72,8 @@ def tree(desk: Desk, path: str, *, depth: int | None = None) -> int:
         level = 0 if found.path == "/" else found.path.count("/") - base
         name = found.path if level == 0 else name_of(found.path)
         hidden = (
-            f"  … {format_count(found.stat.children, 'child', 'children')}"
-            if level == depth and found.stat.children
+            f"  … {format_count(found.stat.num_children, 'child', 'children')}"
+            if level == depth and found.stat.num_children
             else ""
         )
         desk.out.line(f"{'  ' * level}{name}{hidden}{f'  ({found.problem})' if found.problem else ''}")
@@ -125,7 +125,7 @@ def show_acl(desk: Desk, path: str, *, recursive: bool) -> int:
 
 def whoami(desk: Desk) -> int:
     """As ACLs name it, so that a line can be put into one."""
-    for scheme, name in desk.link().who():
+    for scheme, name in desk.link().who_am_i():
         if desk.out.json:
             desk.out.document({"scheme": scheme, "id": name})
         else:
@@ -199,7 +199,7 @@ def _complete(pace: Pace) -> int:
 
 
 class _Event(Struct, frozen=True):
-    what: Happening
+    what: WatchEventType
     path: str
     at: float
 
@@ -214,13 +214,13 @@ def watch(desk: Desk, path: str) -> int:
         events: queue.SimpleQueue[_Event] = queue.SimpleQueue()
         link.watch(path, lambda what, where, to=events: to.put(_Event(what, where, time.time())))
         if not desk.out.json:
-            warn(f"Watching {sanitize(path)} through {sanitize(link.through)}; Ctrl-C ends it.")
+            warn(f"Watching {sanitize(path)} through {sanitize(link.member_name)}; Ctrl-C ends it.")
         _tell_events(desk, link, events)
-        warn(f"The session through {sanitize(link.through)} was lost: what happens until the next one is not told.")
+        warn(f"The session through {sanitize(link.member_name)} was lost: what happens until the next one is not told.")
         link = _again(desk)
 
 
-def _tell_events(desk: Desk, link: Link, events: queue.SimpleQueue[_Event]) -> None:
+def _tell_events(desk: Desk, link: ZnodeClient, events: queue.SimpleQueue[_Event]) -> None:
     """Until the session is lost."""
     pace = desk.pace(RATE)
     while True:
@@ -230,13 +230,13 @@ def _tell_events(desk: Desk, link: Link, events: queue.SimpleQueue[_Event]) -> N
             event = events.get(timeout=_TICK)
         except queue.Empty:
             continue
-        if event.what is Happening.LOST:
+        if event.what is WatchEventType.SESSION_LOST:
             return
         now = None
-        if event.what is not Happening.DELETED:
+        if event.what is not WatchEventType.DELETED:
             try:
-                (now,) = link.stats([event.path])
-            except LinkLost:
+                (now,) = link.get_stats([event.path])
+            except ConnectionLostError:
                 return
         _tell_event(desk, event, now if isinstance(now, Stat) else None)
 
@@ -252,12 +252,12 @@ def _tell_event(desk: Desk, event: _Event, now: Stat | None) -> None:
     desk.out.line(f"{format_time(event.at)}  {event.what.value:<8} {event.path}{figures}{owner}")
 
 
-def _again(desk: Desk) -> Link:
+def _again(desk: Desk) -> ZnodeClient:
     pace = desk.pace(RATE)
     while True:
         try:
             return desk.link()
-        except TreeError as error:
+        except BrowserError as error:
             warn(f"{sanitize(str(error))}; trying again.")
             for _ in range(10):
                 pace.check()

@@ -63,7 +63,7 @@ def diff(desk: Desk, left: str, right: str, *, acls: bool = True, unified: bool 
 def _side(desk: Desk, text: str, acls: bool) -> Generator[Iterable[Record]]:
     if (side := side_of(text)) is not None:
         link = desk.link(side[0])
-        if not link.read_only:
+        if not link.is_read_only:
             link.sync()
         yield export(link, side[1], desk.pace(RATE), acls=acls)
         return

@@ -11,8 +11,8 @@ import msgspec
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest.official_client import JSON_PATCH
 from zktui.clients.kube.rest.transport import PAGE, Patience, Query, Transport, path_of
-from zktui.core.interfaces import Answer, Reply, Where
-from zktui.core.kube.unstructured import Document, text
+from zktui.core.interfaces import ApiResource, Reply, Success
+from zktui.core.kube.unstructured import Document, get_text
 from zktui.util.concurrency import DaemonThreadPool
 
 T = TypeVar("T")
@@ -40,34 +40,34 @@ class KubeObjects:
         self._transport = transport
         self._workers = DaemonThreadPool("zktui-objects", 4)
 
-    async def read(self, where: Where, namespace: str, name: str) -> Reply[Document]:
-        path = _path(where, namespace, name)
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
+        path = _path(resource, namespace, name)
         return await self._run(lambda patience: self._transport.get(path, _decode, patience=patience))
 
     async def list(
-        self, where: Where, namespace: str = "", selector: str = "", *, fields: str = ""
+        self, resource: ApiResource, namespace: str = "", selector: str = "", *, fields: str = ""
     ) -> Reply[tuple[Document, ...]]:
-        return await self._run(lambda patience: self._list(_path(where, namespace), selector, fields, patience))
+        return await self._run(lambda patience: self._list(_path(resource, namespace), selector, fields, patience))
 
     async def apply(
-        self, where: Where, document: Document, *, force: bool = False, dry: bool = False
+        self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
     ) -> Reply[Document]:
-        query = {"fieldManager": MANAGER, "force": force} | ({"dryRun": "All"} if dry else {})
-        path = _path(where, text(document, "metadata", "namespace"), text(document, "metadata", "name"))
+        query = {"fieldManager": MANAGER, "force": force} | ({"dryRun": "All"} if dry_run else {})
+        path = _path(resource, get_text(document, "metadata", "namespace"), get_text(document, "metadata", "name"))
         return await self._change("PATCH", path, document, APPLY_PATCH, query)
 
     async def patch(
-        self, where: Where, namespace: str, name: str, patch: Document | Sequence[Document]
+        self, resource: ApiResource, namespace: str, name: str, patch: Document | Sequence[Document]
     ) -> Reply[Document]:
         kind = STRATEGIC_PATCH if isinstance(patch, Mapping) else JSON_PATCH
-        return await self._change("PATCH", _path(where, namespace, name), patch, kind, {"fieldManager": MANAGER})
+        return await self._change("PATCH", _path(resource, namespace, name), patch, kind, {"fieldManager": MANAGER})
 
-    async def create(self, where: Where, document: Document) -> Reply[Document]:
-        path = _path(where, text(document, "metadata", "namespace"))
+    async def create(self, resource: ApiResource, document: Document) -> Reply[Document]:
+        path = _path(resource, get_text(document, "metadata", "namespace"))
         return await self._change("POST", path, document, "application/json", {"fieldManager": MANAGER})
 
     async def delete(
-        self, where: Where, namespace: str, name: str, *, uid: str, orphan: bool = False
+        self, resource: ApiResource, namespace: str, name: str, *, uid: str, orphan: bool = False
     ) -> Reply[Document]:
         options = {
             "apiVersion": "v1",
@@ -75,7 +75,7 @@ class KubeObjects:
             "preconditions": {"uid": uid},
             "propagationPolicy": "Orphan" if orphan else "Background",
         }
-        return await self._change("DELETE", _path(where, namespace, name), options, "application/json", {})
+        return await self._change("DELETE", _path(resource, namespace, name), options, "application/json", {})
 
     def close(self) -> None:
         self._workers.close()
@@ -86,10 +86,10 @@ class KubeObjects:
         query: dict[str, str | int | bool] = {"limit": PAGE} | ({"labelSelector": selector} if selector else {})
         if fields:
             query["fieldSelector"] = fields
-        while isinstance(reply := self._transport.get(path, _PAGE.decode, query, patience), Answer):
+        while isinstance(reply := self._transport.get(path, _PAGE.decode, query, patience), Success):
             found.extend(reply.value.items or ())
             if not reply.value.metadata.continue_:
-                return Answer(tuple(found), at)
+                return Success(tuple(found), at)
             query["continue"] = reply.value.metadata.continue_
         return reply
 
@@ -106,7 +106,7 @@ class KubeObjects:
         )
 
 
-def _path(where: Where, namespace: str = "", name: str = "") -> str:
+def _path(where: ApiResource, namespace: str = "", name: str = "") -> str:
     inside = ["namespaces", namespace] if where.namespaced and namespace else []
     return where.root + path_of(*inside, where.plural, *([name] if name else []))
 

@@ -8,7 +8,7 @@ import secrets
 from zktui.clients.kube.api.resources import CORE
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest.transport import Transport, path_of
-from zktui.core.interfaces import Notice, Reply
+from zktui.core.interfaces import EventSpec, Reply
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.text import format_rfc3339
 
@@ -30,9 +30,9 @@ class EventWriter:
         self._transport = transport
         self._workers = DaemonThreadPool("zktui-events", 1)
 
-    async def announce(self, notice: Notice) -> Reply[str]:
-        body = _body(notice, self._transport.clock.wall())
-        path = CORE + path_of("namespaces", notice.namespace or HOME, "events")
+    async def record(self, event: EventSpec) -> Reply[str]:
+        body = _body(event, self._transport.clock.timestamp())
+        path = CORE + path_of("namespaces", event.namespace or HOME, "events")
         call = self._workers.submit(
             lambda: self._transport.change("POST", path, body, _name_of, retry_unauthorized=True)
         )
@@ -46,7 +46,7 @@ def _name_of(data: bytes) -> str:
     return _DECODE(data).metadata.name
 
 
-def _body(notice: Notice, wall: float) -> dict[str, object]:
+def _body(notice: EventSpec, wall: float) -> dict[str, object]:
     """By the object's UID, so that a later object of the same name does not inherit it."""
     namespace = notice.namespace or HOME
     about = {

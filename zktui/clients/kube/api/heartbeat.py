@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from zktui.clients.kube.rest import errors
 from zktui.clients.kube.rest.transport import Transport
-from zktui.core.interfaces import Refused
+from zktui.core.interfaces import Rejection
 
 Listener = Callable[[float, str], None]
 """Called from the heartbeat's thread with when it was asked (monotonic seconds), and why it failed, or ""."""
@@ -78,11 +78,11 @@ class Heartbeat:
         failed = self._transport.probe(self.PATH, self._beat.timeout)
         if failed is None:
             return ""
-        if isinstance(failed, Refused) and failed.code == 401:
+        if isinstance(failed, Rejection) and failed.code == 401:
             # It is the login only if a path that took it at the start refuses it too.
             again = self._transport.probe("/version", self._beat.timeout)
-            return errors.unauthorized(again.message) if isinstance(again, Refused) and again.code == 401 else ""
-        if isinstance(failed, Refused):
+            return errors.unauthorized(again.message) if isinstance(again, Rejection) and again.code == 401 else ""
+        if isinstance(failed, Rejection):
             # Any reply but a failure proves the server: it may hide /livez, or not know it.
             return f"the API server is not well (HTTP {failed.code} on {self.PATH})" if failed.code >= 500 else ""
-        return failed.why
+        return failed.error

@@ -11,8 +11,8 @@ from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import aclosing
 from typing import NamedTuple, cast
 
-from zktui.core.deltas import Batch, Delta, Fact, Lost, Remove, Reset, Upsert
-from zktui.core.interfaces import Clock, Source
+from zktui.core.deltas import Batch, Delta, Remove, Reset, SourceFailure, Upsert, WatchedObject
+from zktui.core.interfaces import Clock, DeltaSource
 from zktui.core.kube.objects import Node, Pod
 from zktui.util.concurrency import spawn_task
 
@@ -27,7 +27,7 @@ LAG = 0.3
 
 
 class Listed(NamedTuple):
-    items: tuple[Fact, ...]
+    items: tuple[WatchedObject, ...]
     version: str
     at: float
 
@@ -42,7 +42,7 @@ class KeptLists:
         self._kept: dict[str, tuple[KeptList, asyncio.Task[None]]] = {}
         self._shared: dict[str, KeptList] = {}
 
-    def share(self, path: str, source: Source) -> Source:
+    def share(self, path: str, source: DeltaSource) -> DeltaSource:
         """The same source. While it is open, `shared` has what it delivers."""
         return _Shared(source, path, self._shared, self._clock)
 
@@ -55,7 +55,7 @@ class KeptLists:
         self._listed = {known: each for known, each in self._listed.items() if now - each.at <= YOUNG}
         self._listed[path] = listed
 
-    def watch(self, path: str, source: Callable[[str], Source]) -> KeptList | None:
+    def watch(self, path: str, source: Callable[[str], DeltaSource]) -> KeptList | None:
         """None at the first time: who asks only once gets a list. `source` takes the version to begin at, or ""."""
         if path not in self._kept:
             listed = self._listed.pop(path, None)
@@ -76,7 +76,7 @@ class KeptLists:
 
 
 class _Shared:
-    def __init__(self, source: Source, path: str, shared: dict[str, KeptList], clock: Clock) -> None:
+    def __init__(self, source: DeltaSource, path: str, shared: dict[str, KeptList], clock: Clock) -> None:
         self.kinds = source.kinds
         self._source = source
         self._path = path
@@ -109,7 +109,7 @@ class KeptList:
         async with self._changed:
             await self._changed.wait_for(lambda: self._spoken)
 
-    async def tell(self, read: Callable[[float], Iterable[Pod | Node]]) -> tuple[Fact, ...] | None:
+    async def tell(self, read: Callable[[float], Iterable[Pod | Node]]) -> tuple[WatchedObject, ...] | None:
         """At least as new as what has been `read` since it was listed. None where the watch is cut, behind or not
         permitted."""
         async with self._changed:
@@ -124,14 +124,14 @@ class KeptList:
         known = self._items.get(item.uid)
         return item.uid in self._gone if known is None else _version(known) >= _version(item)
 
-    async def follow(self, source: Source) -> None:
+    async def follow(self, source: DeltaSource) -> None:
         """Until nobody asks any more."""
         async with aclosing(self.batches(source)) as batches:
             async for _ in batches:
                 if self._clock.now() - self._asked > IDLE:
                     return
 
-    async def batches(self, source: Source) -> AsyncGenerator[Batch]:
+    async def batches(self, source: DeltaSource) -> AsyncGenerator[Batch]:
         """Those of the source, each after it was applied here."""
         try:
             async with aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
@@ -160,10 +160,10 @@ class KeptList:
             case _:
                 pass
         self._spoken = True
-        self._live = not isinstance(delta, Lost)
+        self._live = not isinstance(delta, SourceFailure)
 
 
-def _version(item: Fact) -> int:
+def _version(item: WatchedObject) -> int:
     """Kubernetes compares them so, too. Claims and volumes are not read beside their list."""
     version = item.resource_version if isinstance(item, (Pod, Node)) else ""
     return int(version) if version.isdecimal() else 0

@@ -28,7 +28,7 @@ class LogBlocks:
         self._uid = pod.uid
         self._tail: list[bytes] = []
         self._after = cursor
-        self._skip = cursor.seen if cursor is not None else 0
+        self._skip = cursor.skip if cursor is not None else 0
         self._skipped_any = False
         self._error = ""
 
@@ -36,7 +36,7 @@ class LogBlocks:
         """A new stream begins, which may repeat lines up to the cursor. An unfinished line is told again whole."""
         self._tail.clear()
         self._after = self.cursor
-        self._skip = self.cursor.seen if self.cursor is not None else 0
+        self._skip = self.cursor.skip if self.cursor is not None else 0
         self._skipped_any = False
         self._error = ""
 
@@ -112,7 +112,7 @@ class LogBlocks:
             seen += line.stamp == last
         else:
             if self.cursor is not None and self.cursor.stamp == last:
-                seen += self.cursor.seen
+                seen += self.cursor.skip
         self.cursor = LogCursor(last, seen)
 
 

@@ -21,7 +21,7 @@ from zktui.clients.kube.api.log_rotation import HEAD_BYTES, describe_rotation, f
 from zktui.clients.kube.api.resources import PODS
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest.transport import Query, Stream, StreamBroken, Transport
-from zktui.core.interfaces import LogBatch, Past, Refused, Unanswered
+from zktui.core.interfaces import LogBatch, LogRange, NoResponse, Rejection
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.util.concurrency import report_handled_error
@@ -59,12 +59,12 @@ class PodLogs:
             async for batch in batches:
                 yield batch
 
-    async def read(self, pod: PodKey, container: str, past: Past) -> AsyncGenerator[LogBatch]:
+    async def read(self, pod: PodKey, container: str, log_range: LogRange) -> AsyncGenerator[LogBatch]:
         """As `follow`, but for its end."""
-        query: Query = {"container": container, "timestamps": True, "previous": past.previous}
-        if past.tail is not None:
-            query = {**query, "tailLines": past.tail}
-        cursor = LogCursor(past.since, 0) if past.since else None
+        query: Query = {"container": container, "timestamps": True, "previous": log_range.previous}
+        if log_range.tail is not None:
+            query = {**query, "tailLines": log_range.tail}
+        cursor = LogCursor(log_range.since, 0) if log_range.since else None
         async with aclosing(self._batches(_Reader, pod, query, cursor)) as batches:
             async for batch in batches:
                 yield batch
@@ -79,7 +79,7 @@ class PodLogs:
             ended = ""
             while not ended:
                 batches = await outbox.take()
-                ended = batches[-1].ended
+                ended = batches[-1].end_reason
                 yield _merged(batches)
         finally:
             follower.close()
@@ -90,7 +90,7 @@ def _merged(batches: list[LogBatch]) -> LogBatch:
     if len(batches) == 1:
         return batches[0]
     lines = tuple(chain.from_iterable(batch.lines for batch in batches))
-    return replace(batches[-1], lines=lines, truncated="".join(batch.truncated for batch in batches))
+    return replace(batches[-1], lines=lines, truncation_reason="".join(batch.truncation_reason for batch in batches))
 
 
 class _Over(Exception):
@@ -202,9 +202,9 @@ class _Follower:
     def _look(self) -> str:
         """Why the container is not running, or "". Raises _Over when the pod is gone, _Trouble when nobody knows."""
         reply = self._transport.get(self._path, self._decode)
-        if isinstance(reply, Unanswered):
-            raise _Trouble(reply.why)
-        if isinstance(reply, Refused):
+        if isinstance(reply, NoResponse):
+            raise _Trouble(reply.error)
+        if isinstance(reply, Rejection):
             raise self._judged(reply)
         pod = reply.value
         if pod.metadata.uid != self._pod.uid:
@@ -226,15 +226,15 @@ class _Follower:
     def _open(self) -> Stream | None:
         query = dict(self._query)
         if (cursor := self._blocks.cursor) is not None:
-            if cursor.seen:  # else nothing was read yet
+            if cursor.skip:  # else nothing was read yet
                 query.pop("tailLines", None)
             query["sinceTime"] = since_time(cursor.stamp)
         reply = self._transport.stream(self._path + "/log", query, self._rhythm.silence)
-        if isinstance(reply, Unanswered):
+        if isinstance(reply, NoResponse):
             # The pod was read a moment ago, so the server is well: a log without a line yet has no head either.
             self._well_at = self._transport.clock.now()
-            raise _Trouble(reply.why)
-        if isinstance(reply, Refused):
+            raise _Trouble(reply.error)
+        if isinstance(reply, Rejection):
             raise self._judged(reply)
         with self._lock:
             self._stream = reply
@@ -243,11 +243,11 @@ class _Follower:
             return None
         return reply
 
-    def _judged(self, reply: Refused) -> Exception:
+    def _judged(self, reply: Rejection) -> Exception:
         """400 is what a container gets that has not started yet; the pod says so if it never will."""
-        if reply.not_found:
+        if reply.is_not_found:
             return _Over(f"pod {self._pod.name} is gone")
-        if reply.forbidden:
+        if reply.is_forbidden:
             return _Denied(f"not permitted: {reply.message}")
         if reply.code == 400:
             self._well_at = self._transport.clock.now()
@@ -301,7 +301,9 @@ class _Reader(_Follower):
     def _check_rotation(self, first_stamp: str) -> None:
         """Report once if the log begins too late. `first_stamp` is that of the first line read; empty for none."""
         since, self._since = self._since, None
-        lifetime = find_lifetime(self._status, self._transport.clock.wall(), previous=bool(self._query["previous"]))
+        lifetime = find_lifetime(
+            self._status, self._transport.clock.timestamp(), previous=bool(self._query["previous"])
+        )
         if since is None or lifetime is None or not lifetime.may_lack_lines(since, first_stamp):
             return
         try:
@@ -309,14 +311,14 @@ class _Reader(_Follower):
         except _Trouble as error:
             reason = f"it may have been rotated, and its first line could not be read ({error})"
         if reason:
-            self._outbox.put((LogBatch((), None, truncated=reason),))
+            self._outbox.put((LogBatch((), None, truncation_reason=reason),))
 
     def _read_head(self) -> str:
         """Return the beginning of the log, regardless of the requested time. Raises _Trouble."""
         query = {key: value for key, value in self._query.items() if key != "tailLines"} | {"limitBytes": HEAD_BYTES}
         reply = self._transport.stream(self._path + "/log", query, self._rhythm.silence)
         if not isinstance(reply, Stream):
-            raise _Trouble(reply.message if isinstance(reply, Refused) else reply.why)
+            raise _Trouble(reply.message if isinstance(reply, Rejection) else reply.error)
         head = b""
         try:
             while len(head) < HEAD_BYTES and (data := reply.read(HEAD_BYTES)):
@@ -327,7 +329,7 @@ class _Reader(_Follower):
             reply.release()
         return head.decode("utf-8", "replace")
 
-    def _judged(self, reply: Refused) -> Exception:
+    def _judged(self, reply: Rejection) -> Exception:
         if reply.code == 400:  # there is no such container, or none before it
             return _Over(reply.message)
         return super()._judged(reply)

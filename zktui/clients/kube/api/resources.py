@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from zktui.clients.kube.codec import decode
 from zktui.clients.kube.codec import structs as wire
 from zktui.clients.kube.rest.transport import path_of
-from zktui.core.discovery.detect import server_of
+from zktui.core.discovery.detect import detect_server
 from zktui.core.kube import objects
-from zktui.core.kube.overrides import SILENT, Rule, ruled
+from zktui.core.kube.overrides import NO_OVERRIDE, OverrideRule, apply_override_rules
 
 W = TypeVar("W", bound=wire.Object)
 F_co = TypeVar("F_co", covariant=True)
@@ -59,9 +59,11 @@ MEMBERS = replace(PODS, selector="statefulset.kubernetes.io/pod-name")
 STATEFULSETS: Resource[wire.StatefulSet, objects.StatefulSet] = Resource(
     APPS, "statefulsets", wire.StatefulSet, decode.statefulset
 )
-BUDGETS: Resource[wire.Budget, objects.Budget] = Resource(POLICY, "poddisruptionbudgets", wire.Budget, decode.budget)
-CLAIMS: Resource[wire.Claim, objects.Claim] = Resource(CORE, "persistentvolumeclaims", wire.Claim, decode.claim)
-VOLUMES: Resource[wire.Volume, objects.Volume] = Resource(
+BUDGETS: Resource[wire.Budget, objects.DisruptionBudget] = Resource(
+    POLICY, "poddisruptionbudgets", wire.Budget, decode.budget
+)
+CLAIMS: Resource[wire.Claim, objects.VolumeClaim] = Resource(CORE, "persistentvolumeclaims", wire.Claim, decode.claim)
+VOLUMES: Resource[wire.Volume, objects.PersistentVolume] = Resource(
     CORE, "persistentvolumes", wire.Volume, decode.volume, namespaced=False
 )
 CSI_NODES: Resource[wire.CsiNode, objects.AttachLimits] = Resource(
@@ -74,18 +76,18 @@ def on_node(resource: Resource[W, F_co], node: str) -> Resource[W, F_co]:
     return replace(resource, fields=f"spec.nodeName={node}")
 
 
-def obeying(rules: Sequence[Rule], resource: Resource[W, Workload]) -> Resource[W, Workload]:
+def obeying(rules: Sequence[OverrideRule], resource: Resource[W, Workload]) -> Resource[W, Workload]:
     """The same, with what the user's own rules say of each over what its annotations say."""
 
     def fact(item: W) -> Workload:
         found = resource.fact(item)
-        said = ruled(rules, found.namespace, *found.workload)
-        return found if said is SILENT else replace(found, override=said.over(found.override))
+        said = apply_override_rules(rules, found.namespace, *found.workload)
+        return found if said is NO_OVERRIDE else replace(found, override=said.merge_over(found.override))
 
     return replace(resource, fact=fact) if rules else resource
 
 
-def servers(rules: Sequence[Rule]) -> Resource[wire.Pod, objects.Pod | None]:
+def servers(rules: Sequence[OverrideRule]) -> Resource[wire.Pod, objects.Pod | None]:
     """All pods that no StatefulSet has made, of which only ZooKeeper servers become facts."""
     whole = obeying(rules, PODS)
 
@@ -93,6 +95,6 @@ def servers(rules: Sequence[Rule]) -> Resource[wire.Pod, objects.Pod | None]:
         if not rules and not decode.may_run_a_server(item):
             return None
         found = whole.fact(item)
-        return found if server_of(found) is not None else None
+        return found if detect_server(found) is not None else None
 
     return Resource(CORE, "pods", wire.Pod, fact, selector="!statefulset.kubernetes.io/pod-name")

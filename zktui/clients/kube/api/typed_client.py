@@ -31,10 +31,21 @@ from zktui.clients.kube.codec import decode as decoding
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest.official_client import JSON_PATCH
 from zktui.clients.kube.rest.transport import MERGE_PATCH, Patience, Transport, path_of
-from zktui.core.deltas import Fact, Kind
-from zktui.core.interfaces import Answer, Evicted, Refused, Reply, Source, Unanswered
-from zktui.core.kube.objects import AttachLimits, Budget, Claim, Lease, Node, Pod, PodKey, StatefulSet, Taint, Volume
-from zktui.core.kube.overrides import Rule
+from zktui.core.deltas import SourceKind, WatchedObject
+from zktui.core.interfaces import DeltaSource, EvictionReceipt, NoResponse, Rejection, Reply, Success
+from zktui.core.kube.objects import (
+    AttachLimits,
+    DisruptionBudget,
+    Lease,
+    Node,
+    PersistentVolume,
+    Pod,
+    PodKey,
+    StatefulSet,
+    Taint,
+    VolumeClaim,
+)
+from zktui.core.kube.overrides import OverrideRule
 from zktui.util.concurrency import DaemonThreadPool
 
 T = TypeVar("T")
@@ -60,8 +71,8 @@ class KubeCluster:
     def __init__(
         self,
         transport: Transport,
-        rules: Sequence[Rule] = (),
-        watch: Callable[[Kind, Resource[Any, Any], str, str], Source] | None = None,
+        rules: Sequence[OverrideRule] = (),
+        watch: Callable[[SourceKind, Resource[Any, Any], str, str], DeltaSource] | None = None,
     ) -> None:
         """`rules`: what the user says of workloads. With `watch`, what changes seldom is not listed again and again."""
         self._transport = transport
@@ -69,62 +80,66 @@ class KubeCluster:
         self._statefulsets = obeying(rules, STATEFULSETS)
         self._watch = watch
         self._kept = KeptLists(transport.clock)
-        self._read_pods: dict[tuple[str, str], Answer[tuple[Pod, ...]]] = {}
+        self._read_pods: dict[tuple[str, str], Success[tuple[Pod, ...]]] = {}
         """What was last listed, by namespace and selector."""
         self._gone = set[str]()
         """UIDs of pods that a later list of the same kind no longer had."""
         self._read_nodes: dict[str, Node] = {}
         """By name, as it was last read or changed."""
-        self._asking: tuple[float, asyncio.Future[Refused | Unanswered | None]] | None = None
+        self._asking: tuple[float, asyncio.Future[Rejection | NoResponse | None]] | None = None
         self._readers = DaemonThreadPool("zktui-read", READERS)
         self._changers = DaemonThreadPool("zktui-change", CHANGERS)
         self._discovered: dict[str, Mapping[str, structs.ApiResource]] = {}
 
-    def share(self, resource: Resource[Any, Any], namespace: str, source: Source) -> Source:
+    def share(self, resource: Resource[Any, Any], namespace: str, source: DeltaSource) -> DeltaSource:
         """Let a watch that runs anyway answer for its list. Not one of pods: those leave out what is of no interest."""
         return source if resource.wire is structs.Pod else self._kept.share(_key(resource, namespace), source)
 
-    async def node(self, name: str) -> Reply[Node]:
+    async def get_node(self, name: str) -> Reply[Node]:
         return self._noted(await self._one(NODES, "", name))
 
-    async def nodes(self) -> Reply[tuple[Node, ...]]:
-        reply = await self._again(Kind.NODES, NODES, read=lambda _: self._read_nodes.values())
-        if isinstance(reply, Answer):
+    async def list_nodes(self) -> Reply[tuple[Node, ...]]:
+        reply = await self._again(SourceKind.NODES, NODES, read=lambda _: self._read_nodes.values())
+        if isinstance(reply, Success):
             there = {node.uid for node in reply.value}
             for name in [name for name, node in self._read_nodes.items() if node.uid not in there]:
                 del self._read_nodes[name]
         return reply
 
-    async def pod(self, namespace: str, name: str) -> Reply[Pod]:
+    async def get_pod(self, namespace: str, name: str) -> Reply[Pod]:
         return await self._one(self._pods, namespace, name)
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
         chosen, key = replace(self._pods, selector=selector), (namespace, selector)
-        if waiting:
-            seen = await self._again(Kind.PODS, chosen, namespace, lambda since: self._read_since(since, key))
-            if isinstance(seen, Answer):  # a watch may be behind what has been listed since
+        if allow_cached:
+            seen = await self._again(SourceKind.PODS, chosen, namespace, lambda since: self._read_since(since, key))
+            if isinstance(seen, Success):  # a watch may be behind what has been listed since
                 return replace(seen, value=tuple(pod for pod in seen.value if pod.uid not in self._gone))
             return seen
         reply = await self._all(chosen, namespace)
-        if isinstance(reply, Answer):
+        if isinstance(reply, Success):
             there = {pod.uid for pod in reply.value}
             self._gone |= {pod.uid for pod in self._read_since(0.0, key)} - there
             self._read_pods[key] = reply
         return reply
 
-    async def pods_on(self, node: str) -> Reply[tuple[Pod, ...]]:
-        return await self._again(Kind.PODS, on_node(self._pods, node), read=lambda since: self._read_on(node, since))
+    async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
+        return await self._again(
+            SourceKind.PODS, on_node(self._pods, node), read=lambda since: self._read_on(node, since)
+        )
 
-    async def pods_at(self, address: str) -> Reply[tuple[Pod, ...]]:
+    async def list_pods_by_ip(self, address: str) -> Reply[tuple[Pod, ...]]:
         try:
             exact = ipaddress.ip_address(address)  # it comes from a server, and goes into a question
         except ValueError:
-            return Answer((), self._transport.clock.now())
+            return Success((), self._transport.clock.now())
         return await self._all(replace(self._pods, fields=f"status.podIP={exact}"), "")
 
     async def _again(
         self,
-        kind: Kind,
+        kind: SourceKind,
         resource: Resource[W, T],
         namespace: str = "",
         read: Callable[[float], Iterable[Pod | Node]] = lambda _: (),
@@ -143,7 +158,7 @@ class KubeCluster:
                     if at is not None and found is not None:
                         if namespace:  # the watch may be of all namespaces
                             found = tuple(each for each in found if getattr(each, "namespace", "") == namespace)
-                        return Answer(cast("tuple[T, ...]", found), at)
+                        return Success(cast("tuple[T, ...]", found), at)
         return await self._all(resource, namespace)
 
     async def _answered(self) -> float | None:
@@ -162,26 +177,26 @@ class KubeCluster:
     def _read_on(self, node: str, since: float) -> Iterable[Pod]:
         return (pod for key in self._read_pods for pod in self._read_since(since, key) if pod.node == node)
 
-    async def budgets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[Budget, ...]]:
-        if waiting:
-            return await self._again(Kind.BUDGETS, BUDGETS, namespace)
+    async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
+        if allow_cached:
+            return await self._again(SourceKind.BUDGETS, BUDGETS, namespace)
         return await self._all(BUDGETS, namespace)
 
-    async def statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
+    async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
         return await self._one(self._statefulsets, namespace, name)
 
-    async def statefulsets(self, namespace: str, *, waiting: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        if waiting:
-            return await self._again(Kind.STATEFULSETS, self._statefulsets, namespace)
+    async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
+        if allow_cached:
+            return await self._again(SourceKind.STATEFULSETS, self._statefulsets, namespace)
         return await self._all(self._statefulsets, namespace)
 
-    async def claims(self, namespace: str) -> Reply[tuple[Claim, ...]]:
-        return await self._again(Kind.CLAIMS, CLAIMS, namespace)
+    async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
+        return await self._again(SourceKind.CLAIMS, CLAIMS, namespace)
 
-    async def volumes(self) -> Reply[tuple[Volume, ...]]:
-        return await self._again(Kind.VOLUMES, VOLUMES)
+    async def list_volumes(self) -> Reply[tuple[PersistentVolume, ...]]:
+        return await self._again(SourceKind.VOLUMES, VOLUMES)
 
-    async def attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
+    async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
         return await self._all(CSI_NODES)
 
     async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
@@ -213,12 +228,12 @@ class KubeCluster:
         body = taint_patch(node, taint, present=present, annotations=annotations)
         return await self._patch_node(node, body, JSON_PATCH)
 
-    async def create_budget(self, budget: Budget) -> Reply[Budget]:
+    async def create_budget(self, budget: DisruptionBudget) -> Reply[DisruptionBudget]:
         path, decode = BUDGETS.path(budget.namespace), _decoder(structs.Budget, decoding.budget)
         body = decoding.budget_body(budget)
         return await self._changers.run(lambda: self._transport.change("POST", path, body, decode))
 
-    async def delete_claim(self, claim: Claim) -> Reply[bool]:
+    async def delete_claim(self, claim: VolumeClaim) -> Reply[bool]:
         path = CLAIMS.path(claim.namespace, claim.name)
         return await self._delete(path, claim.uid)
 
@@ -231,7 +246,7 @@ class KubeCluster:
         decode = _decoder(structs.Object, lambda _: True)
         return await self._changers.run(lambda: self._transport.change("DELETE", path, body, decode))
 
-    async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[Evicted]:
+    async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[EvictionReceipt]:
         options: dict[str, object] = {"preconditions": {"uid": pod.uid}}
         if grace is not None:
             options["gracePeriodSeconds"] = grace
@@ -242,10 +257,10 @@ class KubeCluster:
             "deleteOptions": options,
         }
         path = PODS.path(pod.namespace, pod.name) + "/eviction"
-        decode = _decoder(structs.Status, lambda status: Evicted(status.message))
+        decode = _decoder(structs.Status, lambda status: EvictionReceipt(status.message))
         return await self._changers.run(lambda: self._transport.change("POST", path, body, decode))
 
-    async def lease(self, namespace: str, name: str) -> Reply[Lease]:
+    async def get_lease(self, namespace: str, name: str) -> Reply[Lease]:
         return await self._one(LEASES, namespace, name)
 
     async def create_lease(self, lease: Lease) -> Reply[Lease]:
@@ -258,7 +273,7 @@ class KubeCluster:
         body = decoding.lease_body(lease)
         return await self._changers.run(lambda: self._transport.change("PUT", path, body, decode))
 
-    async def allowed(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
+    async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
         plural, _, group = resource.partition(".")
         asked = {"verb": verb, "group": group, "resource": plural, "namespace": namespace, "subresource": subresource}
         attributes = {key: value for key, value in asked.items() if value}
@@ -293,11 +308,11 @@ class KubeCluster:
         reply = await self._read(
             lambda patience: self._transport.pages(path, resource.wire, resource.fact, resource.chosen, patience)
         )
-        if not isinstance(reply, Answer):
+        if not isinstance(reply, Success):
             return reply
         items, version = tuple(reply.value[0]), reply.value[1]
-        self._kept.note(_key(resource, namespace), Listed(cast("tuple[Fact, ...]", items), version, reply.at))
-        return Answer(items, reply.at)
+        self._kept.note(_key(resource, namespace), Listed(cast("tuple[WatchedObject, ...]", items), version, reply.at))
+        return Success(items, reply.at)
 
     async def _patch_node(
         self, node: Node, body: object, kind: str = MERGE_PATCH, *, retry_unauthorized: bool = False
@@ -307,7 +322,7 @@ class KubeCluster:
         return self._noted(await self._changers.run(send))
 
     def _noted(self, reply: Reply[Node]) -> Reply[Node]:
-        if isinstance(reply, Answer):
+        if isinstance(reply, Success):
             self._read_nodes[reply.value.name] = reply.value
         return reply
 
@@ -319,7 +334,7 @@ class KubeCluster:
             async with asyncio.timeout(READ_LIMIT):
                 return await future
         except TimeoutError:
-            return Unanswered(f"no answer from {self._transport.access.server} within {READ_LIMIT:g} s", at)
+            return NoResponse(f"no answer from {self._transport.access.server} within {READ_LIMIT:g} s", at)
         finally:
             patience.end()
 
@@ -328,20 +343,20 @@ class KubeCluster:
         known = self._discovered.get(root)
         if known is None:
             found = self._transport.get(root, structs.decoder(structs.ApiResources).decode, patience=patience)
-            if not isinstance(found, Answer):
+            if not isinstance(found, Success):
                 return found
             # Subresources, such as deployments/scale, carry kinds of their own.
             known = {item.kind: item for item in found.value.resources or () if "/" not in item.name}
             self._discovered[root] = known
         if kind not in known:
-            return Unanswered(f"the API server has no {kind} in {api_version}", self._transport.clock.now())
+            return NoResponse(f"the API server has no {kind} in {api_version}", self._transport.clock.now())
         inside = ["namespaces", namespace] if known[kind].namespaced and namespace else []
         path = root + path_of(*inside, known[kind].name, name)
         reply = self._transport.get(path, structs.decoder(structs.Object).decode, patience=patience)
-        if isinstance(reply, Answer):
-            return Answer(True, reply.at)
-        if not isinstance(reply, Unanswered) and reply.not_found:
-            return Answer(False, reply.at)
+        if isinstance(reply, Success):
+            return Success(True, reply.at)
+        if not isinstance(reply, NoResponse) and reply.is_not_found:
+            return Success(False, reply.at)
         return reply
 
 

@@ -24,8 +24,18 @@ from zktui.clients.kube.rest import errors
 from zktui.clients.kube.rest.endpoint import RENEW_PAUSE
 from zktui.clients.kube.rest.errors import refusal
 from zktui.clients.kube.rest.transport import PATIENCE, Stream, StreamBroken, Transport
-from zktui.core.deltas import Alive, Batch, Delta, Fact, Kind, Lost, Remove, Reset, Upsert
-from zktui.core.interfaces import Answer, Refused, Unanswered
+from zktui.core.deltas import (
+    Batch,
+    Delta,
+    Remove,
+    Reset,
+    SourceFailure,
+    SourceHeartbeat,
+    SourceKind,
+    Upsert,
+    WatchedObject,
+)
+from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.util.concurrency import report_handled_error
 
 _EVENT = structs.decoder(structs.Event)
@@ -36,10 +46,10 @@ _STATUS = structs.decoder(structs.Status)
 class Events:
     """Splits and decodes one watch's body, and keeps track of how far it has come."""
 
-    def __init__(self, kind: Kind, resource: Resource[Any, Fact | None], version: str) -> None:
+    def __init__(self, kind: SourceKind, resource: Resource[Any, WatchedObject | None], version: str) -> None:
         self.version = version
         """resourceVersion of the newest event: where the next watch goes on."""
-        self.error: Refused | None = None
+        self.error: Rejection | None = None
         """The Status of an ERROR event; it ends the watch. A code of 410 means that all is to be listed again."""
         self._kind = kind
         self._fact = resource.fact
@@ -74,7 +84,7 @@ class Events:
                 found.append(Remove(self._kind, meta.uid, at))
             case "BOOKMARK":
                 self.version = _OBJECT.decode(event.object).metadata.resource_version
-                found.append(Alive(self._kind, at))
+                found.append(SourceHeartbeat(self._kind, at))
             case "ERROR":
                 status = _STATUS.decode(event.object)
                 self.error = refusal(status, status.code, at)
@@ -117,9 +127,9 @@ class _Failed(Exception):
         """The next try may succeed."""
 
 
-def _failure(reply: Refused | Unanswered) -> _Failed:
-    if isinstance(reply, Unanswered):
-        return _Failed(reply.why)
+def _failure(reply: Rejection | NoResponse) -> _Failed:
+    if isinstance(reply, NoResponse):
+        return _Failed(reply.error)
     match reply.code:
         case 401:
             return _Failed(errors.unauthorized(reply.message), retry_after=RENEW_PAUSE, passing=False)
@@ -136,8 +146,8 @@ class WatchSource:
         self,
         transport: Transport,
         heartbeat: Heartbeat,
-        kind: Kind,
-        resource: Resource[Any, Fact | None],
+        kind: SourceKind,
+        resource: Resource[Any, WatchedObject | None],
         namespace: str | None,
         rhythm: Rhythm,
         version: str = "",
@@ -148,7 +158,7 @@ class WatchSource:
         self._kind = kind
 
     @property
-    def kinds(self) -> tuple[Kind, ...]:
+    def kinds(self) -> tuple[SourceKind, ...]:
         return (self._kind,)
 
     async def open(self) -> AsyncGenerator[Batch]:
@@ -173,8 +183,8 @@ class _Watch:
         self,
         outbox: Outbox[Delta],
         transport: Transport,
-        kind: Kind,
-        resource: Resource[Any, Fact | None],
+        kind: SourceKind,
+        resource: Resource[Any, WatchedObject | None],
         namespace: str | None,
         rhythm: Rhythm,
         version: str,
@@ -212,7 +222,7 @@ class _Watch:
         if not why:
             self._woken.set()  # anyone who waits for a server that was gone can try now
             if self._live:
-                self._outbox.put((Alive(self._kind, at),))
+                self._outbox.put((SourceHeartbeat(self._kind, at),))
             return
         with self._lock:
             said = not self._live  # anyone who is not live has said Lost already, or has never had anything
@@ -221,7 +231,7 @@ class _Watch:
                 self._cut = why
                 self._stream.close()
         if not said:
-            self._outbox.put((Lost(self._kind, why, self._transport.clock.now()),))
+            self._outbox.put((SourceFailure(self._kind, why, self._transport.clock.now()),))
 
     def _run(self) -> None:
         while not self._closed.is_set():
@@ -238,7 +248,9 @@ class _Watch:
     def _lose(self, failed: _Failed) -> None:
         self._live = False
         patience = max(self._rhythm.patience, PATIENCE if failed.retry_after else 0.0) if failed.passing else 0.0
-        self._outbox.put((Lost(self._kind, failed.why, self._transport.clock.now(), failed.permanent, patience),))
+        self._outbox.put(
+            (SourceFailure(self._kind, failed.why, self._transport.clock.now(), failed.permanent, patience),)
+        )
         self._rest(failed)
 
     def _rest(self, failed: _Failed) -> None:
@@ -260,7 +272,7 @@ class _Watch:
 
     def _list(self) -> None:
         reply = self._transport.pages(self._path, self._resource.wire, self._resource.fact, self._chosen)
-        if not isinstance(reply, Answer):
+        if not isinstance(reply, Success):
             raise _failure(reply)
         items, self._version = reply.value
         self._live = True
@@ -274,7 +286,7 @@ class _Watch:
             return
         if not self._live:  # resumed where it was cut: what happened meanwhile comes now, as events
             self._live = True
-            self._outbox.put((Alive(self._kind, started),))
+            self._outbox.put((SourceHeartbeat(self._kind, started),))
         events = Events(self._kind, self._resource, self._version)
         try:
             self._follow(stream, events)
@@ -306,10 +318,10 @@ class _Watch:
         }
         opening = self._transport.timeouts.read
         reply = self._transport.stream(self._path, query, self._rhythm.silence, opening=opening)
-        if isinstance(reply, Refused):
+        if isinstance(reply, Rejection):
             self._judge(reply)
             return None
-        if isinstance(reply, Unanswered):
+        if isinstance(reply, NoResponse):
             raise _failure(reply)
         with self._lock:
             self._stream = reply
@@ -333,7 +345,7 @@ class _Watch:
             self._version = ""
             raise _Failed(f"the API server sent an event that can't be read: {error}") from error
 
-    def _judge(self, error: Refused) -> None:
+    def _judge(self, error: Rejection) -> None:
         """410 means that the version is too old: list again, and at once only the first time. Else raises _Failed."""
         if error.code != 410:
             raise _failure(error)

@@ -7,22 +7,22 @@ from collections.abc import Iterable
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.codec.pod import condition, container, node_terms, pod_spec, reason_and_message, selector
 from zktui.clients.kube.codec.scalars import micro_time, millicores, whole
-from zktui.core.discovery.detect import only_sleeps, server_in
+from zktui.core.discovery.detect import detect_server_container, is_idle_container
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement
 from zktui.core.kube.objects import (
     MIRROR_ANNOTATION,
     AttachLimits,
-    Budget,
-    Claim,
+    DisruptionBudget,
     Lease,
     Node,
-    Owner,
+    OwnerReference,
+    PersistentVolume,
     Pod,
     StatefulSet,
     Taint,
-    Volume,
+    VolumeClaim,
 )
-from zktui.core.kube.overrides import annotated
+from zktui.core.kube.overrides import parse_override_annotations
 from zktui.util.text import parse_timestamp
 
 ZONE_LABELS = (
@@ -64,7 +64,7 @@ def pod(item: structs.Pod) -> Pod:
         ready_since=parse_timestamp(ready.last_transition_time) if ready is not None and is_ready else None,
         containers_ready=sum(s.ready for s in statuses),
         restarts=sum(s.restart_count for s in statuses),
-        starts=_starts(statuses),
+        start_times=_starts(statuses),
         created_at=parse_timestamp(meta.creation_timestamp),
         # The API server sets deletionTimestamp to the moment at which the grace period will be over.
         deleting_since=None if deleted is None else deleted - grace,
@@ -77,16 +77,16 @@ def pod(item: structs.Pod) -> Pod:
         message=message,
         disruption_target=(target.reason or "DisruptionTarget") if target and target.status == "True" else "",
         spec=pod_spec(item.spec, labels, meta.name),
-        override=annotated(meta.annotations),
+        override=parse_override_annotations(meta.annotations),
     )
 
 
 def may_run_a_server(item: structs.Pod) -> bool:
     """Of thousands of pods the others need not be decoded any further."""
-    meta, spec, said = item.metadata, item.spec, annotated(item.metadata.annotations)
+    meta, spec, said = item.metadata, item.spec, parse_override_annotations(item.metadata.annotations)
     containers = map(container, (*(spec.containers or ()), *(spec.init_containers or ())))
-    at_work = (each for each in containers if said.zookeeper is not None or not only_sleeps(each))
-    return server_in(at_work, meta.labels or NO_LABELS, said) is not None
+    at_work = (each for each in containers if said.zookeeper is not None or not is_idle_container(each))
+    return detect_server_container(at_work, meta.labels or NO_LABELS, said) is not None
 
 
 def _starts(statuses: Iterable[structs.ContainerStatus]) -> tuple[tuple[str, float], ...]:
@@ -98,10 +98,10 @@ def _starts(statuses: Iterable[structs.ContainerStatus]) -> tuple[tuple[str, flo
     )
 
 
-def _controller(references: Iterable[structs.OwnerReference] | None) -> Owner | None:
+def _controller(references: Iterable[structs.OwnerReference] | None) -> OwnerReference | None:
     for item in references or ():
         if item.controller:
-            return Owner(item.kind, item.name, item.uid, item.api_version)
+            return OwnerReference(item.kind, item.name, item.uid, item.api_version)
     return None
 
 
@@ -121,7 +121,9 @@ def node(item: structs.Node) -> Node:
         cpu=millicores(allocatable.get("cpu", "0")),
         memory=whole(allocatable.get("memory", "0")),
         pod_limit=whole(allocatable.get("pods", "0")),
-        more={name: whole(amount) for name, amount in allocatable.items() if name not in ("cpu", "memory", "pods")},
+        other_allocatable={
+            name: whole(amount) for name, amount in allocatable.items() if name not in ("cpu", "memory", "pods")
+        },
         created_at=parse_timestamp(meta.creation_timestamp),
         pressures=tuple(c.type for c in status.conditions or () if c.status == "True" and c.type != "Ready"),
     )
@@ -155,16 +157,16 @@ def statefulset(item: structs.StatefulSet) -> StatefulSet:
         template_labels=template_labels,
         template=pod_spec(spec.template.spec, template_labels),
         created_at=parse_timestamp(meta.creation_timestamp),
-        override=annotated(spec.template.metadata.annotations),
+        override=parse_override_annotations(spec.template.metadata.annotations),
     )
 
 
-def budget(item: structs.Budget) -> Budget:
+def budget(item: structs.Budget) -> DisruptionBudget:
     meta, spec, status = item.metadata, item.spec, item.status
     granted = ((name, parse_timestamp(at)) for name, at in (status.disrupted_pods or {}).items())
     told = condition(status.conditions, "DisruptionAllowed")
     failed = told is not None and told.reason == "SyncFailed"
-    return Budget(
+    return DisruptionBudget(
         namespace=meta.namespace,
         name=meta.name,
         uid=meta.uid,
@@ -175,17 +177,17 @@ def budget(item: structs.Budget) -> Budget:
         unhealthy_policy=spec.unhealthy_pod_eviction_policy or "IfHealthyBudget",
         generation=meta.generation,
         observed_generation=status.observed_generation,
-        allowed=status.disruptions_allowed,
-        current=status.current_healthy,
-        desired=status.desired_healthy,
-        expected=status.expected_pods,
-        disrupted={name: at for name, at in granted if at is not None},
+        disruptions_allowed=status.disruptions_allowed,
+        current_healthy=status.current_healthy,
+        desired_healthy=status.desired_healthy,
+        expected_pods=status.expected_pods,
+        disrupted_pods={name: at for name, at in granted if at is not None},
         error=(told.message or "SyncFailed") if told is not None and failed else "",
     )
 
 
-def claim(item: structs.Claim) -> Claim:
-    return Claim(
+def claim(item: structs.Claim) -> VolumeClaim:
+    return VolumeClaim(
         namespace=item.metadata.namespace,
         name=item.metadata.name,
         uid=item.metadata.uid,
@@ -196,13 +198,13 @@ def claim(item: structs.Claim) -> Claim:
     )
 
 
-def volume(item: structs.Volume) -> Volume:
+def volume(item: structs.Volume) -> PersistentVolume:
     meta, spec = item.metadata, item.spec
-    return Volume(
+    return PersistentVolume(
         meta.name,
         meta.uid,
         node_terms(spec.node_affinity.required) if spec.node_affinity else None,
-        places=_places(meta.labels or NO_LABELS),
+        topology=_places(meta.labels or NO_LABELS),
         driver=_driver(spec),
         claim=(spec.claim_ref.namespace, spec.claim_ref.name) if spec.claim_ref else ("", ""),
     )
@@ -260,7 +262,7 @@ def lease_body(item: Lease) -> dict[str, object]:
     return {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": meta, "spec": spec}
 
 
-def budget_body(item: Budget) -> dict[str, object]:
+def budget_body(item: DisruptionBudget) -> dict[str, object]:
     """A PodDisruptionBudget as policy/v1 JSON, to be created."""
     requirements = item.selector.requirements if item.selector is not None else ()
     expressions = [{"key": r.key, "operator": r.operator, "values": list(r.values)} for r in requirements]

@@ -36,15 +36,15 @@ def pod_spec(spec: structs.PodSpec, labels: Labels = NO_LABELS, pod: str = "") -
         spread=_spread(spec.topology_spread_constraints or (), labels),
         cpu=_request(spec, "cpu"),
         memory=_request(spec, "memory"),
-        more=_more(spec),
+        other_requests=_more(spec),
         host_ports=_host_ports(spec),
         claims=tuple(claim for _, claim in claim_volumes),
         empty_dirs=tuple(v.name for v in volumes if v.empty_dir is not None),
         host_paths=tuple(v.name for v in volumes if v.host_path is not None),
         mounts=tuple((m.name, m.mount_path) for c in containers for m in c.volume_mounts or ()),
         claim_volumes=claim_volumes,
-        lasting=tuple(v.name for v in volumes if _lasts(v)),
-        grace=DEFAULT_GRACE if grace is None else grace,
+        durable_volumes=tuple(v.name for v in volumes if _lasts(v)),
+        grace_period=DEFAULT_GRACE if grace is None else grace,
         sidecars=tuple(container(c) for c in spec.init_containers or () if c.restart_policy == "Always"),
     )
 
@@ -69,7 +69,7 @@ def selector(item: structs.LabelSelector | None) -> Selector | None:
     """None stays None (it matches nothing); an empty selector matches everything (meta/v1 LabelSelector)."""
     if item is None:
         return None
-    equal = Selector.of_labels(item.match_labels or {})
+    equal = Selector.from_labels(item.match_labels or {})
     return Selector((*equal.requirements, *_requirements(item.match_expressions)))
 
 
@@ -116,7 +116,7 @@ def _spread(items: Iterable[structs.Spread], labels: Labels) -> tuple[SpreadCons
         chosen = selector(item.label_selector)
         own = {key: labels[key] for key in item.match_label_keys or () if key in labels}
         if chosen is not None and own:
-            chosen = Selector((*chosen.requirements, *Selector.of_labels(own).requirements))
+            chosen = Selector((*chosen.requirements, *Selector.from_labels(own).requirements))
         found.append(
             SpreadConstraint(
                 item.max_skew,

@@ -9,19 +9,19 @@ from datetime import UTC, datetime
 from decimal import ROUND_CEILING, Decimal
 from functools import lru_cache
 
-from zktui.core.kube.quantity import amount
+from zktui.core.kube.quantity import parse_quantity
 
 
 @lru_cache(maxsize=4096)
 def millicores(text: str) -> int:
     """CPU in thousandths of a core; 0 for what is no quantity."""
-    return _ceiling(amount(text), 1000)
+    return _ceiling(parse_quantity(text), 1000)
 
 
 @lru_cache(maxsize=4096)
 def whole(text: str) -> int:
     """Bytes, or a count; 0 for what is no quantity."""
-    return _ceiling(amount(text), 1)
+    return _ceiling(parse_quantity(text), 1)
 
 
 def _ceiling(value: Decimal | None, unit: int) -> int:

@@ -13,8 +13,8 @@ import msgspec
 
 from zktui.clients.kube.kubeconfig.schema import Cluster, Context, Exec, KubeFile, User, read
 from zktui.clients.kube.net.hostname import is_host
-from zktui.core.command_hints import Reach
-from zktui.core.interfaces import Place
+from zktui.core.command_hints import ConnectionFlags
+from zktui.core.interfaces import ClusterContext
 from zktui.util.errors import UsageError
 
 DEMO_CONTEXT = "zktui-demo"
@@ -30,12 +30,12 @@ class Chosen:
     Paths in it are absolute, but for a plugin that is looked for in $PATH.
     """
 
-    place: Place
+    place: ClusterContext
     user: User = field(repr=False)
     cluster: Cluster = field(repr=False)
     file: Path | None = None
     """The one that the user's entry is from."""
-    reach: Reach = field(default_factory=Reach)
+    reach: ConnectionFlags = field(default_factory=ConnectionFlags)
     """What a command line needs to lead there from the shell that this was started in."""
     cluster_file: Path | None = None
 
@@ -119,7 +119,7 @@ def _from_files(files: list[KubeFile], context: str | None, namespace: str | Non
         user = User(username=login[0], password=login[1], as_user=user.as_user)
     paths = os.pathsep.join(str(file.path) for file in files)
     own = chosen.namespace or "default"
-    place = Place(
+    place = ClusterContext(
         context=name,
         cluster=chosen.cluster,
         server=server,
@@ -129,7 +129,7 @@ def _from_files(files: list[KubeFile], context: str | None, namespace: str | Non
         demo=name == DEMO_CONTEXT,
         contexts=tuple(sorted(contexts)),
     )
-    reach = Reach("" if name == current else name, paths if told else "", own)
+    reach = ConnectionFlags("" if name == current else name, paths if told else "", own)
     found = Chosen(place, user, cluster, of_user.path if of_user is not None else None, reach, of_cluster.path)
     if found.secure and not can_log_in(user):
         missing = of_user is None and chosen.user
@@ -248,7 +248,7 @@ def _in_cluster(context: str | None, namespace: str | None) -> Chosen:
     own = own or "default"
     host, port = os.environ["KUBERNETES_SERVICE_HOST"], os.environ.get("KUBERNETES_SERVICE_PORT", "443")
     server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
-    place = Place(IN_CLUSTER, IN_CLUSTER, server, "service account", namespace or own)
+    place = ClusterContext(IN_CLUSTER, IN_CLUSTER, server, "service account", namespace or own)
     user = User(token_file=str(SERVICE_ACCOUNT / "token"))
     cluster = Cluster(certificate_authority=str(SERVICE_ACCOUNT / "ca.crt"))
-    return Chosen(place, user, cluster, reach=Reach(namespace=own))
+    return Chosen(place, user, cluster, reach=ConnectionFlags(namespace=own))

@@ -13,8 +13,8 @@ from zktui.clients.kube.auth.tls import Material, context_of, material_of
 from zktui.clients.kube.kubeconfig.loader import Chosen, choose, lasting
 from zktui.clients.kube.net.proxy import Proxy, proxy_for
 from zktui.clients.kube.rest.official_client import RestClient
-from zktui.core.command_hints import Reach
-from zktui.core.interfaces import Place
+from zktui.core.command_hints import ConnectionFlags
+from zktui.core.interfaces import ClusterContext
 from zktui.util.errors import UsageError, ZktuiError
 
 RENEW_BEFORE = 60.0
@@ -49,8 +49,8 @@ class Access:
     """
 
     def __init__(self, chosen: Chosen) -> None:
-        self.place: Place = chosen.place
-        self.reach: Reach = chosen.reach
+        self.place: ClusterContext = chosen.place
+        self.reach: ConnectionFlags = chosen.reach
         self._chosen = chosen
         self._renewal = threading.Lock()
         self._session: _Session | None = None

@@ -12,7 +12,7 @@ from urllib3 import exceptions as http
 
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.net.proxy import ProxyFailed
-from zktui.core.interfaces import Cause, Refused, Unanswered
+from zktui.core.interfaces import NoResponse, Rejection, StatusCause
 from zktui.util.redact import redact_secrets
 from zktui.util.text import sanitize
 
@@ -27,7 +27,7 @@ _BARE_401 = ("", "Unauthorized", "HTTP 401")
 _READ_STATUS = structs.decoder(structs.Status)
 
 
-def refused(code: int, headers: HTTPHeaderDict, body: bytes, at: float, *, change: bool) -> Refused | Unanswered:
+def refused(code: int, headers: HTTPHeaderDict, body: bytes, at: float, *, change: bool) -> Rejection | NoResponse:
     """What a reply of 300 or more means. For a change, a code that does not say whether it was done is no refusal."""
     try:
         status = _READ_STATUS.decode(body)
@@ -37,14 +37,14 @@ def refused(code: int, headers: HTTPHeaderDict, body: bytes, at: float, *, chang
         page = sanitize(re.split(r"[?#]", target)[0][:200])  # a login page's query may hold secrets
         status = structs.Status(code=code, message=f"it redirects to {page}, and zktui follows no redirect")
     if change and _undecided(code, status):
-        return Unanswered(f"the API server failed without reporting an outcome (HTTP {code}: {status.message})", at)
+        return NoResponse(f"the API server failed without reporting an outcome (HTTP {code}: {status.message})", at)
     return refusal(status, code, at, _retry_after(headers, status))
 
 
-def refusal(status: structs.Status, code: int, at: float, retry_after: float | None = None) -> Refused:
+def refusal(status: structs.Status, code: int, at: float, retry_after: float | None = None) -> Rejection:
     details = status.details or structs.StatusDetails()
-    causes = tuple(Cause(c.reason, c.message, c.field) for c in details.causes or ())
-    return Refused(code, status.reason, status.message or f"HTTP {code}", at, causes, retry_after)
+    causes = tuple(StatusCause(c.reason, c.message, c.field) for c in details.causes or ())
+    return Rejection(code, status.reason, status.message or f"HTTP {code}", at, causes, retry_after)
 
 
 def message_of(body: bytes) -> str:
@@ -94,13 +94,13 @@ def warnings(headers: HTTPHeaderDict) -> tuple[str, ...]:
     return tuple(re.sub(r"\\(.)", r"\1", match[1]) for match in found)
 
 
-def unanswered(error: BaseException, at: float, server: str) -> Unanswered:
+def unanswered(error: BaseException, at: float, server: str) -> NoResponse:
     """`sent` is False only where no connection came to be, so that not a byte of the request can have left."""
     chain = tuple(_chain(error))
     why = explain(chain, server)
     never = (http.NewConnectionError, http.ConnectTimeoutError, http.NameResolutionError, ssl.SSLCertVerificationError)
     cut = any(isinstance(link, http.ProtocolError) for link in chain)
-    return Unanswered(why, at, sent=not any(isinstance(link, never) for link in chain), cut=cut)
+    return NoResponse(why, at, sent=not any(isinstance(link, never) for link in chain), disconnected=cut)
 
 
 def explain(chain: Sequence[BaseException], server: str) -> str:

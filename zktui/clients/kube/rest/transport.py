@@ -22,7 +22,7 @@ from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest import errors
 from zktui.clients.kube.rest.endpoint import Access
 from zktui.clients.kube.rest.official_client import Timeout
-from zktui.core.interfaces import Answer, Clock, Refused, Reply, Unanswered
+from zktui.core.interfaces import Clock, NoResponse, Rejection, Reply, Success
 from zktui.util.errors import ZktuiError
 from zktui.util.redact import redact_secrets
 
@@ -65,13 +65,13 @@ class Patience:
         """Nobody waits for the answer any more. From any thread."""
         self._gone.set()
 
-    def outlasts(self, reply: Refused | Unanswered) -> bool:
+    def outlasts(self, reply: Rejection | NoResponse) -> bool:
         """Wait as long as the server asks for, or a second if the connection was cut: client-go's rules.
 
         False if it asks for nothing, or for too much.
         """
-        if isinstance(reply, Unanswered):
-            seconds = 1.0 if reply.cut else None
+        if isinstance(reply, NoResponse):
+            seconds = 1.0 if reply.disconnected else None
         else:
             seconds = reply.retry_after if reply.code == 429 or reply.code >= 500 else None
         if seconds is None or self._tries == TRIES or self._clock.now() + seconds > self._until:
@@ -138,10 +138,10 @@ class Transport:
         timeout = self.timeouts.connect, self.timeouts.read
         return self._ask(path, decode, query, timeout, patience)
 
-    def probe(self, path: str, timeout: float) -> Refused | Unanswered | None:
+    def probe(self, path: str, timeout: float) -> Rejection | NoResponse | None:
         """None when the server answered well within `timeout` seconds."""
         reply = self._ask(path, bytes, None, (timeout, timeout))
-        return None if isinstance(reply, Answer) else reply
+        return None if isinstance(reply, Success) else reply
 
     def change(
         self,
@@ -167,7 +167,7 @@ class Transport:
         except (http.HTTPError, OSError) as error:
             return errors.unanswered(error, at, self.access.server)
         except ZktuiError as error:
-            return Unanswered(str(error), at, sent=False)
+            return NoResponse(str(error), at, sent=False)
         if response.status == 401 and self.access.renew() and retry_unauthorized:
             return self.change(method, path, body, decode, content_type, query)
         return self._judge(response, data, decode, at, change=True)
@@ -185,7 +185,7 @@ class Transport:
         """A change that is sent again as long as the server is too busy to look at it, and once with a renewed login.
         Not for evictions, whose 429 is their budget's answer."""
         renewed = False
-        while isinstance(reply := self.change(method, path, body, decode, content_type, query), Refused):
+        while isinstance(reply := self.change(method, path, body, decode, content_type, query), Rejection):
             if reply.code == 401 and not renewed and self.access.renew():
                 renewed = True
             elif reply.code != 429 or not patience.outlasts(reply):
@@ -206,24 +206,24 @@ class Transport:
         When the continue token expires on the way (410), all is read again: a list of two moments is none.
         """
         decode = structs.decoder(structs.Page[kind]).decode
-        reply: Reply[structs.Page[W]] = Unanswered("never asked", self.clock.now(), sent=False)
+        reply: Reply[structs.Page[W]] = NoResponse("never asked", self.clock.now(), sent=False)
         for _ in range(RELISTS):
             items: list[T] = []
             started: float | None = None
             asked: dict[str, str | int | bool] = {**(query or {}), "limit": PAGE}
-            while isinstance(reply := self.get(path, decode, asked, patience), Answer):
+            while isinstance(reply := self.get(path, decode, asked, patience), Success):
                 started = reply.at if started is None else started
                 items.extend(made for item in reply.value.items or () if (made := fact(item)) is not None)
                 if not (token := reply.value.metadata.continue_):
-                    return Answer((items, reply.value.metadata.resource_version), started)
+                    return Success((items, reply.value.metadata.resource_version), started)
                 asked["continue"] = token
-            if not (isinstance(reply, Refused) and reply.code == 410 and "continue" in asked):
+            if not (isinstance(reply, Rejection) and reply.code == 410 and "continue" in asked):
                 return reply
         return reply
 
     def stream(
         self, path: str, query: Query, silence: float, *, opening: float | None = None
-    ) -> Stream | Refused | Unanswered:
+    ) -> Stream | Rejection | NoResponse:
         """Open a stream whose reader gives up after `silence` seconds without a byte.
 
         `opening` bounds the wait for the reply's head where the server sends that at once, as it does for a watch; a
@@ -240,7 +240,7 @@ class Transport:
         except (http.HTTPError, OSError) as error:
             return errors.unanswered(error, at, self.access.server)
         except ZktuiError as error:
-            return Unanswered(str(error), at, sent=False)
+            return NoResponse(str(error), at, sent=False)
         response.release_conn()
         return self._refused(response, data, at, change=False)
 
@@ -252,7 +252,7 @@ class Transport:
         timeout: Timeout,
         patience: Patience | None = None,
     ) -> Reply[T]:
-        while not isinstance(reply := self._once(path, decode, query, timeout), Answer):
+        while not isinstance(reply := self._once(path, decode, query, timeout), Success):
             if patience is None or not patience.outlasts(reply):
                 break
         return reply
@@ -266,7 +266,7 @@ class Transport:
         except (http.HTTPError, OSError) as error:
             return errors.unanswered(error, at, self.access.server)
         except ZktuiError as error:
-            return Unanswered(str(error), at, sent=False)
+            return NoResponse(str(error), at, sent=False)
         return self._judge(response, data, decode, at, change=False)
 
     def _twice(self, method: str, path: str, query: Query | None, timeout: Timeout) -> urllib3.BaseHTTPResponse:
@@ -308,19 +308,19 @@ class Transport:
         try:
             value = decode(data)
         except structs.UNREADABLE as error:
-            return Unanswered(f"{self.access.server} sent a reply that can't be read: {error}", at)
-        return Answer(value, at, response.status, errors.warnings(response.headers))
+            return NoResponse(f"{self.access.server} sent a reply that can't be read: {error}", at)
+        return Success(value, at, response.status, errors.warnings(response.headers))
 
     def _refused(
         self, response: urllib3.BaseHTTPResponse, data: bytes, at: float, *, change: bool
-    ) -> Refused | Unanswered:
+    ) -> Rejection | NoResponse:
         """What goes into journals and reports: a gateway's page may repeat the request, credentials and all.
 
         After a 401 it says why there are no better credentials, which the server does not know.
         """
         verdict = errors.refused(response.status, response.headers, data, at, change=change)
-        if isinstance(verdict, Unanswered):
-            return replace(verdict, why=redact_secrets(verdict.why))
+        if isinstance(verdict, NoResponse):
+            return replace(verdict, error=redact_secrets(verdict.error))
         trouble = self.access.trouble if response.status == 401 else ""
         return replace(verdict, message=redact_secrets(trouble or verdict.message))
 

@@ -22,7 +22,7 @@ from zktui.clients.kube.rest.endpoint import Access
 from zktui.clients.kube.streaming.channels import Channels, Numbered
 from zktui.clients.kube.streaming.upgrade import Upgrades, Way
 from zktui.clients.kube.streaming.websocket import BrokenFrame
-from zktui.core.interfaces import Answer, Clock, DialError, Executed, Refused, Reply, Unanswered
+from zktui.core.interfaces import Clock, DialError, ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import PodKey
 from zktui.util.concurrency import DaemonThreadPool
 
@@ -44,7 +44,7 @@ class PodExec:
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
-    ) -> Reply[Executed]:
+    ) -> Reply[ExecResult]:
         at = self._clock.now()
         query = [("container", container), ("stdout", "true"), ("stderr", "true"), *(("command", c) for c in command)]
         path = f"{PODS.path(pod.namespace, pod.name)}/exec?{urlencode(query)}"
@@ -53,7 +53,7 @@ class PodExec:
     def close(self) -> None:
         self._workers.close()
 
-    def _run(self, path: str, timeout: float, limit: int, at: float) -> Reply[Executed]:
+    def _run(self, path: str, timeout: float, limit: int, at: float) -> Reply[ExecResult]:
         deadline = time.monotonic() + timeout
         try:
             sock, early, way = self._upgrades.open(path, timeout)
@@ -63,9 +63,9 @@ class PodExec:
             try:
                 return _Output(limit, _channels(way)).read(sock, early, deadline, at)
             except TimeoutError:
-                return Unanswered(f"the command did not end within {timeout:g} s", at)
+                return NoResponse(f"the command did not end within {timeout:g} s", at)
             except (OSError, BrokenFrame) as error:
-                return Unanswered(f"the connection to the container was cut ({error})", at)
+                return NoResponse(f"the connection to the container was cut ({error})", at)
 
 
 def _channels(way: Way) -> Channels:
@@ -76,11 +76,11 @@ def _channels(way: Way) -> Channels:
     return Streams({STATUS: "error", STDOUT: "stdout", STDERR: "stderr"}, {}, STATUS)
 
 
-def refusal_of(error: DialError, at: float) -> Refused | Unanswered:
+def refusal_of(error: DialError, at: float) -> Rejection | NoResponse:
     """A handshake that the server refused carries its HTTP status; without one nobody was reached."""
     if error.status:
-        return Refused(error.status, "", str(error), at)
-    return Unanswered(str(error), at, sent=False)
+        return Rejection(error.status, "", str(error), at)
+    return NoResponse(str(error), at, sent=False)
 
 
 @dataclass(slots=True)
@@ -91,7 +91,7 @@ class _Output:
     status: bytes = b""
     cut: bool = False
 
-    def read(self, sock: socket.socket, early: bytes, deadline: float, at: float) -> Reply[Executed]:
+    def read(self, sock: socket.socket, early: bytes, deadline: float, at: float) -> Reply[ExecResult]:
         """Raises TimeoutError, OSError, BrokenFrame."""
         sock.sendall(self.channels.begin())
         data = early
@@ -103,8 +103,8 @@ class _Output:
                     return ended
             if self.channels.ended:
                 if self.status:
-                    return Unanswered("how the command ended can't be read", at)
-                return Unanswered("the container's side closed without saying how the command ended", at)
+                    return NoResponse("how the command ended can't be read", at)
+                return NoResponse("the container's side closed without saying how the command ended", at)
             if self.channels.replies:
                 sock.sendall(self.channels.replies)
                 self.channels.replies.clear()
@@ -114,9 +114,9 @@ class _Output:
             sock.settimeout(left)
             data = sock.recv(65536)
             if not data:
-                return Unanswered("the connection to the container was cut", at)
+                return NoResponse("the connection to the container was cut", at)
 
-    def _take(self, channel: int, payload: bytes, at: float) -> Reply[Executed] | None:
+    def _take(self, channel: int, payload: bytes, at: float) -> Reply[ExecResult] | None:
         if channel in (STDOUT, STDERR):
             kept = self.written.setdefault(channel, bytearray())
             room = self.limit - len(kept)
@@ -128,15 +128,15 @@ class _Output:
                 return self._end(_READ_STATUS.decode(self.status), at)
         return None
 
-    def _end(self, status: structs.Status, at: float) -> Reply[Executed]:
+    def _end(self, status: structs.Status, at: float) -> Reply[ExecResult]:
         if status.status == "Success":
-            return Answer(self._executed(0), at)
+            return Success(self._executed(0), at)
         refused = errors.refusal(status, status.code or 500, at)
         exit_code = next((c.message for c in refused.causes if c.reason == "ExitCode"), "")
         if exit_code.isdecimal():
-            return Answer(self._executed(int(exit_code)), at)
+            return Success(self._executed(int(exit_code)), at)
         return refused  # it was never started: no such program, no such container
 
-    def _executed(self, code: int) -> Executed:
+    def _executed(self, code: int) -> ExecResult:
         out, err = (bytes(self.written.get(c, b"")).decode("utf-8", "replace") for c in (STDOUT, STDERR))
-        return Executed(out, err, code, self.cut)
+        return ExecResult(out, err, code, self.cut)

@@ -28,7 +28,7 @@ from zktui.clients.kube.streaming.channels import Channels, Numbered
 from zktui.clients.kube.streaming.upgrade import Upgrades, Way
 from zktui.clients.kube.streaming.websocket import BrokenFrame
 from zktui.core.interfaces import DialError
-from zktui.core.interfaces.zookeeper import WayLost
+from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
 
 if TYPE_CHECKING:
@@ -67,7 +67,7 @@ class ForwardedSocket(socket.socket):
 
     fate: _Fate
 
-    def confirmed(self) -> float | None:
+    def get_ack_time(self) -> float | None:
         return self.fate.confirmed
 
     def sendall(self, data: ReadableBuffer, flags: int = 0, /) -> None:
@@ -99,7 +99,7 @@ class ForwardedSocket(socket.socket):
 
     def _complain(self) -> None:
         if self.fate.why:
-            raise (WayLost if self.fate.lost else DialError)(self.fate.why)
+            raise (TunnelLostError if self.fate.lost else DialError)(self.fate.why)
 
 
 class PortForward:
@@ -133,7 +133,7 @@ class PortForward:
         caller.fate = fate
         return caller
 
-    def held(self, pod: PodKey, port: int) -> int:
+    def count_connections(self, pod: PodKey, port: int) -> int:
         """As `core.interfaces.zookeeper.Holding`."""
         with self._lock:
             while self._ended and time.monotonic() - self._ended[0][0] > HEARD:

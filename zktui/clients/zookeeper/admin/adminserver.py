@@ -14,8 +14,8 @@ from zktui.clients.zookeeper.admin.parsers import NOT_SERVING, ServerStatus, for
 from zktui.clients.zookeeper.connection.endpoints import Approach
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey
-from zktui.core.kube.unstructured import get_string, mapping, objects, parse_object
-from zktui.core.zookeeper.types import EnsembleConfig, Mode, Server, ServerRole, Zxid
+from zktui.core.kube.unstructured import get_mapping, get_objects, get_string, parse_object
+from zktui.core.zookeeper.types import EnsembleConfig, Server, ServerMode, ServerRole, Zxid
 
 SOURCE = "AdminServer"
 _LARGEST = 1_048_576
@@ -90,9 +90,12 @@ def parse_stats(text: bytes) -> ServerStatus:
     """Read `server_stats`. Whatever it is, the outcome is a status."""
     found = parse_object(text)
     if str(found.get("error") or "").startswith(NOT_SERVING):
-        return ServerStatus(Mode.LOOKING)
-    stats = mapping(found, "server_stats")
-    mode = next((m for m in Mode if m.serving or m is Mode.READ_ONLY if m == stats.get("server_state")), Mode.UNKNOWN)
+        return ServerStatus(ServerMode.LOOKING)
+    stats = get_mapping(found, "server_stats")
+    mode = next(
+        (m for m in ServerMode if m.is_serving or m is ServerMode.READ_ONLY if m == stats.get("server_state")),
+        ServerMode.UNKNOWN,
+    )
     zxid = _count(stats.get("last_processed_zxid"))
     times = [stats.get(f"{which}_latency") for which in ("min", "avg", "max")]
     low, average, high = (float(each) if isinstance(each, (int, float)) else None for each in times)
@@ -104,7 +107,9 @@ def parse_stats(text: bytes) -> ServerStatus:
         latency=(low, average, high) if low is not None and average is not None and high is not None else None,
         outstanding=_count(stats.get("outstanding_requests")),
         znodes=_count(found.get("node_count")),
-        error="" if mode is not Mode.UNKNOWN else f"{SOURCE} said: {format_excerpt(text.decode('utf-8', 'replace'))}",
+        error=""
+        if mode is not ServerMode.UNKNOWN
+        else f"{SOURCE} said: {format_excerpt(text.decode('utf-8', 'replace'))}",
     )
 
 
@@ -116,7 +121,7 @@ def parse_client_port(text: bytes) -> int | None:
 def parse_voting_view(text: bytes) -> EnsembleConfig | str:
     """Read `voting_view`: the voters alone. A text says why it is not understood."""
     found = parse_object(text)
-    view = mapping(found, "current_config")
+    view = get_mapping(found, "current_config")
     if not view:
         return format_excerpt(str(found["error"])) if found.get("error") else "its answer has no current_config"
     servers: list[Server] = []
@@ -132,7 +137,7 @@ def parse_clients(text: bytes) -> dict[str, str]:
     told = parse_object(text)
     found: dict[str, str] = {}
     for kind in ("connections", "secure_connections"):
-        for client in objects(told, kind):
+        for client in get_objects(told, kind):
             session, address = client.get("session_id"), client.get("remote_socket_address")
             if isinstance(session, int) and isinstance(address, str):
                 # As Java writes it: a name, if one is known, a slash, and the address with its port.

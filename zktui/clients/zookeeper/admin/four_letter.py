@@ -12,7 +12,7 @@ from collections.abc import Callable
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
 from zktui.clients.zookeeper.connection.counted_socket import is_reset
 from zktui.core.interfaces import Dialer, DialError
-from zktui.core.interfaces.zookeeper import Confirming, WayLost
+from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
 from zktui.core.kube.objects import PodKey
 
 MAX_REPLY = 4 * 1024 * 1024
@@ -101,7 +101,7 @@ def exchange(
         raise NoAnswer(f"no answer in {timeout:g} s") from None
     except _Cut as cut:
         raise NoAnswer(f"only {cut.size} bytes of an answer in {timeout:g} s") from None
-    except WayLost:
+    except TunnelLostError:
         raise
     except DialError as error:  # a forwarded port: what the pod's side found comes with the reply
         raise (Ended if is_reset(error) else NoAnswer)(_refused(str(error))) from error
@@ -119,7 +119,7 @@ class _Patience:
     """How long an answer is awaited on this connection."""
 
     def __init__(self, sock: socket.socket, timeout: float, latest: float) -> None:
-        self._way = sock if isinstance(sock, Confirming) else None
+        self._way = sock if isinstance(sock, AckingSocket) else None
         self._began = time.monotonic()
         self._timeout = timeout
         self._latest = max(timeout, latest)
@@ -133,12 +133,12 @@ class _Patience:
         """The server has had the question for long enough to call it silent."""
         if self._way is None:
             return True
-        confirmed = self._way.confirmed()
+        confirmed = self._way.get_ack_time()
         return confirmed is not None and time.monotonic() - confirmed >= self._timeout / 2
 
     def left(self) -> float:
         """Seconds until it is over, or to be asked for again. Raises TimeoutError when there is none."""
-        confirmed = self._began if self._way is None else self._way.confirmed()
+        confirmed = self._began if self._way is None else self._way.get_ack_time()
         if confirmed is not None:
             left = min(self._latest, confirmed - self._began + self._timeout) - self.spent
         elif self.spent < self._timeout:

@@ -24,9 +24,9 @@ from zktui.clients.zookeeper.admin.parsers import (
 from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Approach
 from zktui.clients.zookeeper.connection.predial import Ahead
 from zktui.core.interfaces import Clock, DialError
-from zktui.core.interfaces.zookeeper import WayLost
+from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, Mode
+from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, ServerMode
 
 TIMEOUT = 1.5
 """Seconds that a server has for its answer, unless the caller says so."""
@@ -85,7 +85,7 @@ class Looker:
         if approach.stranger:
             return Look(MemberReport(pod, began, error=approach.stranger, source="srvr"), reached=True)
         if approach.bound:  # A port-forward would be refused again; `pod_address` takes over.
-            return Look(MemberReport(pod, began, Mode.SILENT, error=REFUSED), reached=True)
+            return Look(MemberReport(pod, began, ServerMode.UNREACHABLE, error=REFUSED), reached=True)
         if approach.secured:
             return self._secured(approach, pod, timeout or TIMEOUT)
         try:
@@ -95,21 +95,21 @@ class Looker:
                 text, asked = self._ask(port, pod, timeout or TIMEOUT, fresh=True)
         except DialError as error:
             theirs = error.errno in _THEIRS
-            report = self._unheard(pod, began, Mode.SILENT if theirs else Mode.UNKNOWN, error)
+            report = self._unheard(pod, began, ServerMode.UNREACHABLE if theirs else ServerMode.UNKNOWN, error)
             if (took := self._ahead.took(pod, port)) >= _FAR:
                 report = replace(report, error=f"{report.error}; it takes {took:.1f} s to connect to it")
             return Look(report, reached=theirs)
         except (NoAnswer, OSError) as error:
             if not (approach.known or is_nobody(str(error))) and self._speaks_tls(approach, pod, timeout or TIMEOUT):
                 return self._secured(approach, pod, timeout or TIMEOUT)
-            return Look(self._unheard(pod, began, Mode.SILENT, error), reached=True)
+            return Look(self._unheard(pod, began, ServerMode.UNREACHABLE, error), reached=True)
         if is_zookeeper(text):
             approach.known = True
         elif not approach.known:
             approach.stranger = f"what answers on port {port} is no ZooKeeper server: {format_excerpt(text, 60)}"
             return Look(MemberReport(pod, asked, error=approach.stranger, source="srvr"), reached=True)
         report = self._report(port, pod, asked, timeout or TIMEOUT, text, detail)
-        leads = self._leads(approach, pod, timeout or TIMEOUT) if report.mode is Mode.LOOKING else None
+        leads = self._leads(approach, pod, timeout or TIMEOUT) if report.mode is ServerMode.LOOKING else None
         approach.aloof = leads is not None
         return Look(leads or report, reached=True)
 
@@ -119,7 +119,7 @@ class Looker:
             report = self._by_admin(approach, pod, min(timeout, _ASIDE), patient=False)
         except adminserver.Mute:
             return None
-        return replace(report, note=NO_CLIENTS) if report.mode is Mode.LEADER else None
+        return replace(report, note=NO_CLIENTS) if report.mode is ServerMode.LEADER else None
 
     def _speaks_tls(self, approach: Approach, pod: PodKey, timeout: float) -> bool:
         """Tried where nobody has answered yet: to a word without TLS such a port says nothing."""
@@ -161,7 +161,7 @@ class Looker:
             if (port := adminserver.parse_client_port(reply)) not in (None, approach.port):
                 raise adminserver.Mute(f"its client port is {port}")
         report = self._by_admin(trial, pod, timeout)
-        if report.mode is Mode.UNKNOWN:
+        if report.mode is ServerMode.UNKNOWN:
             raise adminserver.Mute(report.error)
         approach.admin_told = True
         return report
@@ -186,11 +186,16 @@ class Looker:
         except four_letter_tls.CertificateWanted:
             approach.certificates = True
         except four_letter_tls.NoTls as error:
-            return Look(self._unheard(pod, began, Mode.SILENT, error), reached=True)
+            return Look(self._unheard(pod, began, ServerMode.UNREACHABLE, error), reached=True)
         except (NoAnswer, OSError) as error:
             theirs = not isinstance(error, DialError) or error.errno in _THEIRS or is_nobody(str(error))
-            return Look(self._unheard(pod, began, Mode.SILENT if theirs else Mode.UNKNOWN, error), reached=theirs)
-        return Look(MemberReport(pod, began, error=why, source="srvr", took=self._clock.now() - began), reached=True)
+            return Look(
+                self._unheard(pod, began, ServerMode.UNREACHABLE if theirs else ServerMode.UNKNOWN, error),
+                reached=theirs,
+            )
+        return Look(
+            MemberReport(pod, began, error=why, source="srvr", duration=self._clock.now() - began), reached=True
+        )
 
     def _knock(self, approach: Approach, pod: PodKey) -> None:
         """Whether anybody listens where we have no certificate. Raises OSError where nobody does."""
@@ -214,21 +219,21 @@ class Looker:
         latest = EVIDENCE_MAX_AGE if self._ahead.took(pod, port) >= _SLOW else timeout
         try:
             return exchange(taken.sock, "srvr", timeout, latest=latest), asked
-        except (Ended, WayLost) as ended:
+        except (Ended, TunnelLostError) as ended:
             if taken.kept:
                 raise _Outlived from ended
             raise
 
-    def _unheard(self, pod: PodKey, began: float, mode: Mode, error: Exception) -> MemberReport:
-        return MemberReport(pod, began, mode, error=line_of(error), took=self._clock.now() - began)
+    def _unheard(self, pod: PodKey, began: float, mode: ServerMode, error: Exception) -> MemberReport:
+        return MemberReport(pod, began, mode, error=line_of(error), duration=self._clock.now() - began)
 
     def _report(self, port: int, pod: PodKey, asked: float, timeout: float, text: str, detail: bool) -> MemberReport:
         status = parse_srvr(text)
         report = self._made(pod, asked, status, "srvr")
         shut = bool(closed(text))
-        if not (detail or shut) or status.mode is Mode.LOOKING:
+        if not (detail or shut) or status.mode is ServerMode.LOOKING:
             return report
-        if not shut and self._ahead.expected(pod, port) + 2 * report.took > _HANDED_OVER:
+        if not shut and self._ahead.expected(pod, port) + 2 * report.duration > _HANDED_OVER:
             return report
         monitor = self._mntr(port, pod, asked + timeout - self._clock.now())
         if monitor is not None and shut:
@@ -248,7 +253,7 @@ class Looker:
             status.znodes,
             source=source,
             error=status.error,
-            took=self._clock.now() - asked,
+            duration=self._clock.now() - asked,
         )
 
     def _mntr(self, port: int, pod: PodKey, timeout: float) -> Monitor | None:

@@ -13,15 +13,15 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.server_address import names_nobody
-from zktui.core.zookeeper.timing import UNTOLD, timing_in
-from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Mode, Server, ServerRole, Zxid
+from zktui.core.zookeeper.server_address import is_wildcard_host
+from zktui.core.zookeeper.timing import UNKNOWN_TIMING, parse_timing
+from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Server, ServerMode, ServerRole, Zxid
 
 NOT_SERVING = "This ZooKeeper instance is not currently serving requests"
 _CLOSED = re.compile(r"^(\w{4}) is not executed because it is not in the whitelist")
 _VERSION = re.compile(r"(?P<version>[^,\s]+?)(?:--?[0-9a-f]{7,})?(?:,|\s|$)")
 _ADDRESS = re.compile(r"(?P<host>\[[^\]]+\]|[^:\[\]]+):(?P<peer>\d+)(?::(?P<election>\d+))?(?::(?P<role>\w+))?")
-_MODES = (Mode.LEADER, Mode.FOLLOWER, Mode.OBSERVER, Mode.STANDALONE, Mode.READ_ONLY)
+_MODES = (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER, ServerMode.STANDALONE, ServerMode.READ_ONLY)
 
 
 class Unreadable(ValueError):
@@ -41,7 +41,7 @@ def closed(text: str) -> str:
 class ServerStatus(Struct, frozen=True):
     """What `srvr` says, or why it says nothing: UNKNOWN with an `error`, or LOOKING."""
 
-    mode: Mode
+    mode: ServerMode
     zxid: Zxid | None = None
     version: str = ""
     connections: int | None = None
@@ -55,13 +55,13 @@ class ServerStatus(Struct, frozen=True):
 def parse_srvr(text: str) -> ServerStatus:
     """Read a reply to `srvr`. Whatever it is, the outcome is a status."""
     if text.startswith(NOT_SERVING):
-        return ServerStatus(Mode.LOOKING)
+        return ServerStatus(ServerMode.LOOKING)
     if reason := closed(text):
-        return ServerStatus(Mode.UNKNOWN, error=reason)
+        return ServerStatus(ServerMode.UNKNOWN, error=reason)
     found = dict(_pairs(text, ":"))
-    mode = next((m for m in _MODES if m == found.get("Mode")), Mode.UNKNOWN)
+    mode = next((m for m in _MODES if m == found.get("Mode")), ServerMode.UNKNOWN)
     error = ""
-    if mode is Mode.UNKNOWN:
+    if mode is ServerMode.UNKNOWN:
         error = (
             f"its mode is {format_excerpt(found['Mode'])}" if "Mode" in found else f"it said: {format_excerpt(text)}"
         )
@@ -86,7 +86,7 @@ def parse_version(text: str) -> str:
 class Monitor(NamedTuple):
     """What `mntr` says: who it is (UNKNOWN when it does not say) and the details."""
 
-    mode: Mode
+    mode: ServerMode
     version: str
     detail: MemberDetail
 
@@ -96,7 +96,7 @@ def parse_mntr(text: str) -> Monitor | None:
     found = dict(_pairs(text, "\t"))
     if "zk_version" not in found:
         return None
-    mode = next((m for m in _MODES if m == found.get("zk_server_state")), Mode.UNKNOWN)
+    mode = next((m for m in _MODES if m == found.get("zk_server_state")), ServerMode.UNKNOWN)
     detail = MemberDetail(
         synced_followers=_whole(found.get("zk_synced_followers")),
         watches=_whole(found.get("zk_watch_count")),
@@ -118,7 +118,7 @@ def told_all(text: str) -> bool:
     Its end is not known, and some 500 lines of figures that nobody asked for come behind these.
     """
     found = {key.removeprefix("zk_"): value for key, value in _pairs(text, "\t")}
-    wanted = (*_OF_ALL, *_OF_LEADERS) if found.get("server_state") == Mode.LEADER else _OF_ALL
+    wanted = (*_OF_ALL, *_OF_LEADERS) if found.get("server_state") == ServerMode.LEADER else _OF_ALL
     return "version" in found and "server_state" in found and all(key in found for key in wanted)
 
 
@@ -217,12 +217,14 @@ def parse_config(text: str) -> EnsembleConfig:
     loose = (server.myid for server in servers if server.role is ServerRole.PARTICIPANT and server.group is None)
     if groups and (alone := next(loose, None)) is not None:
         raise Unreadable(f"server {alone} is in no group, and others are")
-    return EnsembleConfig(servers, version=version, timing=None if (told := timing_in(text)) == UNTOLD else told)
+    return EnsembleConfig(
+        servers, version=version, timing=None if (told := parse_timing(text)) == UNKNOWN_TIMING else told
+    )
 
 
 def named(config: EnsembleConfig, pod: Pod) -> EnsembleConfig:
     """A manifest may give a server its own line as 0.0.0.0: in the file that it was started with that is this pod's."""
-    servers = tuple(replace(s, host=pod.name) if names_nobody(s.host) else s for s in config.servers)
+    servers = tuple(replace(s, host=pod.name) if is_wildcard_host(s.host) else s for s in config.servers)
     return replace(config, servers=servers)
 
 
@@ -241,7 +243,7 @@ def parse_server(myid: int, line: str, *, group: int | None = None, weight: int 
         hosts.append(match["host"].strip("[]"))
         role = ServerRole(match["role"]) if match["role"] else role
     port = _whole(client.rpartition(":")[2])
-    return Server(myid, hosts[0], role, port, group, weight, more_hosts=tuple(hosts[1:]))
+    return Server(myid, hosts[0], role, port, group, weight, extra_hosts=tuple(hosts[1:]))
 
 
 def format_excerpt(text: str, limit: int = 80) -> str:

@@ -20,9 +20,9 @@ from zktui.clients.zookeeper.admin.member_poll import REFUSED, TIMEOUT, Look, Lo
 from zktui.clients.zookeeper.admin.parsers import format_excerpt, is_zookeeper
 from zktui.clients.zookeeper.admin.via_exec import Inside
 from zktui.clients.zookeeper.connection.endpoints import Approach, Approaches
-from zktui.core.interfaces import Answer, Clock, Executor, Refused, why_not
+from zktui.core.interfaces import Clock, PodExecutor, Rejection, Success, failure_reason
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import Ensemble, MemberReport, Mode
+from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.util.concurrency import DaemonThreadPool
 
 _BASH = (
@@ -55,7 +55,7 @@ class PodAddressFallback:
         clock: Clock,
         threads: DaemonThreadPool,
         approaches: Approaches,
-        executor: Executor | None,
+        executor: PodExecutor | None,
         inside: Inside | None,
     ) -> None:
         """Every command that `executor` is given opens one connection to the member's client port."""
@@ -72,7 +72,7 @@ class PodAddressFallback:
         if not _is_refused(look):
             approach.on_localhost |= bool(look.report.source) and look.report.source != adminserver.SOURCE
             return look
-        if approach.on_localhost or not pod.ip or pod.started(ensemble.container) is None:
+        if approach.on_localhost or not pod.ip or pod.get_start_time(ensemble.container) is None:
             return look
         if not (pod.ready or approach.is_bound_by_config) and self._approaches.has_peer_on_localhost(ensemble):
             return look  # An ordinary member that is still starting is not worth an exec.
@@ -92,11 +92,11 @@ class PodAddressFallback:
 
     async def is_bound(self, ensemble: Ensemble, pod: Pod) -> bool:
         """Return whether a server that has just refused a port-forward answers through a fallback."""
-        refused = MemberReport(pod.key, self._clock.now(), Mode.SILENT, error=REFUSED)
+        refused = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=REFUSED)
         await self.recheck(ensemble, pod, Look(refused, reached=True))
         return self._approaches.to(ensemble, pod).bound
 
-    async def ask(self, ensemble: Ensemble, pod: Pod, word: str, timeout: float) -> Answer[str]:
+    async def ask(self, ensemble: Ensemble, pod: Pod, word: str, timeout: float) -> Success[str]:
         """Send a four-letter word to the pod's IP from inside its container.
 
         Raises NoAnswer if the server is down or hangs, and Inconclusive if the word could not be sent.
@@ -125,7 +125,7 @@ class PodAddressFallback:
             raise Inconclusive(f"{admin_cause}; exec: {error}") from error
         return self._looker.told(pod.key, reply.at, reply.value)
 
-    async def _ask_srvr(self, ensemble: Ensemble, pod: Pod, approach: Approach, timeout: float) -> Answer[str]:
+    async def _ask_srvr(self, ensemble: Ensemble, pod: Pod, approach: Approach, timeout: float) -> Success[str]:
         if not approach.secured:
             reply = await self.ask(ensemble, pod, "srvr", timeout)
             if not is_zookeeper(reply.value):
@@ -134,9 +134,9 @@ class PodAddressFallback:
         over_tls = await self._inside.ask(ensemble, pod, approach, timeout, pod.ip) if self._inside else None
         if over_tls is None:
             raise Inconclusive("no reply through openssl")
-        return Answer(*over_tls)
+        return Success(*over_tls)
 
-    async def _run_client(self, ensemble: Ensemble, pod: Pod, approach: Approach, word: str, wait: int) -> Answer[str]:
+    async def _run_client(self, ensemble: Ensemble, pod: Pod, approach: Approach, word: str, wait: int) -> Success[str]:
         """Use bash, else nc, whichever the container has. Raises as `ask` does."""
         address = _parse_ip(pod.ip)
         if self._executor is None or address is None or not word.isalpha():
@@ -148,20 +148,20 @@ class PodAddressFallback:
         for tool in sorted(commands, key=lambda name: name != approach.exec_tool):
             sent_at = self._clock.now()
             reply = await self._executor.run(pod.key, ensemble.container, commands[tool], timeout=wait + _EXEC_OVERHEAD)
-            if isinstance(reply, Refused) and reply.forbidden:
-                raise Inconclusive(format_excerpt(why_not(reply), 160), _RETRY_UNAVAILABLE)
-            if isinstance(reply, Refused):
+            if isinstance(reply, Rejection) and reply.is_forbidden:
+                raise Inconclusive(format_excerpt(failure_reason(reply), 160), _RETRY_UNAVAILABLE)
+            if isinstance(reply, Rejection):
                 continue  # The container has no such program.
-            if not isinstance(reply, Answer):
-                raise Inconclusive(format_excerpt(why_not(reply), 160))
+            if not isinstance(reply, Success):
+                raise Inconclusive(format_excerpt(failure_reason(reply), 160))
             result = reply.value
             # Without -v, nc reports a refused connection by its exit code alone.
-            refused = is_nobody(result.err) or (tool == "nc" and result.code == 1 and not result.err)
-            if not (result.out or refused or result.code == 0):
+            refused = is_nobody(result.stderr) or (tool == "nc" and result.exit_code == 1 and not result.stderr)
+            if not (result.stdout or refused or result.exit_code == 0):
                 continue
             approach.exec_tool = tool
-            if result.out:
-                return Answer(result.out, sent_at)
+            if result.stdout:
+                return Success(result.stdout, sent_at)
             if self._clock.now() - sent_at >= wait:
                 raise NoAnswer(f"no answer in {wait} s")
             if not refused:
@@ -179,11 +179,11 @@ class PodAddressFallback:
             state = f"the pod is Ready, but port {approach.port} refuses port-forward (is clientPortAddress set?)"
         else:
             return look
-        return Look(replace(look.report, mode=Mode.UNKNOWN, error=f"{state}; {cause}"), reached=True)
+        return Look(replace(look.report, mode=ServerMode.UNKNOWN, error=f"{state}; {cause}"), reached=True)
 
 
 def _is_refused(look: Look) -> bool:
-    return look.report.mode is Mode.SILENT and is_nobody(look.report.error)
+    return look.report.mode is ServerMode.UNREACHABLE and is_nobody(look.report.error)
 
 
 def _parse_ip(text: str) -> str | None:

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from zktui.core.kube.unstructured import number
+from zktui.core.kube.unstructured import get_int
 from zktui.core.zookeeper.types import Server
 
 
@@ -46,4 +46,4 @@ def parse_configuration(text: bytes) -> Identity:
         found: object = json.loads(text)
     except ValueError:
         return UNTOLD
-    return Identity(number(found, "server_id"))
+    return Identity(get_int(found, "server_id"))

@@ -11,7 +11,7 @@ import time
 from zktui.clients.zookeeper.admin.parsers import is_zookeeper
 from zktui.clients.zookeeper.admin.zoo_cfg import WrittenMembership
 from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Approach
-from zktui.core.interfaces import Answer, Clock, Executor, Unanswered
+from zktui.core.interfaces import Clock, NoResponse, PodExecutor, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 
@@ -38,7 +38,7 @@ fi
 class Inside:
     """Takes `pods/exec`."""
 
-    def __init__(self, clock: Clock, executor: Executor, written: WrittenMembership) -> None:
+    def __init__(self, clock: Clock, executor: PodExecutor, written: WrittenMembership) -> None:
         self._clock = clock
         self._executor = executor
         self._written = written
@@ -58,13 +58,22 @@ class Inside:
             approach.process = found
         server = approach.process
         address = f"[{host}]:{approach.port}" if ":" in host else f"{host}:{approach.port}"
-        command = ("sh", "-c", SCRIPT, "zktui", "srvr", address, server.path(server.operand), str(server.pid))
+        command = (
+            "sh",
+            "-c",
+            SCRIPT,
+            "zktui",
+            "srvr",
+            address,
+            server.resolve_path(server.config_file),
+            str(server.pid),
+        )
         asked = self._clock.now()
         ran = await self._executor.run(pod.key, ensemble.container, command, timeout=timeout)
-        if isinstance(ran, Unanswered) and approach.inside_timeouts < QUICK_RETRIES:
+        if isinstance(ran, NoResponse) and approach.inside_timeouts < QUICK_RETRIES:
             approach.inside_timeouts += 1
             approach.inside_due = now
-        if not isinstance(ran, Answer) or not is_zookeeper(ran.value.out):
+        if not isinstance(ran, Success) or not is_zookeeper(ran.value.stdout):
             return None
         approach.inside = True
-        return ran.value.out, asked
+        return ran.value.stdout, asked

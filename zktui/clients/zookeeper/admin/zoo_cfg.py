@@ -12,11 +12,17 @@ from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin.parsers import Unreadable, named, parse_config
 from zktui.clients.zookeeper.admin.server_id import UNTOLD, Identity
-from zktui.core.discovery.client_ports import Listening, listening_in
-from zktui.core.interfaces import Answer, Executor, Refused, Reply, Unanswered, why_not
+from zktui.core.discovery.client_ports import ListenPorts, parse_listen_ports
+from zktui.core.interfaces import NoResponse, PodExecutor, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.processes import FROM_PROC, LISTING, Process, processes_in, servers_of
-from zktui.core.zookeeper.timing import timing_in
+from zktui.core.zookeeper.processes import (
+    PROC_LISTING_COMMAND,
+    PS_COMMAND,
+    Process,
+    filter_server_processes,
+    parse_processes,
+)
+from zktui.core.zookeeper.timing import parse_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 
 SOURCE = "zoo.cfg"
@@ -33,7 +39,7 @@ _DYNAMIC = re.compile(r"^\s*dynamicConfigFile\s*=\s*(?P<path>/\S+)\s*$", re.MULT
 class WrittenMembership:
     """Reads zoo.cfg in a container, which takes `pods/exec`."""
 
-    def __init__(self, executor: Executor) -> None:
+    def __init__(self, executor: PodExecutor) -> None:
         self._executor = executor
 
     async def read(
@@ -43,14 +49,14 @@ class WrittenMembership:
         server = await self.server(ensemble, pod)
         if isinstance(server, str):
             return f"{SOURCE}: {server}"
-        text = await self._text(ensemble, pod, server.path(server.operand), started)
-        data = _DATA.search(text.value) if isinstance(text, Answer) else None
-        timing = timing_in(text.value).whole() if isinstance(text, Answer) else None
-        if isinstance(text, Answer) and (dynamic := _DYNAMIC.search(text.value)) is not None:
+        text = await self._text(ensemble, pod, server.resolve_path(server.config_file), started)
+        data = _DATA.search(text.value) if isinstance(text, Success) else None
+        timing = parse_timing(text.value).with_defaults() if isinstance(text, Success) else None
+        if isinstance(text, Success) and (dynamic := _DYNAMIC.search(text.value)) is not None:
             # The server keeps this one up to date itself: it is what it counts by, whenever it was written.
             text = await self._text(ensemble, pod, dynamic["path"], None)
-        if not isinstance(text, Answer):
-            return f"{SOURCE}: {why_not(text)}"
+        if not isinstance(text, Success):
+            return f"{SOURCE}: {failure_reason(text)}"
         try:
             config = replace(parse_config(text.value), timing=timing)
         except Unreadable as error:
@@ -60,56 +66,60 @@ class WrittenMembership:
         ids: dict[str, int] = {}
         if who.among(config.servers) is None and data is not None:
             myid = await self._text(ensemble, pod, f"{data['path']}/myid", started)
-            if isinstance(myid, Answer) and myid.value.strip().isdecimal():
+            if isinstance(myid, Success) and myid.value.strip().isdecimal():
                 ids[pod.uid] = int(myid.value)
-        return replace(named(config, pod), source=SOURCE, ids=ids)
+        return replace(named(config, pod), source=SOURCE, server_ids=ids)
 
-    async def ports(self, ensemble: Ensemble, pod: Pod) -> Listening | None:
+    async def ports(self, ensemble: Ensemble, pod: Pod) -> ListenPorts | None:
         """Where its server listens, by zoo.cfg and the JVM's options. None where that can't be read."""
         server = await self.server(ensemble, pod)
         if isinstance(server, str):
             return None
-        text = await self._run(ensemble, pod, "cat", server.path(server.operand))
-        return listening_in(f"{text.value}\n{server.command}") if isinstance(text, Answer) else None
+        text = await self._run(ensemble, pod, "cat", server.resolve_path(server.config_file))
+        return parse_listen_ports(f"{text.value}\n{server.command}") if isinstance(text, Success) else None
 
     async def read_config_file(self, ensemble: Ensemble, pod: Pod) -> str:
         """Return the zoo.cfg that the server was started with, or "" if it cannot be read or has changed since."""
         server = await self.server(ensemble, pod)
         if isinstance(server, str):
             return ""
-        text = await self._text(ensemble, pod, server.path(server.operand), pod.started(ensemble.container))
-        return text.value if isinstance(text, Answer) else ""
+        text = await self._text(
+            ensemble, pod, server.resolve_path(server.config_file), pod.get_start_time(ensemble.container)
+        )
+        return text.value if isinstance(text, Success) else ""
 
     async def server(self, ensemble: Ensemble, pod: Pod) -> Process | str:
         """The process that names its zoo.cfg; or why there is none."""
-        listed = await self._run(ensemble, pod, *LISTING)
-        if not isinstance(listed, Answer) and not _forbidden(listed):
-            listed = await self._run(ensemble, pod, *FROM_PROC)
-        if not isinstance(listed, Answer):
-            return why_not(listed)
-        server = next((each for each in servers_of(processes_in(listed.value)) if each.operand), None)
+        listed = await self._run(ensemble, pod, *PS_COMMAND)
+        if not isinstance(listed, Success) and not _forbidden(listed):
+            listed = await self._run(ensemble, pod, *PROC_LISTING_COMMAND)
+        if not isinstance(listed, Success):
+            return failure_reason(listed)
+        server = next(
+            (each for each in filter_server_processes(parse_processes(listed.value)) if each.config_file), None
+        )
         return server or "no server among its processes names one"
 
     async def _text(self, ensemble: Ensemble, pod: Pod, path: str, started: float | None) -> Reply[str]:
         """The file, if it is the one that the server has read."""
         if started is not None:
             changed = await self._run(ensemble, pod, "stat", "-L", "-c", "%Y", path)
-            if not isinstance(changed, Answer):
+            if not isinstance(changed, Success):
                 return changed
             if not changed.value.strip().isdecimal():
-                return Unanswered("when it was written is not known", changed.at)
+                return NoResponse("when it was written is not known", changed.at)
             if int(changed.value) > started + WRITTEN_LATE:
-                return Unanswered("it was changed after the server had read it", changed.at)
+                return NoResponse("it was changed after the server had read it", changed.at)
         return await self._run(ensemble, pod, "cat", path)
 
     async def _run(self, ensemble: Ensemble, pod: Pod, *command: str) -> Reply[str]:
         ran = await self._executor.run(pod.key, ensemble.container, command, timeout=TIMEOUT)
-        if not isinstance(ran, Answer):
+        if not isinstance(ran, Success):
             return ran
-        if ran.value.code != 0:
-            return Unanswered(ran.value.err.strip() or f"{command[0]} ended with {ran.value.code}", ran.at)
-        return Answer(ran.value.out, ran.at)
+        if ran.value.exit_code != 0:
+            return NoResponse(ran.value.stderr.strip() or f"{command[0]} ended with {ran.value.exit_code}", ran.at)
+        return Success(ran.value.stdout, ran.at)
 
 
 def _forbidden(reply: Reply[str]) -> bool:
-    return isinstance(reply, Refused) and reply.forbidden
+    return isinstance(reply, Rejection) and reply.is_forbidden

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any, Self, cast
 
 from zktui.clients.zookeeper.connection.slots import MemberSlots, Slot
-from zktui.core.interfaces.zookeeper import Confirming, WayLost
+from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
 
 LINGER_ANSWERED = 0.02
 """Seconds for which a server may still count a connection after its last answer. It closes that one by itself."""
@@ -116,7 +116,7 @@ class CountedSocket:
             self._member.note_conf(self._conf.decode("utf-8", "replace"))
 
     def _note_error(self, error: OSError) -> None:
-        if not isinstance(error, TimeoutError | BlockingIOError | WayLost):
+        if not isinstance(error, TimeoutError | BlockingIOError | TunnelLostError):
             self._note_end(rejected=is_reset(error))
 
     def _note_end(self, *, rejected: bool) -> None:
@@ -132,15 +132,15 @@ class CountedSocket:
 class _ConfirmingSocket(CountedSocket):
     """Declares `confirmed`, because a runtime protocol check does not see delegated attributes."""
 
-    def confirmed(self) -> float | None:
-        return cast("Confirming", self._sock).confirmed()
+    def get_ack_time(self) -> float | None:
+        return cast("AckingSocket", self._sock).get_ack_time()
 
 
 def count_socket(sock: socket.socket, member: MemberSlots, slot: Slot) -> CountedSocket:
-    if not isinstance(sock, Confirming):
+    if not isinstance(sock, AckingSocket):
         return CountedSocket(sock, member, slot)
     counted = _ConfirmingSocket(sock, member, slot)
-    slot.is_delivered = lambda: counted.confirmed() is not None
+    slot.is_delivered = lambda: counted.get_ack_time() is not None
     return counted
 
 
@@ -149,4 +149,4 @@ _RESET = re.compile(r"connection reset|broken pipe", re.IGNORECASE)
 
 def is_reset(error: OSError) -> bool:
     """Return whether the server closed a connection with unread input. A port-forward reports that as text."""
-    return not isinstance(error, WayLost) and _RESET.search(str(error)) is not None
+    return not isinstance(error, TunnelLostError) and _RESET.search(str(error)) is not None

@@ -10,7 +10,7 @@ import socket
 import threading
 from dataclasses import dataclass, field
 
-from zktui.core.discovery.client_ports import ADMIN_PORT, Listening, listening
+from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT, ListenPorts, infer_listen_ports
 from zktui.core.interfaces import Dialer, DialError
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.processes import Process
@@ -25,7 +25,7 @@ QUICK_RETRIES = 2
 
 
 def start_of(ensemble: Ensemble, pod: Pod) -> Start:
-    return pod.uid, pod.restarts, pod.started(ensemble.container)
+    return pod.uid, pod.restarts, pod.get_start_time(ensemble.container)
 
 
 @dataclass(eq=False)
@@ -34,7 +34,7 @@ class Approach:
 
     port: int
     """Where it serves clients."""
-    admin: int | None = ADMIN_PORT
+    admin: int | None = DEFAULT_ADMIN_PORT
     """AdminServer's; None where there is none."""
     admin_told: bool = False
     """AdminServer has answered."""
@@ -92,7 +92,7 @@ class Approach:
         """The reason why a server that is bound to its pod's address is out of reach."""
         return f"port {self.port} is bound to the pod's address (clientPortAddress), which port-forward cannot reach"
 
-    def learn(self, found: Listening) -> bool:
+    def learn(self, found: ListenPorts) -> bool:
         """What its zoo.cfg and its JVM's options say of its ports. Whether that is new."""
         self.address = found.address
         port = found.client or found.secure or self.port
@@ -170,7 +170,7 @@ def _first(ensemble: Ensemble, pod: Pod) -> Approach:
     container = next((each for each in containers if each.name == ensemble.container), None)
     if container is None:
         return Approach(port)
-    found = listening(container)
+    found = infer_listen_ports(container)
     others = {number for each in containers if each is not container for _, number in each.ports}
     admin = None if found.admin in others else found.admin
     return Approach(port, admin, secured=found.client is None and found.secure == port, address=found.address)

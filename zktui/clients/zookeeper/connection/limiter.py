@@ -12,8 +12,8 @@ from typing import cast
 from zktui.clients.zookeeper.connection.counted_socket import LINGER_CUT, CountedSocket, count_socket
 from zktui.clients.zookeeper.connection.endpoints import Approach
 from zktui.clients.zookeeper.connection.slots import MemberSlots, NoSlot, Purpose, Slot
-from zktui.core.interfaces import Dialer, Executed, Executor, Reply, Unanswered
-from zktui.core.interfaces.zookeeper import Holding
+from zktui.core.interfaces import Dialer, ExecResult, NoResponse, PodExecutor, Reply
+from zktui.core.interfaces.zookeeper import TrackingDialer
 from zktui.core.kube.objects import PodKey
 
 _FORGET_AFTER = 600.0
@@ -73,9 +73,9 @@ class ConnectionLimiter:
             slot.evict = counted.cut
         return cast("socket.socket", counted)
 
-    def held(self, pod: PodKey, port: int) -> int:
+    def count_connections(self, pod: PodKey, port: int) -> int:
         """Implement `core.interfaces.zookeeper.Holding`."""
-        return self._dialer.held(pod, port) if isinstance(self._dialer, Holding) else 0
+        return self._dialer.count_connections(pod, port) if isinstance(self._dialer, TrackingDialer) else 0
 
     def _get_record(self, pod: PodKey) -> _Record:
         now = time.monotonic()
@@ -103,21 +103,21 @@ class BackgroundDialer:
 class CountedExecutor:
     """An Executor for commands that connect to the client port from inside the pod. Each one takes a slot."""
 
-    def __init__(self, executor: Executor, limiter: ConnectionLimiter) -> None:
+    def __init__(self, executor: PodExecutor, limiter: ConnectionLimiter) -> None:
         self._executor = executor
         self._limiter = limiter
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
-    ) -> Reply[Executed]:
+    ) -> Reply[ExecResult]:
         slot = Slot(self._limiter.get_client_port(pod), Purpose.BRIEF)
         try:
             await self._limiter.get_slots(pod).acquire_async(slot, timeout)
         except NoSlot as error:
-            return Unanswered(str(error), time.monotonic(), sent=False)
+            return NoResponse(str(error), time.monotonic(), sent=False)
         try:
             reply = await self._executor.run(pod, container, command, timeout=timeout, limit=limit)
-            if not isinstance(reply, Unanswered):
+            if not isinstance(reply, NoResponse):
                 slot.release(0.0)
             return reply
         finally:

@@ -21,7 +21,7 @@ from typing import NamedTuple
 from zktui.clients.zookeeper.connection.limiter import ConnectionLimiter
 from zktui.clients.zookeeper.connection.slots import Purpose, Slot
 from zktui.core.interfaces import Clock, Dialer, DialError
-from zktui.core.interfaces.zookeeper import Holding
+from zktui.core.interfaces.zookeeper import TrackingDialer
 from zktui.core.kube.objects import PodKey
 
 KEPT = 7.0
@@ -137,7 +137,7 @@ class Ahead:
 
     def held(self, pod: PodKey, port: int) -> int:
         """Connections to the port that are this program's own, whoever in it has opened them; 0 where nobody counts."""
-        return self._dialer.held(pod, port) if isinstance(self._dialer, Holding) else 0
+        return self._dialer.count_connections(pod, port) if isinstance(self._dialer, TrackingDialer) else 0
 
     def expected(self, pod: PodKey, port: int) -> float:
         """Seconds that a connection will take to be had, by the last ones."""

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
 from zktui.clients.zookeeper.admin.server_id import UNTOLD, Identity
-from zktui.core.diagnosis.log_tail import read_end
+from zktui.core.diagnosis.log_tail import read_log_tail
 from zktui.core.interfaces import LogBatch, LogSource
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
@@ -32,13 +32,18 @@ _ROLE = re.compile(
     r"Peer state changed: (looking|leading|following|observing)\b"  # 3.6 and later
     r"|\b(LOOKING|LEADING|FOLLOWING|OBSERVING)(?=\s*$|\")"
 )
-_ROLES = {"leading": Mode.LEADER, "following": Mode.FOLLOWER, "observing": Mode.OBSERVER, "looking": Mode.LOOKING}
+_ROLES = {
+    "leading": ServerMode.LEADER,
+    "following": ServerMode.FOLLOWER,
+    "observing": ServerMode.OBSERVER,
+    "looking": ServerMode.LOOKING,
+}
 
 
 class Logged(NamedTuple):
     """The role that a log told last, or why that is not known."""
 
-    mode: Mode = Mode.UNKNOWN
+    mode: ServerMode = ServerMode.UNKNOWN
     why: str = "its log does not show its role"
 
 
@@ -63,12 +68,12 @@ class LastRoles:
 async def read_role(logs: LogSource, pod: PodKey, container: str) -> Logged:
     """The role that its container's log told last."""
     found = Logged()
-    for batch in await read_end(logs, pod, container, _LONG_TAIL, PATIENCE):
+    for batch in await read_log_tail(logs, pod, container, _LONG_TAIL, PATIENCE):
         told = [match for line in batch.lines if not line.marker and (match := _ROLE.search(line.text))]
         if told:
             found = Logged(_ROLES[(told[-1][1] or told[-1][2]).lower()], "")
-        elif batch.ended and not batch.lines and found.why:
-            return Logged(why=f"its log, which shows its role, can't be read: {format_excerpt(batch.ended, 160)}")
+        elif batch.end_reason and not batch.lines and found.why:
+            return Logged(why=f"its log, which shows its role, can't be read: {format_excerpt(batch.end_reason, 160)}")
     return found
 
 

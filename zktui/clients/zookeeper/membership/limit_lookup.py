@@ -123,7 +123,7 @@ class LimitLookup:
         name, slots = (pod.namespace, pod.name), self.limiter.get_slots(pod.key)
         previous = self._targets.get(name)
         if previous is not None and previous.slots is slots and pod.restarts <= previous.pod.restarts:
-            if pod.started(ensemble.container) is not None:
+            if pod.get_start_time(ensemble.container) is not None:
                 previous.pod = pod
             return previous
         target = self._targets[name] = _Target(ensemble, pod, slots)

@@ -7,7 +7,7 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.timing import UNTOLD, Timing, declared, slowest
+from zktui.core.zookeeper.timing import UNKNOWN_TIMING, ServerTiming, find_slowest_timing, infer_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.util.concurrency import spawn_task
 
@@ -29,7 +29,7 @@ class Timings:
 
     def __init__(self, file: File) -> None:
         self._file = file
-        self._told: dict[str, tuple[Start, Timing, float]] = {}
+        self._told: dict[str, tuple[Start, ServerTiming, float]] = {}
         """By pod UID, with when it may be asked again."""
         self._asking: dict[tuple[str, Start], asyncio.Task[None]] = {}
         self._closed = False
@@ -40,15 +40,15 @@ class Timings:
         for task in self._asking.values():
             task.cancel()
 
-    async def read(self, ensemble: Ensemble, pods: Sequence[Pod], config: EnsembleConfig) -> Timing | None:
+    async def read(self, ensemble: Ensemble, pods: Sequence[Pod], config: EnsembleConfig) -> ServerTiming | None:
         """The slowest that these have told; None where the manifest tells, or nobody does."""
         template = ensemble.statefulset.template
         own = next((c for c in template.containers if c.name == ensemble.container), None)
-        if config.source in WHOLE or (own is not None and declared(own.command, own.env).tells_dwell):
+        if config.source in WHOLE or (own is not None and infer_timing(own.command, own.env).has_stabilization_period):
             return config.timing
         asked: list[asyncio.Task[None]] = []
         for pod in pods:
-            start = (pod.restarts, pod.started(ensemble.container))
+            start = (pod.restarts, pod.get_start_time(ensemble.container))
             known, key = self._told.get(pod.uid), (pod.uid, start)
             due = known is None or known[0] != start or known[2] <= time.monotonic()
             if due and key not in self._asking and not self._closed:
@@ -59,8 +59,8 @@ class Timings:
             await asyncio.wait(asked, timeout=PATIENCE, return_when=asyncio.FIRST_COMPLETED)
         return self._known(pods)
 
-    def _known(self, pods: Sequence[Pod]) -> Timing | None:
-        return slowest(self._told[pod.uid][1] for pod in pods if pod.uid in self._told)
+    def _known(self, pods: Sequence[Pod]) -> ServerTiming | None:
+        return find_slowest_timing(self._told[pod.uid][1] for pod in pods if pod.uid in self._told)
 
     async def _ask(self, ensemble: Ensemble, pod: Pod, start: Start) -> None:
         try:
@@ -68,4 +68,4 @@ class Timings:
         finally:
             self._asking.pop((pod.uid, start), None)
         told = written.timing if isinstance(written, EnsembleConfig) else None
-        self._told[pod.uid] = (start, told or UNTOLD, float("inf") if told else time.monotonic() + AGAIN)
+        self._told[pod.uid] = (start, told or UNKNOWN_TIMING, float("inf") if told else time.monotonic() + AGAIN)

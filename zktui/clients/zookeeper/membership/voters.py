@@ -30,11 +30,11 @@ from zktui.clients.zookeeper.membership.from_logs import read_id
 from zktui.clients.zookeeper.protocol.session import Session
 from zktui.clients.zookeeper.protocol.session_pool import KeptSessions
 from zktui.clients.zookeeper.protocol.types import NotForUs, Refusal, SessionLost
-from zktui.core.interfaces import Answer, Clock, Dialer, LogSource, Reply, Unanswered
+from zktui.core.interfaces import Clock, Dialer, LogSource, NoResponse, Reply, Success
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.server_address import names_nobody
-from zktui.core.zookeeper.timing import slowest
-from zktui.core.zookeeper.types import Count, Ensemble, EnsembleConfig, EnsembleKey, Seat, Server, ServerRole
+from zktui.core.zookeeper.server_address import is_wildcard_host
+from zktui.core.zookeeper.timing import find_slowest_timing
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey, MemberSlot, Server, ServerRole, VoterView
 from zktui.util.concurrency import DaemonThreadPool
 
 CONFIG_PATH = "/zookeeper/config"
@@ -78,10 +78,10 @@ class Told(Struct, frozen=True):
     """When it is to be asked again."""
 
     @property
-    def count(self) -> Count:
+    def count(self) -> VoterView:
         if self.membership is None or not self.counts:
-            return Count(why=self.why or "it does not report it", pending=self.pending)
-        return Count(self.membership.servers, self.membership.source)
+            return VoterView(error=self.why or "it does not report it", pending=self.pending)
+        return VoterView(self.membership.servers, self.membership.source)
 
 
 class Counting:
@@ -113,7 +113,7 @@ class Counting:
         """By pod UID: of members whose membership can change, and that answer no `conf`."""
         self._wanted: dict[str, float] = {}
         """Pod UID to when it was asked for last."""
-        self._seats: dict[Seat, int] = {}
+        self._seats: dict[MemberSlot, int] = {}
         """Which server the last pod of each seat was."""
         self._files: dict[Start, tuple[EnsembleConfig | str, float]] = {}
         """What their zoo.cfg says, or why that is not known, and when it may be read again."""
@@ -148,23 +148,23 @@ class Counting:
         merged = merge([told[pod.uid] for pod in pods])
         if merged is None:
             why, pending = _reasons(pods, told), any(each.pending for each in told.values())
-            return Unanswered(why or "no member reports its membership", asked, pending=pending)
+            return NoResponse(why or "no member reports its membership", asked, pending=pending)
         weighed = any(each.groups and each.membership is not None for each in told.values())
         counts = {uid: _weighed(each, merged, weighed) for uid, each in told.items()}
         ids = {uid: myid for uid, each in told.items() if (myid := each.who.among(merged.servers)) is not None}
         # Pods of a ReplicaSet have names that do not come again.
         lasting = (pod for pod in pods if pod.uid in ids and (pod.owner is None or pod.owner.kind != "ReplicaSet"))
-        self._seats.update((Seat.of(pod), ids[pod.uid]) for pod in lasting)
+        self._seats.update((MemberSlot.from_pod(pod), ids[pod.uid]) for pod in lasting)
         config = replace(
             merged,
             servers=_with_own_lines(merged.servers, ids, pods),
             at=asked,
-            counts=counts,
+            voter_views=counts,
             settling=self._settling(ensemble.key, merged, counts),
-            ids=ids,
-            seats={seat: myid for seat, myid in self._seats.items() if seat.namespace == ensemble.namespace},
+            server_ids=ids,
+            slot_ids={seat: myid for seat, myid in self._seats.items() if seat.namespace == ensemble.namespace},
         )
-        return Answer(config, asked)
+        return Success(config, asked)
 
     def _forget(self, pods: Sequence[Pod], now: float) -> None:
         """What pods that are gone have told, and the sessions to them."""
@@ -209,7 +209,7 @@ class Counting:
         self._told = {kept: each for kept, each in self._told.items() if kept[0] != start[0]}
         self._told[start] = replace(told, who=told.who.over(before.who))
 
-    def _settling(self, key: EnsembleKey, merged: EnsembleConfig, counts: Mapping[str, Count]) -> bool:
+    def _settling(self, key: EnsembleKey, merged: EnsembleConfig, counts: Mapping[str, VoterView]) -> bool:
         known = {count.voters for count in counts.values() if count.servers}
         if len(known) < 2 or merged.version in _STATIC:
             self._differ.pop(key, None)
@@ -230,7 +230,7 @@ class Counting:
         written = await self._file(self._written, ensemble, pod, start, found.who)
         if isinstance(written, str):
             return replace(found, why=f"{found.why}; {written}", until=_due(found))
-        who = Identity(written.ids.get(pod.uid)).over(found.who)
+        who = Identity(written.server_ids.get(pod.uid)).over(found.who)
         told = replace(_with_file(found, written), who=who)
         return replace(told, until=_due(told))
 
@@ -309,7 +309,7 @@ class Counting:
         """What the server's tree says of the membership, where that is what it counts by; else AdminServer."""
         if shown.servers and start[2] is not None and written >= start[2]:
             return Told(shown, counts=True)
-        if shown.hierarchical:
+        if shown.is_hierarchical:
             why = f"its {CONFIG_PATH} is older than its server, conf is closed, and {_WEIGHTLESS}"
             return Told(shown, why=why, serves=True)
         view = self._voting_view(pod, approach)
@@ -407,9 +407,9 @@ def _with_file(found: Told, written: EnsembleConfig) -> Told:
     """What zoo.cfg adds to what AdminServer has told, if it has."""
     if not found.counts or found.membership is None:
         return Told(written, counts=True, beside=found.beside)
-    if found.count.voters == Count(written.servers).voters:
+    if found.count.voters == VoterView(written.servers).voters:
         return Told(replace(written, version=_LIVE), counts=True, beside=True)
-    if written.hierarchical:  # the groups of a membership that is in use no more
+    if written.is_hierarchical:  # the groups of a membership that is in use no more
         return replace(found, counts=False, why=f"{found.why}, and {written.source} has other voters")
     return replace(found, groups=True)
 
@@ -424,13 +424,13 @@ def _with_hosts(view: EnsembleConfig, shown: EnsembleConfig) -> EnsembleConfig:
 def _with_own_lines(servers: Sequence[Server], ids: Mapping[str, int], pods: Sequence[Pod]) -> tuple[Server, ...]:
     """A line that names 0.0.0.0 gets the name of the pod in which that server runs."""
     names = {ids[pod.uid]: pod.name for pod in pods if pod.uid in ids}
-    return tuple(replace(s, host=names.get(s.myid, s.host)) if names_nobody(s.host) else s for s in servers)
+    return tuple(replace(s, host=names.get(s.myid, s.host)) if is_wildcard_host(s.host) else s for s in servers)
 
 
-def _weighed(told: Told, merged: EnsembleConfig, weighed: bool) -> Count:
+def _weighed(told: Told, merged: EnsembleConfig, weighed: bool) -> VoterView:
     """Without what AdminServer tells, where any member counts by groups and weights, or nobody would have told them."""
-    if told.count.source == adminserver.SOURCE and (merged.hierarchical or not weighed):
-        return Count(why=told.why or _WEIGHTLESS, pending=told.pending)
+    if told.count.source == adminserver.SOURCE and (merged.is_hierarchical or not weighed):
+        return VoterView(error=told.why or _WEIGHTLESS, pending=told.pending)
     return told.count
 
 
@@ -454,7 +454,7 @@ def merge(told: Sequence[Told]) -> EnsembleConfig | None:
         votes = server.role is ServerRole.PARTICIPANT and before is not None and before.role is not server.role
         if before is None or votes or (server.group, server.weight) != (None, 1):
             servers[server.myid] = server
-        elif names_nobody(before.host):  # a server's own line may name 0.0.0.0; the others' lines name it
-            servers[server.myid] = replace(before, host=server.host, more_hosts=server.more_hosts)
-    timing = slowest(config.timing for config in counted if config.timing is not None)
+        elif is_wildcard_host(before.host):  # a server's own line may name 0.0.0.0; the others' lines name it
+            servers[server.myid] = replace(before, host=server.host, extra_hosts=server.extra_hosts)
+    timing = find_slowest_timing(config.timing for config in counted if config.timing is not None)
     return replace(known[0], servers=tuple(servers[myid] for myid in sorted(servers)), timing=timing)

@@ -43,7 +43,7 @@ from zktui.clients.zookeeper.protocol.types import (
     SessionLost,
 )
 from zktui.core.interfaces import Dialer
-from zktui.core.interfaces.znodes import Happening, Listener
+from zktui.core.interfaces.znodes import WatchEventType, WatchListener
 from zktui.core.kube.objects import PodKey
 
 _log = logging.getLogger("kazoo")
@@ -150,7 +150,12 @@ class Handler(SequentialThreadingHandler):
                 self.sock.shutdown(socket.SHUT_RDWR)
 
 
-_HAPPENINGS = {1: Happening.CREATED, 2: Happening.DELETED, 3: Happening.CHANGED, 4: Happening.CHILDREN}
+_HAPPENINGS = {
+    1: WatchEventType.CREATED,
+    2: WatchEventType.DELETED,
+    3: WatchEventType.CHANGED,
+    4: WatchEventType.CHILDREN,
+}
 
 
 def _code(error: object) -> int:
@@ -172,7 +177,7 @@ class _Client(KazooClient):
         cast("Any", self)._call(record, answer)
         return answer
 
-    def listen(self, listener: Listener) -> None:
+    def listen(self, listener: WatchListener) -> None:
         read: Any = Watch.deserialize  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
 
         def happened(raw: bytes, at: int) -> None:
@@ -182,7 +187,7 @@ class _Client(KazooClient):
 
         def ended(state: str) -> None:
             if state != KazooState.CONNECTED:
-                listener(Happening.LOST, "")
+                listener(WatchEventType.SESSION_LOST, "")
 
         # kazoo's public watchers fire only for their own path, so they would miss the events of a recursive watch.
         cast("Any", self)._connection._read_watch_event = happened

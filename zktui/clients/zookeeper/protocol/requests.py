@@ -10,7 +10,17 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache
 
 from zktui.clients.zookeeper.protocol.pipeline import Refused
-from zktui.core.interfaces.znodes import Acl, Acls, Change, Check, Create, Delete, Mode, Value, Write
+from zktui.core.interfaces.znodes import (
+    AclEntry,
+    CheckOp,
+    CreateMode,
+    CreateOp,
+    DeleteOp,
+    SetDataOp,
+    ZnodeAcl,
+    ZnodeOp,
+    ZnodeValue,
+)
 from zktui.core.zookeeper.types import Stat
 from zktui.util.fast_tuple import make_tuple
 
@@ -34,7 +44,7 @@ def _bytes(value: bytes | None) -> bytes:
     return _INT.pack(-1) if value is None else _INT.pack(len(value)) + value
 
 
-def _acl(entries: Sequence[Acl]) -> bytes:
+def _acl(entries: Sequence[AclEntry]) -> bytes:
     parts = [_INT.pack(len(entries))]
     for entry in entries:
         parts += (_INT.pack(entry.perms), text(entry.scheme), text(entry.id))
@@ -59,14 +69,14 @@ def _read_names(raw: bytes, at: int) -> tuple[list[str], int]:
     return names, at
 
 
-def _read_value(raw: bytes, at: int) -> tuple[Value, int]:
+def _read_value(raw: bytes, at: int) -> tuple[ZnodeValue, int]:
     (length,) = _INT.unpack_from(raw, at)
     at += 4
     data = None
     if length >= 0:
         data = raw[at : at + length]
         at += length
-    return make_tuple(Value, (data, make_tuple(Stat, _STAT.unpack_from(raw, at)))), at + _STAT.size
+    return make_tuple(ZnodeValue, (data, make_tuple(Stat, _STAT.unpack_from(raw, at)))), at + _STAT.size
 
 
 class Get:
@@ -79,7 +89,7 @@ class Get:
         return text(self._path) + b"\0"
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> Value:
+    def deserialize(raw: bytes, at: int) -> ZnodeValue:
         return _read_value(raw, at)[0]
 
 
@@ -123,28 +133,28 @@ class GetAcl:
         return text(self._path)
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> Acls:
+    def deserialize(raw: bytes, at: int) -> ZnodeAcl:
         return make_tuple(
-            Acls, (_entries(raw[at : -_STAT.size]), make_tuple(Stat, _STAT.unpack_from(raw, -_STAT.size)))
+            ZnodeAcl, (_entries(raw[at : -_STAT.size]), make_tuple(Stat, _STAT.unpack_from(raw, -_STAT.size)))
         )
 
 
 @lru_cache(1024)
-def _entries(raw: bytes) -> tuple[Acl, ...]:
+def _entries(raw: bytes) -> tuple[AclEntry, ...]:
     """Most znodes have the ACL of the one before."""
-    at, entries = 4, list[Acl]()
+    at, entries = 4, list[AclEntry]()
     for _ in range(_INT.unpack_from(raw)[0]):
         (perms,) = _INT.unpack_from(raw, at)
         scheme, at = _read_text(raw, at + 4)
         name, at = _read_text(raw, at)
-        entries.append(Acl(perms, scheme, name))
+        entries.append(AclEntry(perms, scheme, name))
     return tuple(entries)
 
 
 class SetAcl:
     type = _SET_ACL
 
-    def __init__(self, path: str, acl: Sequence[Acl], version: int) -> None:
+    def __init__(self, path: str, acl: Sequence[AclEntry], version: int) -> None:
         self._parts = text(path), _acl(acl), _INT.pack(version)
 
     def serialize(self) -> bytes:
@@ -227,8 +237,8 @@ class Reads:
         return b"".join(parts)
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> list[Value | list[str] | Refused]:
-        found: list[Value | list[str] | Refused] = []
+    def deserialize(raw: bytes, at: int) -> list[ZnodeValue | list[str] | Refused]:
+        found: list[ZnodeValue | list[str] | Refused] = []
         head_at, head_size = _HEAD.unpack_from, _HEAD.size
         while True:
             kind, over, _ = head_at(raw, at)
@@ -247,7 +257,7 @@ class Reads:
 class SingleChange:
     """A create or a write outside a transaction, whose framing would not leave room for the largest values."""
 
-    def __init__(self, change: Create | Write, path: str, *, plain: bool = False) -> None:
+    def __init__(self, change: CreateOp | SetDataOp, path: str, *, plain: bool = False) -> None:
         self.type, self._body = _change(change, path, plain)
 
     def serialize(self) -> bytes:
@@ -263,7 +273,7 @@ class Changes:
 
     type = 14
 
-    def __init__(self, changes: Sequence[Change], path_of: Callable[[Change], str], *, plain: bool = False) -> None:
+    def __init__(self, changes: Sequence[ZnodeOp], path_of: Callable[[ZnodeOp], str], *, plain: bool = False) -> None:
         parts: list[bytes] = []
         for change in changes:
             kind, body = _change(change, path_of(change), plain)
@@ -301,16 +311,16 @@ def culprit(found: Sequence[object]) -> tuple[int, int] | None:
     return next((pair for pair in codes if pair[1] not in _UNSAID), codes[0] if codes else None)
 
 
-def _change(change: Change, path: str, plain: bool) -> tuple[int, bytes]:
-    if isinstance(change, Create):
+def _change(change: ZnodeOp, path: str, plain: bool) -> tuple[int, bytes]:
+    if isinstance(change, CreateOp):
         body = text(path) + _bytes(change.data) + _acl(change.acl) + _INT.pack(change.mode)
         if change.mode.has_ttl:
             return _CREATE_TTL, body + _LONG.pack(change.ttl)
-        if change.mode is Mode.CONTAINER:
+        if change.mode is CreateMode.CONTAINER:
             return _CREATE_CONTAINER, body
         return (_CREATE if plain else _CREATE_2), body
-    if isinstance(change, Write):
+    if isinstance(change, SetDataOp):
         return _SET, text(path) + _bytes(change.data) + _INT.pack(change.version)
-    kind = _DELETE if isinstance(change, Delete) else _CHECK
-    assert isinstance(change, Delete | Check)
+    kind = _DELETE if isinstance(change, DeleteOp) else _CHECK
+    assert isinstance(change, DeleteOp | CheckOp)
     return kind, text(path) + _INT.pack(change.version)

@@ -26,7 +26,7 @@ from zktui.core.zookeeper import own_sessions
 
 if TYPE_CHECKING:
     from zktui.clients.zookeeper.protocol.kazoo_client import Handler
-    from zktui.core.interfaces.znodes import Listener
+    from zktui.core.interfaces.znodes import WatchListener
 
 SESSION_TIMEOUT = 15.0
 """Seconds asked for. kazoo sends no heartbeat while it reads a reply: 12 MB over a slow line must fit in."""
@@ -87,7 +87,7 @@ class Session:
                 raise (NotForUs if handler.refused else SessionLost)(why)
         self.id = client.client_id
         if self.id is not None:
-            own_sessions.opened(self.id[0])
+            own_sessions.register_session(self.id[0])
 
     def _over(self) -> bool:
         return self._closed
@@ -105,7 +105,7 @@ class Session:
         """Its member has no quorum: what it answers may be old."""
         return self._client is not None and self._client.past
 
-    def listen(self, listener: Listener) -> None:
+    def listen(self, listener: WatchListener) -> None:
         """Raises SessionLost."""
         if self._client is None or self._closed:
             raise SessionLost("the session is closed")

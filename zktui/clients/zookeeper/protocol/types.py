@@ -6,7 +6,7 @@ import threading
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 if TYPE_CHECKING:
-    from zktui.core.interfaces.znodes import Listener
+    from zktui.core.interfaces.znodes import WatchListener
 
 
 LONGEST_DIAL = 10.0
@@ -84,7 +84,7 @@ class Client(Protocol):
         """Send a record of `clients.zookeeper.protocol.requests`; its `deserialize` makes the answer."""
         ...
 
-    def listen(self, listener: Listener) -> None:
+    def listen(self, listener: WatchListener) -> None:
         """Of every event that any watch of this session brings, and of the session's end."""
         ...
 

@@ -39,9 +39,9 @@ from zktui.clients.zookeeper.protocol.session import Session
 from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
 from zktui.clients.zookeeper.status.leader_check import Vouching
 from zktui.clients.zookeeper.status.role_poll import FIGURES, SOON, Standing
-from zktui.core.interfaces import Answer, Clock, Dialer, Executor, LogSource, Refused, Reply, Unanswered
+from zktui.core.interfaces import Clock, Dialer, LogSource, NoResponse, PodExecutor, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
-from zktui.core.zookeeper.own_sessions import is_ours
+from zktui.core.zookeeper.own_sessions import is_own_session
 from zktui.core.zookeeper.types import (
     EVIDENCE_MAX_AGE,
     DataDirs,
@@ -50,7 +50,7 @@ from zktui.core.zookeeper.types import (
     EnsembleKey,
     MemberReport,
     MemberSessions,
-    Mode,
+    ServerMode,
 )
 from zktui.util.concurrency import DaemonThreadPool
 
@@ -93,8 +93,8 @@ class _Leader:
     def asked_through(self, pod: Pod, now: float) -> bool:
         """Always through the same follower, while that stays: one that has just begun to follow may not answer yet."""
         if pod.uid == self.by:
-            self.by, self.by_at = "" if pod.terminating else self.by, now
-        return not pod.terminating and (self.by in ("", pod.uid) or now - self.by_at > EVIDENCE_MAX_AGE)
+            self.by, self.by_at = "" if pod.is_terminating else self.by, now
+        return not pod.is_terminating and (self.by in ("", pod.uid) or now - self.by_at > EVIDENCE_MAX_AGE)
 
     def slow(self, now: float) -> bool:
         """A member does not answer quickly: it may be the leader."""
@@ -117,7 +117,7 @@ class PodMembers:
         clock: Clock,
         *,
         threads: int = 16,
-        executor: Executor | None = None,
+        executor: PodExecutor | None = None,
         logs: LogSource | None = None,
     ) -> None:
         """With an `executor` zoo.cfg is read of servers that tell their membership to nobody; with `logs` their log."""
@@ -200,7 +200,7 @@ class PodMembers:
         found = await self._ask(ensemble, pod, timeout, detail=detail)
         self._standing.heard(pod.key, found.report, self._approaches.to(ensemble, pod), detail=detail)
         if self._standing.keeps(pod.key):  # said of each of its reports: what is shown does not change by turns
-            found = found._replace(report=replace(found.report, figures_age=FIGURES))
+            found = found._replace(report=replace(found.report, metrics_age=FIGURES))
         return found
 
     def _track(self, ensemble: Ensemble, pod: Pod) -> Approach:
@@ -226,7 +226,7 @@ class PodMembers:
     async def _ask(self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool) -> Look:
         """Ask the member. A connection that failed because of the limit says nothing about whether it is up."""
         if reason := not_there(pod):
-            return Look(MemberReport(pod.key, self._clock.now(), Mode.SILENT, error=reason), reached=True)
+            return Look(MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=reason), reached=True)
         slots = self.limits.track(ensemble, pod)
         retries = _RETRIES
         while True:
@@ -234,15 +234,17 @@ class PodMembers:
             found = await self._ask_once(ensemble, pod, timeout, detail=detail)
             report = found.report
             if not found.reached and slots.stalled_at >= started:
-                return Look(replace(report, mode=Mode.SILENT, error="no answer to an earlier question"), reached=True)
-            is_rejected = report.mode is Mode.SILENT and slots.rejected_at >= started
+                return Look(
+                    replace(report, mode=ServerMode.UNREACHABLE, error="no answer to an earlier question"), reached=True
+                )
+            is_rejected = report.mode is ServerMode.UNREACHABLE and slots.rejected_at >= started
             if not is_rejected or not self._may_be_at_limit(ensemble, pod):
                 return found._replace(report=self.limits.annotate(report))
             if not retries:
                 slots.request_lookup()
                 limit = "" if slots.limit.value is None else f" ({slots.limit.value})"
                 error = f"{report.error}; localhost has probably reached maxClientCnxns{limit}"
-                return found._replace(report=replace(report, mode=Mode.UNKNOWN, error=error))
+                return found._replace(report=replace(report, mode=ServerMode.UNKNOWN, error=error))
             retries -= 1
             await asyncio.sleep(RETRY_PAUSE)
 
@@ -268,15 +270,15 @@ class PodMembers:
                     if found.reached and not approach.known and await self._learn_ports(ensemble, pod, approach):
                         found = await self._run(ensemble, pod, work)
                     found = await self._fallback.recheck(ensemble, pod, found, timeout)
-                    if found.report.mode is Mode.UNKNOWN:
+                    if found.report.mode is ServerMode.UNKNOWN:
                         found = await self._within(ensemble, pod, approach, timeout) or found
         except TimeoutError:
-            return Look(MemberReport(pod.key, asked, error=f"not asked in {limit:g} s", took=limit), reached=False)
+            return Look(MemberReport(pod.key, asked, error=f"not asked in {limit:g} s", duration=limit), reached=False)
         except RuntimeError as error:  # the pool is closed: the program is ending
-            return Look(MemberReport(pod.key, asked, Mode.UNKNOWN, error=str(error)), reached=False)
+            return Look(MemberReport(pod.key, asked, ServerMode.UNKNOWN, error=str(error)), reached=False)
         finally:
             leader.asked.pop(pod.uid, None)
-        if approach.secured and found.reached and found.report.mode is Mode.UNKNOWN and self._roles is not None:
+        if approach.secured and found.reached and found.report.mode is ServerMode.UNKNOWN and self._roles is not None:
             said = await self._roles.said(pod.key, ensemble.container)
             found = found._replace(report=replace(found.report, error=f"{found.report.error}; {said}"))
         return await self._vouched(ensemble, pod, self._of_clients(ensemble, pod, found), leader)
@@ -315,11 +317,11 @@ class PodMembers:
     async def _vouched(self, ensemble: Ensemble, pod: Pod, found: Look, leader: _Leader) -> Look:
         """What a follower says, with when its leader answered it, while that can't be heard itself."""
         now, mode = self._clock.now(), found.report.mode
-        if mode is Mode.LEADER:
+        if mode is ServerMode.LEADER:
             leader.heard = now
-        elif not found.reached or mode is Mode.LOOKING:
+        elif not found.reached or mode is ServerMode.LOOKING:
             self._missed[ensemble.namespace] = now
-        if mode is not Mode.FOLLOWER or now - leader.heard <= EVIDENCE_MAX_AGE:
+        if mode is not ServerMode.FOLLOWER or now - leader.heard <= EVIDENCE_MAX_AGE:
             return found
         missed = now - self._missed.get(ensemble.namespace, -math.inf) < 2 * _AGAIN
         if leader.asked_through(pod, now) and now >= leader.next and (missed or leader.slow(now)):
@@ -330,12 +332,12 @@ class PodMembers:
         answered = leader.answered_by(found.report.at)
         if self._clock.now() - answered > EVIDENCE_MAX_AGE:
             return found
-        return found._replace(report=replace(found.report, leader_at=answered))
+        return found._replace(report=replace(found.report, leader_synced_at=answered))
 
     async def _ask_leader(self, ensemble: Ensemble, follower: Pod, leader: _Leader) -> None:
         reply = await self.led(ensemble, follower, _SYNC)
         now = self._clock.now()
-        if isinstance(reply, Answer):
+        if isinstance(reply, Success):
             leader.answered = (*leader.answered[-3:], reply.value)
             leader.by, leader.by_at, leader.next = follower.uid, now, now + _SYNC / 2
             return
@@ -346,47 +348,47 @@ class PodMembers:
         """Which voters each of these servers counts. Unanswered when none tells: a standalone one has no membership."""
         there = [pod for pod in pods if not not_there(pod)]
         if not there:
-            return Unanswered("no pod of the ensemble runs", self._clock.now(), sent=False)
+            return NoResponse("no pod of the ensemble runs", self._clock.now(), sent=False)
         for pod in there:
             self._track(ensemble, pod)
         told = await self._counting.read(ensemble, there)
-        if self._timings is None or not isinstance(told, Answer):
+        if self._timings is None or not isinstance(told, Success):
             return told
         timing = await self._timings.read(ensemble, there, told.value)
         return replace(told, value=replace(told.value, timing=timing))
 
-    async def word(self, ensemble: Ensemble, pod: Pod, word: str, timeout: float = 4.0) -> Reply[str]:
+    async def send_command(self, ensemble: Ensemble, pod: Pod, send_command: str, timeout: float = 4.0) -> Reply[str]:
         """One four-letter word, as its server answers it."""
         asked = self._clock.now()
         if reason := not_there(pod):
-            return Unanswered(reason, asked, sent=False)
+            return NoResponse(reason, asked, sent=False)
         try:
             async with asyncio.timeout(timeout + PATIENCE + _GRACE):
                 if self._track(ensemble, pod).bound:
-                    text = (await self._fallback.ask(ensemble, pod, word, timeout)).value
+                    text = (await self._fallback.ask(ensemble, pod, send_command, timeout)).value
                 else:
-                    work = partial(ask, self._dialer, pod.key, ensemble.client_port, word, timeout)
+                    work = partial(ask, self._dialer, pod.key, ensemble.client_port, send_command, timeout)
                     text = await self._run(ensemble, pod, work)
         except TimeoutError:
-            return Unanswered(f"no answer in {timeout:g} s", asked)
+            return NoResponse(f"no answer in {timeout:g} s", asked)
         except (NoAnswer, Inconclusive, OSError, RuntimeError) as error:
-            return Unanswered(line_of(error), asked)
+            return NoResponse(line_of(error), asked)
         if shut := closed(text):
-            return Refused(403, "Forbidden", shut, asked)
-        return Answer(text, asked)
+            return Rejection(403, "Forbidden", shut, asked)
+        return Success(text, asked)
 
-    async def synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
+    async def check_synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
         """`sync`, then a read of `/`, in a session of its own through this very member: Answer(True), or Unanswered."""
         asked = self._clock.now()
         if reason := not_there(pod):
-            return Unanswered(reason, asked, sent=False)
+            return NoResponse(reason, asked, sent=False)
         try:
             async with asyncio.timeout(timeout + PATIENCE + _GRACE):
                 return await self._run(ensemble, pod, partial(self._synced_read, ensemble, pod.key, timeout))
         except TimeoutError:
-            return Unanswered(f"no answer in {timeout:g} s", asked)
+            return NoResponse(f"no answer in {timeout:g} s", asked)
         except RuntimeError as error:
-            return Unanswered(str(error), asked, sent=False)
+            return NoResponse(str(error), asked, sent=False)
 
     async def led(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Reply[float]:
         """Whether a leader lives that can't be heard itself, by way of `pod`, which follows it: when it was asked."""
@@ -394,13 +396,13 @@ class PodMembers:
         try:
             async with asyncio.timeout(2 * timeout + PATIENCE + _GRACE):
                 work = partial(self._vouching.ask, ensemble, pod.key, timeout)
-                return Answer(await self._run(ensemble, pod, work), asked)
+                return Success(await self._run(ensemble, pod, work), asked)
         except TimeoutError:
-            return Unanswered(f"no answer in {timeout:g} s", asked)
+            return NoResponse(f"no answer in {timeout:g} s", asked)
         except (SessionLost, RuntimeError) as error:
-            return Unanswered(line_of(error), asked)
+            return NoResponse(line_of(error), asked)
 
-    async def sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
+    async def read_sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
         """Ask `conf`, `cons` and `dump`, each within `timeout` seconds; what is closed or silent is not told."""
         if not_there(pod):
             return MemberSessions()
@@ -421,14 +423,14 @@ class PodMembers:
 
         return DataDirReader(self._dialer, self._clock, self._threads, self._approaches, self._written)
 
-    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+    async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         self._track(ensemble, pod)
         try:
             return await self._data_dirs.read(ensemble, pod)
         except RuntimeError:  # The thread pool is closed, because the program is exiting.
             return DataDirs()
 
-    async def clients(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
+    async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
         """Asks `cons`; where that is closed, as it is by default, AdminServer."""
         if not_there(pod):
             return {}
@@ -471,10 +473,10 @@ class PodMembers:
                     raise
                 # Not permitted (3.9.4 asks for the read permission even here), but judged by this very member's tree.
         except (SessionLost, Refusal) as error:
-            return Unanswered(line_of(error), asked)
+            return NoResponse(line_of(error), asked)
         finally:
             session.close()
-        return Answer(True, asked)
+        return Success(True, asked)
 
 
 def _sessions_of(conf: str, cons: str, dump: str) -> MemberSessions:
@@ -484,7 +486,7 @@ def _sessions_of(conf: str, cons: str, dump: str) -> MemberSessions:
     except Unreadable:
         told = None
     ephemerals = parse_dump(dump)
-    sessions = {session: took for session, took in parse_cons(cons).items() if not is_ours(int(session, 16))}
+    sessions = {session: took for session, took in parse_cons(cons).items() if not is_own_session(int(session, 16))}
     return MemberSessions(
         told.min_session_timeout if told is not None else None,
         min(sessions.values(), default=None),
@@ -496,6 +498,6 @@ def not_there(pod: Pod) -> str:
     """Why there is nothing to ask; empty when there is. A terminating pod is asked: it may serve to its last second."""
     if not pod.node:
         return "the pod is not scheduled"
-    if pod.finished:
+    if pod.is_finished:
         return f"the pod has {pod.phase.lower()}"
     return "the pod is pending" if pod.phase == "Pending" else ""

@@ -7,14 +7,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from zktui.core.discovery.membership import Crew, united
-from zktui.core.interfaces import Answer, Members, Reply, Words
+from zktui.core.discovery.membership import OwnerGroup, merge_configs
+from zktui.core.interfaces import FourLetterClient, MemberClient, Reply, Success
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.leader_inference import with_leader
+from zktui.core.zookeeper.leader_inference import infer_leader
 from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, EnsembleKey, MemberReport, MemberSessions
 
 
-class Servers(Members, Words, Protocol):
+class Servers(MemberClient, FourLetterClient, Protocol):
     """What can be asked of servers."""
 
 
@@ -35,25 +35,25 @@ class CrewMembers:
         self._known: dict[EnsembleKey, _Known] = {}
 
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
-        report = await self._members.poll(ensemble.crew_of(pod), pod, timeout, detail=detail)
+        report = await self._members.poll(ensemble.get_owner_group(pod), pod, timeout, detail=detail)
         known = self._known.setdefault(ensemble.key, _Known())
         known.reports[pod.uid] = report
-        return with_leader(known.pods, known.reports, known.config)[pod.uid]
+        return infer_leader(known.pods, known.reports, known.config)[pod.uid]
 
-    async def synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
-        return await self._members.synced_read(ensemble.crew_of(pod), pod, timeout)
+    async def check_synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
+        return await self._members.check_synced_read(ensemble.get_owner_group(pod), pod, timeout)
 
-    async def sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
-        return await self._members.sessions(ensemble.crew_of(pod), pod, timeout)
+    async def read_sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
+        return await self._members.read_sessions(ensemble.get_owner_group(pod), pod, timeout)
 
-    async def data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
-        return await self._members.data_dirs(ensemble.crew_of(pod), pod)
+    async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
+        return await self._members.read_data_dirs(ensemble.get_owner_group(pod), pod)
 
-    async def clients(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
-        return await self._members.clients(ensemble.crew_of(pod), pod, timeout)
+    async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
+        return await self._members.read_client_addresses(ensemble.get_owner_group(pod), pod, timeout)
 
-    async def word(self, ensemble: Ensemble, pod: Pod, word: str, timeout: float = 4.0) -> Reply[str]:
-        return await self._members.word(ensemble.crew_of(pod), pod, word, timeout)
+    async def send_command(self, ensemble: Ensemble, pod: Pod, send_command: str, timeout: float = 4.0) -> Reply[str]:
+        return await self._members.send_command(ensemble.get_owner_group(pod), pod, send_command, timeout)
 
     async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         """What all crews tell together. Not an answer only where none of them tells."""
@@ -61,7 +61,7 @@ class CrewMembers:
         asked = [(crew, mine) for crew, mine in asked if mine] or [(ensemble.parts[0], ())]
         replies = await asyncio.gather(*(self._members.config(crew, mine) for crew, mine in asked))
         whole = self._together(asked, replies)
-        if isinstance(whole, Answer):
+        if isinstance(whole, Success):
             before = self._known.get(ensemble.key, _Known()).reports
             there = {pod.uid: before[pod.uid] for pod in pods if pod.uid in before}
             self._known[ensemble.key] = _Known(tuple(pods), whole.value, there)
@@ -70,9 +70,9 @@ class CrewMembers:
     def _together(
         self, asked: Sequence[tuple[Ensemble, tuple[Pod, ...]]], replies: Sequence[Reply[EnsembleConfig]]
     ) -> Reply[EnsembleConfig]:
-        if len(replies) == 1 or not any(isinstance(reply, Answer) for reply in replies):
+        if len(replies) == 1 or not any(isinstance(reply, Success) for reply in replies):
             return replies[0]
-        told = [reply.value if isinstance(reply, Answer) else None for reply in replies]
-        whole = united([Crew(*crew, config) for crew, config in zip(asked, told, strict=True)])
+        told = [reply.value if isinstance(reply, Success) else None for reply in replies]
+        whole = merge_configs([OwnerGroup(*crew, config) for crew, config in zip(asked, told, strict=True)])
         assert whole is not None, "one of them has told"
-        return Answer(whole, min(reply.at for reply in replies))
+        return Success(whole, min(reply.at for reply in replies))

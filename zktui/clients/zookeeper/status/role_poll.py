@@ -20,7 +20,7 @@ from zktui.clients.zookeeper.connection.endpoints import Approach
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import parse_object
-from zktui.core.zookeeper.types import MemberReport, Mode
+from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.util.concurrency import DaemonThreadPool, spawn_task
 
 FIGURES = 10.0
@@ -37,7 +37,7 @@ _AGAIN = 300.0
 _DIALLING = 4.0
 _FORGOTTEN = 60.0
 _LARGEST = 65536
-_ROLES = (Mode.LEADER, Mode.FOLLOWER, Mode.OBSERVER)
+_ROLES = (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER)
 _QUESTION = b"GET /commands/leader HTTP/1.1\r\nHost: localhost\r\n\r\n"
 _LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
 
@@ -183,10 +183,10 @@ class Standing:
                 known.not_before = asked + _AGAIN if line.useless or not line.took else 0.0
             return None
         before, known.following = known.following, told
-        if told.leads is not (known.report.mode is Mode.LEADER) or before not in (None, told):
+        if told.leads is not (known.report.mode is ServerMode.LEADER) or before not in (None, told):
             known.quiet = False
             return None
-        return replace(known.report, at=asked, took=self._clock.now() - asked, figures_age=FIGURES)
+        return replace(known.report, at=asked, duration=self._clock.now() - asked, metrics_age=FIGURES)
 
     def close(self) -> None:
         for known in self._known.values():

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.status.member_client import Look, not_there
-from zktui.core.deltas import Batch, Configured, Delta, Kind, Lost, Polled
-from zktui.core.interfaces import Answer, Clock, Refused, Reply, Unanswered
+from zktui.core.deltas import Batch, ConfigUpdate, Delta, PollResult, SourceFailure, SourceKind
+from zktui.core.interfaces import Clock, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import (
     EVIDENCE_MAX_AGE,
@@ -22,7 +22,7 @@ from zktui.core.zookeeper.types import (
     EnsembleKey,
     MemberDetail,
     MemberReport,
-    Mode,
+    ServerMode,
 )
 from zktui.util.concurrency import report_handled_error
 
@@ -66,8 +66,8 @@ class _Asked:
     """There is nothing to ask: its pod does not run."""
 
     @property
-    def mode(self) -> Mode:
-        return self.report.mode if self.report is not None else Mode.UNKNOWN
+    def mode(self) -> ServerMode:
+        return self.report.mode if self.report is not None else ServerMode.UNKNOWN
 
 
 @dataclass
@@ -85,7 +85,7 @@ class _Round:
     reports: dict[EnsembleKey, dict[str, MemberReport]] = field(
         default_factory=dict[EnsembleKey, dict[str, MemberReport]]
     )
-    configured: dict[EnsembleKey, Configured] = field(default_factory=dict[EnsembleKey, Configured])
+    configured: dict[EnsembleKey, ConfigUpdate] = field(default_factory=dict[EnsembleKey, ConfigUpdate])
     members: dict[str, _Asked] = field(default_factory=dict[str, _Asked])
     configurations: dict[EnsembleKey, _Configuration] = field(default_factory=dict[EnsembleKey, _Configuration])
     under_way: dict[tuple[str, str], asyncio.Task[None]] = field(
@@ -128,8 +128,8 @@ class MemberWatcher:
         self._limits = limits
 
     @property
-    def kinds(self) -> tuple[Kind, ...]:
-        return (Kind.MEMBERS, Kind.CONFIG)
+    def kinds(self) -> tuple[SourceKind, ...]:
+        return (SourceKind.MEMBERS, SourceKind.CONFIG)
 
     async def open(self) -> AsyncGenerator[Batch]:
         """Batches until it is closed (`aclose`); nothing goes on after that."""
@@ -214,7 +214,7 @@ class MemberWatcher:
         asked.due = 0.0
         if asked.report is None or asked.report.error != why:
             asked.detail, asked.detail_due, asked.reached = None, 0.0, True
-            asked.report = MemberReport(pod.key, self._clock.now(), Mode.SILENT, error=why)
+            asked.report = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=why)
             now.reports.setdefault(ensemble.key, {})[pod.uid] = asked.report
             now.ready.set()
 
@@ -235,16 +235,16 @@ class MemberWatcher:
         except Exception as error:  # noqa: BLE001 - one answer that can't be read says nothing of the other members
             why = report_handled_error(error, f"asking {pod.name}")
             report, reached = MemberReport(pod.key, self._clock.now(), error=why), True
-        if detail and report.mode.serving:
+        if detail and report.mode.is_serving:
             asked.detail_due = report.at + DETAIL_EVERY
             asked.detail = report.detail
         elif report.mode is not asked.mode:
             asked.detail, asked.detail_due = None, 0.0  # another role has other details
         if report.detail is None and asked.detail is not None:
             report = replace(report, detail=asked.detail)
-        if report.mode.serving:
-            asked.due = min(asked.due, report.at + EVIDENCE_MAX_AGE - _MARGIN - report.took)
-            if asked.report is not None and not asked.mode.serving and ensemble.key in now.configurations:
+        if report.mode.is_serving:
+            asked.due = min(asked.due, report.at + EVIDENCE_MAX_AGE - _MARGIN - report.duration)
+            if asked.report is not None and not asked.mode.is_serving and ensemble.key in now.configurations:
                 now.configurations[ensemble.key].due = 0.0  # only now can it say which voters it counts
         asked.report, asked.reached = report, reached
         now.reports.setdefault(ensemble.key, {})[pod.uid] = report
@@ -253,29 +253,29 @@ class MemberWatcher:
         self, now: _Round, ensemble: Ensemble, pods: Sequence[Pod], configuration: _Configuration
     ) -> None:
         def preference(pod: Pod) -> tuple[bool, bool]:
-            mode = now.members[pod.uid].mode if pod.uid in now.members else Mode.UNKNOWN
-            return not mode.serving, mode is Mode.LEADER
+            mode = now.members[pod.uid].mode if pod.uid in now.members else ServerMode.UNKNOWN
+            return not mode.is_serving, mode is ServerMode.LEADER
 
         try:
             reply = await self._members.config(ensemble, sorted(pods, key=preference))
         except Exception as error:  # noqa: BLE001 - as above
-            reply = Unanswered(report_handled_error(error, f"the configuration of {ensemble.name}"), self._clock.now())
+            reply = NoResponse(report_handled_error(error, f"the configuration of {ensemble.name}"), self._clock.now())
         if self._limits is not None:
             await self._note_limits(now, ensemble, pods, self._limits)
         match reply:
-            case Answer(config):
-                told = Configured(ensemble.key, config, "", reply.at)
-                if config.incomplete:
+            case Success(config):
+                told = ConfigUpdate(ensemble.key, config, "", reply.at)
+                if config.has_pending_views:
                     configuration.due = self._clock.now() + CONFIG_RETRY
-            case Refused(message=why) | Unanswered(why=why):
-                told = Configured(ensemble.key, None, why, reply.at, isinstance(reply, Unanswered) and reply.pending)
+            case Rejection(message=why) | NoResponse(error=why):
+                told = ConfigUpdate(ensemble.key, None, why, reply.at, isinstance(reply, NoResponse) and reply.pending)
                 configuration.due = self._clock.now() + CONFIG_RETRY
         now.configured[ensemble.key] = told
 
     async def _note_limits(self, now: _Round, ensemble: Ensemble, pods: Sequence[Pod], limits: LimitLookup) -> None:
         """Look up the limits of the members that are up, and add a low one to the reports that were already sent."""
         members = [(pod, now.members[pod.uid]) for pod in pods if pod.uid in now.members]
-        up = [pod for pod, asked in members if asked.mode.serving or (asked.report is None and not asked.absent)]
+        up = [pod for pod, asked in members if asked.mode.is_serving or (asked.report is None and not asked.absent)]
         await limits.look_up(ensemble, up, _LIMIT_WAIT)
         for pod, asked in members:
             if asked.report is not None and (report := limits.annotate(asked.report)) is not asked.report:
@@ -283,7 +283,7 @@ class MemberWatcher:
 
     def _collect(self, now: _Round) -> Batch:
         seen = self._clock.now()
-        deltas: list[Delta] = [Polled(key, tuple(told.values()), seen) for key, told in now.reports.items()]
+        deltas: list[Delta] = [PollResult(key, tuple(told.values()), seen) for key, told in now.reports.items()]
         deltas.extend(now.configured.values())
         now.reports, now.configured = {}, {}
         before, now.lost = now.lost, _lost(now)
@@ -291,16 +291,19 @@ class MemberWatcher:
             if before:  # nothing else would end the staleness of the configuration for a while
                 now.configurations = {key: _Configuration() for key in now.configurations}
             return tuple(deltas)
-        lost = tuple(Lost(kind, now.lost, seen) for kind in self.kinds)
+        lost = tuple(SourceFailure(kind, now.lost, seen) for kind in self.kinds)
         if before:  # each answer would make the sources live again, and only another reason is news
             return lost if now.lost != before else ()
-        return (*(Polled(key, told, seen) for key, told in self._unreached(now)), *lost)
+        return (*(PollResult(key, told, seen) for key, told in self._unreached(now)), *lost)
 
     def _unreached(self, now: _Round) -> Iterator[tuple[EnsembleKey, tuple[MemberReport, ...]]]:
         """All members as unknown: when none can be reached, silence is not theirs."""
         for ensemble, pods in self._population():
             asked = (now.members[pod.uid].report for pod in pods if pod.uid in now.members)
-            yield ensemble.key, tuple(replace(report, mode=Mode.UNKNOWN) for report in asked if report is not None)
+            yield (
+                ensemble.key,
+                tuple(replace(report, mode=ServerMode.UNKNOWN) for report in asked if report is not None),
+            )
 
 
 def _lost(now: _Round) -> str:

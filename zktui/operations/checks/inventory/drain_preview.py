@@ -8,7 +8,7 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from zktui.core.cache.store import natural
+from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.model.run import GateName, Options, Plan, Standing
 
@@ -41,7 +41,7 @@ async def foresee(desk: Reviewing, pods: Iterable[Pod]) -> Foresight | None:
 
     One answer that comes late makes a member silent, and a review is asked for again: what is said is what stays so.
     """
-    names = sorted({pod.node for pod in pods if pod.node and not pod.finished}, key=natural)
+    names = sorted({pod.node for pod in pods if pod.node and not pod.is_finished}, key=natural_sort_key)
     if not names:
         return None
     room = asyncio.Semaphore(AT_ONCE)

@@ -67,7 +67,7 @@ async def _last(logs: LogSource, pod: Pod, container: str) -> Known[tuple[str, .
             while len(lines) < TAIL and not ended:
                 batch = await anext(following)
                 lines += [line.text for line in batch.lines]
-                ended = batch.ended
+                ended = batch.end_reason
     except (TimeoutError, StopAsyncIteration):
         pass  # a log that is followed has no end
     finally:

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from zktui.core.discovery.data_volumes import parse_data_dirs
-from zktui.core.zookeeper.processes import processes_in, servers_of
+from zktui.core.zookeeper.processes import filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.hbase import SITE
 
@@ -56,9 +56,9 @@ def places(ensemble: Ensemble, conf: str = "", processes: str = "", config_file:
     flags = {m["name"]: m["value"] for m in _FLAG.finditer(" ".join(container.command) if container else "")}
     env = dict(container.env) if container else {}
     folder = next((env[name] for name in _CONFIG_DIR_ENV if env.get(name)), "") or flags.get("conf_dir", "")
-    server = next(iter(servers_of(processes_in(processes))), None)
+    server = next(iter(filter_server_processes(parse_processes(processes))), None)
     command = server.command if server is not None else ""
-    named = server.path(server.operand) if server is not None and server.operand else ""
+    named = server.resolve_path(server.config_file) if server is not None and server.config_file else ""
     path = named or (f"{folder}/zoo.cfg" if folder else "")
     if "HQuorumPeer" in command:
         path = _hbase_site(env, f"{' '.join(container.command) if container else ''} {command}")

@@ -7,11 +7,11 @@ from typing import Generic, TypeVar
 
 from msgspec import Struct
 
-from zktui.core.interfaces import Answer, Executed, Refused, Reply
+from zktui.core.interfaces import ExecResult, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, objects, text
+from zktui.core.kube.unstructured import Document, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, MemberReport
-from zktui.core.zookeeper.write_check import Round
+from zktui.core.zookeeper.write_check import WriteCheckResult
 from zktui.operations.checks.inventory.drain_preview import Foresight
 from zktui.operations.checks.inventory.member_paths import Places
 
@@ -33,20 +33,20 @@ class Known(Struct, Generic[T_co], frozen=True):
 def known(reply: Reply[T], what: str) -> Known[T]:
     """A reply as knowledge: 404 is absence, every other refusal and every silence is not knowing."""
     match reply:
-        case Answer(value=value):
+        case Success(value=value):
             return Known(value, "")
-        case Refused(code=404):
+        case Rejection(code=404):
             return Known(None, f"{what} does not exist", absent=True)
-        case Refused(code=403, message=message):
+        case Rejection(code=403, message=message):
             return Known(None, f"not permitted: {message}")
-        case Refused(message=message):
+        case Rejection(message=message):
             return Known(None, f"{what}: {message}")
         case _:
-            return Known(None, f"{what}: {reply.why}")
+            return Known(None, f"{what}: {reply.error}")
 
 
 Documents = tuple[Document, ...]
-Commands = Mapping[str, Known[Executed]]
+Commands = Mapping[str, Known[ExecResult]]
 """By the name of what was asked for."""
 
 
@@ -60,13 +60,13 @@ class Inside(Struct, frozen=True):
 
     def output(self, name: str) -> Known[str]:
         """Standard output of a command that ended well, without its last newline; else why there is none."""
-        ran = self.commands.get(name, Known[Executed]())
+        ran = self.commands.get(name, Known[ExecResult]())
         if ran.value is None:
             return Known(None, ran.why, ran.absent)
-        if ran.value.code != 0:
-            why = (ran.value.err or ran.value.out).strip().splitlines()
-            return Known(None, why[-1] if why else f"{name} ended with exit code {ran.value.code}")
-        return Known(ran.value.out.rstrip("\n"), "")
+        if ran.value.exit_code != 0:
+            why = (ran.value.stderr or ran.value.stdout).strip().splitlines()
+            return Known(None, why[-1] if why else f"{name} ended with exit code {ran.value.exit_code}")
+        return Known(ran.value.stdout.rstrip("\n"), "")
 
 
 class Inventory(Struct, frozen=True):
@@ -105,7 +105,7 @@ class Inventory(Struct, frozen=True):
     nodes: Known[Documents] = Known()
     synced: Mapping[str, Known[bool]] = {}
     """By pod name, whether a `sync` and a read through this member have succeeded."""
-    sanity: Known[Round] = Known()
+    sanity: Known[WriteCheckResult] = Known()
     """The round of writes and reads, where it was asked for: it alone writes."""
 
     foresight: Known[Foresight] = Known()
@@ -113,7 +113,11 @@ class Inventory(Struct, frozen=True):
 
     def document_of(self, crew: Ensemble) -> Known[Document]:
         """What makes the pods of this crew."""
-        return self.statefulset if self.ensemble.is_statefulset else self.makers.get(crew.owners[0], Known[Document]())
+        return (
+            self.statefulset
+            if self.ensemble.is_statefulset
+            else self.makers.get(crew.owner_names[0], Known[Document]())
+        )
 
     def in_pod(self, name: str) -> Inside:
         """What was read in this pod's container; empty (not asked) for one that does not run."""
@@ -123,5 +127,5 @@ class Inventory(Struct, frozen=True):
 def find_server_container(inventory: Inventory, pod: Pod) -> Document | None:
     """Return ZooKeeper's container from the pod's own spec, or None if the pod was not read."""
     document = inventory.pod_documents.get(pod.name, {})
-    found = objects(document, "spec", "containers")
-    return next((c for c in found if text(c, "name") == inventory.ensemble.crew_of(pod).container), None)
+    found = get_objects(document, "spec", "containers")
+    return next((c for c in found if get_text(c, "name") == inventory.ensemble.get_owner_group(pod).container), None)

@@ -11,8 +11,8 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, mapping, objects, text, texts
-from zktui.core.zookeeper.server_address import names_nobody
+from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_strings, get_text
+from zktui.core.zookeeper.server_address import is_wildcard_host
 from zktui.operations.checks.inventory.model import Inventory
 
 
@@ -57,26 +57,26 @@ def way_of(inventory: Inventory, host: str) -> Way | None:
 
 def _known(inventory: Inventory) -> set[str]:
     """Services of the namespace, and those that pods are named under."""
-    services = {text(service, "metadata", "name") for service in inventory.services.value or ()}
+    services = {get_text(service, "metadata", "name") for service in inventory.services.value or ()}
     return services | {subdomain(inventory, pod) for pod in inventory.pods}
 
 
 def subdomain(inventory: Inventory, pod: Pod) -> str:
     """The headless Service under which the pod itself has a name; empty where it has none."""
-    own = text(inventory.pod_documents.get(pod.name), "spec", "subdomain")
-    return own or inventory.ensemble.crew_of(pod).statefulset.service
+    own = get_text(inventory.pod_documents.get(pod.name), "spec", "subdomain")
+    return own or inventory.ensemble.get_owner_group(pod).statefulset.service
 
 
 def hosts_of(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
     """Where the configuration has the server of this pod; empty where that is not known, or is everywhere."""
     config = inventory.config.value
-    server = config.servers_of(inventory.pods).get(pod.uid) if config is not None else None
+    server = config.match_servers(inventory.pods).get(pod.uid) if config is not None else None
     if server is None:
         return ()
-    found = (server.host, *server.more_hosts)
+    found = (server.host, *server.extra_hosts)
     # One that all give as 0.0.0.0 stands here by its pod's name, which a Service may have as well.
     named = pod.name if service_named(inventory, pod.name) is None else ""
-    return tuple(host for host in found if not names_nobody(host) and host != named)
+    return tuple(host for host in found if not is_wildcard_host(host) and host != named)
 
 
 def services_of(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
@@ -103,34 +103,34 @@ def names_pods(inventory: Inventory, service: str) -> bool:
 
 def service_named(inventory: Inventory, name: str) -> Document | None:
     """None when it does not exist, or is not known."""
-    return next((s for s in inventory.services.value or () if text(s, "metadata", "name") == name), None)
+    return next((s for s in inventory.services.value or () if get_text(s, "metadata", "name") == name), None)
 
 
 def selects(service: Document, pods: Iterable[Pod]) -> tuple[Pod, ...]:
     """Those of the pods that the Service leads to by its selector."""
-    wanted = mapping(service, "spec", "selector").items()
+    wanted = get_mapping(service, "spec", "selector").items()
     return tuple(pod for pod in pods if wanted and all(pod.labels.get(key) == value for key, value in wanted))
 
 
 def is_headless(service: Document) -> bool:
-    return text(service, "spec", "clusterIP") == "None"
+    return get_text(service, "spec", "clusterIP") == "None"
 
 
 def addresses(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
     """The pod's own, of every family."""
-    told = objects(inventory.pod_documents.get(pod.name, {}), "status", "podIPs")
-    return tuple(dict.fromkeys(ip for ip in (pod.ip, *(text(one, "ip") for one in told)) if ip))
+    told = get_objects(inventory.pod_documents.get(pod.name, {}), "status", "podIPs")
+    return tuple(dict.fromkeys(ip for ip in (pod.ip, *(get_text(one, "ip") for one in told)) if ip))
 
 
 def reached_at(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
     """Its addresses, and those of Services that lead to this pod alone."""
     alone = [s for s in inventory.services.value or () if selects(s, inventory.pods) == (pod,) and not is_headless(s)]
-    found = [ip for service in alone for ip in (text(service, "spec", "clusterIP"), *_more(service)) if ip]
+    found = [ip for service in alone for ip in (get_text(service, "spec", "clusterIP"), *_more(service)) if ip]
     return tuple(dict.fromkeys((*addresses(inventory, pod), *found)))
 
 
 def _more(service: Document) -> tuple[str, ...]:
-    return texts(service, "spec", "clusterIPs")
+    return get_strings(service, "spec", "clusterIPs")
 
 
 def looked_up(inventory: Inventory, host: str) -> frozenset[str]:
@@ -150,7 +150,7 @@ def leads_to(inventory: Inventory, host: str, pod: Pod) -> bool | None:
     if way is None:
         return None
     if way.pod:
-        named = text(inventory.pod_documents.get(pod.name), "spec", "hostname") or pod.name
+        named = get_text(inventory.pod_documents.get(pod.name), "spec", "hostname") or pod.name
         return way == Way(subdomain(inventory, pod), named)
     service = service_named(inventory, way.service)
     if service is None:
@@ -162,8 +162,10 @@ def leads_nowhere(inventory: Inventory, host: str) -> bool:
     """It is a Service of one server, whose selector finds no pod."""
     way = way_of(inventory, host)
     service = service_named(inventory, way.service) if way is not None and not way.pod else None
-    if service is None or inventory.slices.value is None or not mapping(service, "spec", "selector"):
+    if service is None or inventory.slices.value is None or not get_mapping(service, "spec", "selector"):
         return False
-    name = text(service, "metadata", "name")
-    mine = [s for s in inventory.slices.value if text(s, "metadata", "labels", "kubernetes.io/service-name") == name]
-    return not any(objects(each, "endpoints") for each in mine)
+    name = get_text(service, "metadata", "name")
+    mine = [
+        s for s in inventory.slices.value if get_text(s, "metadata", "labels", "kubernetes.io/service-name") == name
+    ]
+    return not any(get_objects(each, "endpoints") for each in mine)

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from zktui.core.kube.unstructured import Document, mapping, number, text, texts
+from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_strings, get_text
 
 _TUTORIAL = re.compile(r"\bzookeeper-ready\s+\d+$")
 """The tutorial's script, in its image's /usr/bin; it takes the port and nothing else."""
@@ -61,17 +61,17 @@ class Probe(Struct, frozen=True):
 
 def probe_of(container: Document, which: str, scripts: Mapping[str, str]) -> Probe:
     """The container's `livenessProbe`, `readinessProbe` or `startupProbe`. `scripts`: path to text, as far as known."""
-    probe = mapping(container, which)
+    probe = get_mapping(container, which)
     if not probe:
         return Probe(Asks.NOTHING, "")
-    delay, period, failures = (number(probe, k) for k in ("initialDelaySeconds", "periodSeconds", "failureThreshold"))
+    delay, period, failures = (get_int(probe, k) for k in ("initialDelaySeconds", "periodSeconds", "failureThreshold"))
     asks, command = _judged(probe, scripts)
     return Probe(asks, command, delay or 0, period or 10, failures or 3, _echoes(command, scripts))
 
 
 def script_of(container: Document, which: str) -> str:
     """The absolute path of the program that a probe's command starts, as far as it names one."""
-    command = " ".join(texts(container, which, "exec", "command"))
+    command = " ".join(get_strings(container, which, "exec", "command"))
     found = [m["path"] for m in _PROGRAM.finditer(command) if not m["path"].startswith(("/bin/", "/dev/"))]
     return found[0] if found else ""
 
@@ -92,12 +92,12 @@ def _script(command: str, scripts: Mapping[str, str]) -> str:
 
 
 def _judged(probe: Document, scripts: Mapping[str, str]) -> tuple[Asks, str]:
-    if command := texts(probe, "exec", "command"):
+    if command := get_strings(probe, "exec", "command"):
         return _of_command(" ".join(command), scripts), " ".join(command)
-    if mapping(probe, "tcpSocket"):
-        return Asks.PORT, f"tcpSocket {text(probe, 'tcpSocket', 'port')}"
-    if mapping(probe, "httpGet"):
-        path = text(probe, "httpGet", "path")
+    if get_mapping(probe, "tcpSocket"):
+        return Asks.PORT, f"tcpSocket {get_text(probe, 'tcpSocket', 'port')}"
+    if get_mapping(probe, "httpGet"):
+        path = get_text(probe, "httpGet", "path")
         # What AdminServer's other commands answer while it does not serve differs between versions.
         return Asks.ALIVE if path.rstrip("/").endswith("/ruok") else Asks.UNKNOWN, f"httpGet {path}"
     return Asks.UNKNOWN, ", ".join(sorted(probe))

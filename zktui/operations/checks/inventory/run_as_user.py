@@ -8,7 +8,7 @@ import re
 
 from msgspec import Struct
 
-from zktui.core.zookeeper.processes import Process, processes_in, servers_of
+from zktui.core.zookeeper.processes import Process, filter_server_processes, parse_processes
 from zktui.operations.checks.inventory.model import Inside, Known
 
 _ID = re.compile(
@@ -41,7 +41,7 @@ def _shown(number: str, name: str) -> str:
 
 
 def server_in(inside: Inside) -> Process | None:
-    return next(iter(servers_of(processes_in(inside.output("processes").value or ""))), None)
+    return next(iter(filter_server_processes(parse_processes(inside.output("processes").value or ""))), None)
 
 
 def commands_user(inside: Inside) -> Known[Whom]:

@@ -152,7 +152,7 @@ def _variables(env: Iterable[tuple[str, str]]) -> Settings:
 def _flags(inventory: Inventory) -> Check:
     told: dict[str, Known[Settings]] = {}
     for pod in inventory.pods:
-        container = inventory.ensemble.crew_of(pod).container
+        container = inventory.ensemble.get_owner_group(pod).container
         own = next((c for c in pod.spec.containers if c.name == container), None)
         told[pod.name] = (
             Known(
@@ -229,7 +229,7 @@ def _written(inventory: Inventory) -> Check:
 
     def seen() -> Iterator[Evidence]:
         for pod in inventory.pods:
-            container = inventory.ensemble.crew_of(pod).container
+            container = inventory.ensemble.get_owner_group(pod).container
             told = inventory.in_pod(pod.name).output("config")
             commands = (c.command for c in pod.spec.containers if c.name == container)
             wanted = {k: v for k, v in flags_in(next(commands, ())).items() if k in WRITTEN}

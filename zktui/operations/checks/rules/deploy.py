@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from zktui.core import command_hints
-from zktui.core.discovery.client_ports import listening
+from zktui.core.discovery.client_ports import infer_listen_ports
 from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, child, mapping, number, objects, text, texts
-from zktui.core.zookeeper.quorum import members_of
-from zktui.core.zookeeper.quorum_verifier import in_words, left, majority
+from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_objects, get_strings, get_text
+from zktui.core.zookeeper.quorum import assemble_members
+from zktui.core.zookeeper.quorum_verifier import compute_margin, format_voters, majority_size
 from zktui.core.zookeeper.separate_data import describe_separate_servers
-from zktui.core.zookeeper.types import Count, Member, Mode
+from zktui.core.zookeeper.types import Member, ServerMode, VoterView
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.inventory.peer_dns import (
     hosts_of,
@@ -49,18 +49,18 @@ def _members(inventory: Inventory) -> Check:
         yield Evidence("", Result.PASS if there == wanted else Result.FAIL, f"{there} of {wanted} pods exist")
         config = inventory.config.value
         voters = len(config.voters) if config is not None else 0
-        if config is not None and config.hierarchical:
-            everyone = Count(config.servers)
-            spared = left(everyone, everyone.voters)
-            words = f"{format_count(voters, 'voter')} by groups and weights ({in_words(everyone)}): "
+        if config is not None and config.is_hierarchical:
+            everyone = VoterView(config.servers)
+            spared = compute_margin(everyone, everyone.voters)
+            words = f"{format_count(voters, 'voter')} by groups and weights ({format_voters(everyone)}): "
             words += f"any {spared} may be lost" if spared > 0 else "there is one that can't be spared"
             yield Evidence("", Result.PASS if spared > 0 else Result.WARN, words)
         elif not voters:
-            separate = describe_separate_servers(members_of(inventory.pods, inventory.reports, config))
+            separate = describe_separate_servers(assemble_members(inventory.pods, inventory.reports, config))
             yield Evidence("", Result.UNKNOWN, separate or inventory.config.why or "the configuration names no voter")
         else:
             even = voters % 2 == 0
-            words = f"{format_count(voters, 'voter')}, {majority(voters)} {'is' if voters < 2 else 'are'} a quorum"
+            words = f"{format_count(voters, 'voter')}, {majority_size(voters)} {'is' if voters < 2 else 'are'} a quorum"
             yield Evidence("", Result.WARN if even else Result.PASS, words + (", as with one fewer" if even else ""))
         yield from _not_there(inventory)
         for member in inventory.members:
@@ -91,13 +91,13 @@ def _member(member: Member) -> Evidence:
     report, pod = member.report, member.pod
     ready = "Ready" if pod.ready else "not Ready"
     why = f": {report.error}" if report.error else ""
-    cause = f"; {report.note}" if report.note and not report.mode.serving else ""
+    cause = f"; {report.note}" if report.note and not report.mode.is_serving else ""
     words = f"{pod.status}, {ready}, {report.mode.value}{why}{cause}"
     if not pod.ready:
         return Evidence(pod.name, Result.FAIL, words)
-    if report.mode is Mode.UNKNOWN:
+    if report.mode is ServerMode.UNKNOWN:
         return Evidence(pod.name, Result.UNKNOWN, words)
-    return Evidence(pod.name, Result.PASS if report.mode.serving else Result.FAIL, words)
+    return Evidence(pod.name, Result.PASS if report.mode.is_serving else Result.FAIL, words)
 
 
 def _services(inventory: Inventory) -> Check:
@@ -116,7 +116,7 @@ def _services(inventory: Inventory) -> Check:
         ports = _client_ports(inventory)
         mine = [s for s in inventory.services.value if selects(s, inventory.pods) and ports & _ports(s)]
         # A headless one of all members is for the members; those of one member each are the clients' way as well.
-        clients = [text(s, "metadata", "name") for s in mine if not _of_peers(inventory, s, by_service)]
+        clients = [get_text(s, "metadata", "name") for s in mine if not _of_peers(inventory, s, by_service)]
         words = f"no service for clients on port {' or '.join(map(str, sorted(ports)))}"
         if clients:
             words = f"{', '.join(clients)} {'takes' if len(clients) == 1 else 'take'} clients in"
@@ -166,17 +166,17 @@ def _client_ports(inventory: Inventory) -> set[int]:
     for crew in inventory.ensemble.parts:
         for container in crew.statefulset.template.containers:
             if container.name == crew.container:
-                found |= {port for port in listening(container)[:2] if port is not None}
+                found |= {port for port in infer_listen_ports(container)[:2] if port is not None}
     return found
 
 
 def _of_peers(inventory: Inventory, service: Document, by_service: Mapping[str, Sequence[Pod]]) -> bool:
-    name = text(service, "metadata", "name")
+    name = get_text(service, "metadata", "name")
     return name in by_service and names_pods(inventory, name)
 
 
 def _ports(service: Document) -> set[int]:
-    found = (number(port, name) for port in objects(service, "spec", "ports") for name in ("port", "targetPort"))
+    found = (get_int(port, name) for port in get_objects(service, "spec", "ports") for name in ("port", "targetPort"))
     return {port for port in found if port is not None}
 
 
@@ -191,11 +191,11 @@ def _budget(inventory: Inventory) -> Check:
         if known is None:
             yield Evidence("", Result.UNKNOWN, inventory.budgets.why)
             return
-        budgets = {text(b, "metadata", "name"): b for found in mine.values() for b in found}
+        budgets = {get_text(b, "metadata", "name"): b for found in mine.values() for b in found}
         doubly = next((found for found in mine.values() if len(found) > 1), None)
         bare = [name for name, found in mine.items() if not found]
         if doubly is not None:
-            names = ", ".join(text(b, "metadata", "name") for b in doubly)
+            names = ", ".join(get_text(b, "metadata", "name") for b in doubly)
             yield Evidence("", Result.FAIL, f"{names} both cover them: the server refuses every eviction")
         elif not budgets:
             yield Evidence("", Result.FAIL, "no budget covers them")
@@ -223,31 +223,31 @@ def _made(inventory: Inventory) -> tuple[str, ...]:
     """The line that makes one budget for all members; none where no selector finds just them."""
     name, selector = inventory.ensemble.name, str(selector_of_all(inventory) or "")
     words = ("create", "pdb", f"{name}-pdb", "--max-unavailable=1", f"--selector={selector}")
-    return (command_hints.kubectl(*words, namespace=inventory.ensemble.namespace),) if selector else ()
+    return (command_hints.format_kubectl(*words, namespace=inventory.ensemble.namespace),) if selector else ()
 
 
 def _covers(budget: Document, labels: dict[str, str]) -> bool:
     """A budget without any selector covers nothing, one with an empty selector everything."""
-    selector = child(budget, "spec", "selector")
+    selector = get_nested(budget, "spec", "selector")
     if not isinstance(selector, dict):
         return False
-    wanted = mapping(budget, "spec", "selector", "matchLabels")
-    more = objects(budget, "spec", "selector", "matchExpressions")
+    wanted = get_mapping(budget, "spec", "selector", "matchLabels")
+    more = get_objects(budget, "spec", "selector", "matchExpressions")
     requirements = [Requirement(key, "In", (str(value),)) for key, value in wanted.items()]
-    requirements += [Requirement(text(e, "key"), text(e, "operator"), texts(e, "values")) for e in more]
+    requirements += [Requirement(get_text(e, "key"), get_text(e, "operator"), get_strings(e, "values")) for e in more]
     return Selector(tuple(requirements)).matches(labels)
 
 
 def _bound(budget: Document, inventory: Inventory) -> tuple[Result, str]:
     """Whether the number that may be away leaves a majority, if all of them are voters."""
     replicas = inventory.ensemble.statefulset.replicas
-    there, spared = replicas, replicas - majority(replicas)
+    there, spared = replicas, replicas - majority_size(replicas)
     if (config := inventory.config.value) is not None and config.voters:
-        everyone = Count(config.servers)
+        everyone = VoterView(config.servers)
         here = everyone.voters - {server.myid for server in absent_voters(inventory).scaled_away}
-        there, spared = len(here), left(everyone, here)
-    name, version = text(budget, "metadata", "name"), text(budget, "apiVersion")
-    most, least = text(budget, "spec", "maxUnavailable"), text(budget, "spec", "minAvailable")
+        there, spared = len(here), compute_margin(everyone, here)
+    name, version = get_text(budget, "metadata", "name"), get_text(budget, "apiVersion")
+    most, least = get_text(budget, "spec", "maxUnavailable"), get_text(budget, "spec", "minAvailable")
     told = f"{name} ({version or 'policy/v1'}): " + (f"maxUnavailable {most}" if most else f"minAvailable {least}")
     away = _share(most, replicas) if most else replicas - (_share(least, replicas) or 0)
     if away is None:
@@ -255,7 +255,7 @@ def _bound(budget: Document, inventory: Inventory) -> tuple[Result, str]:
     if away < 1:
         return Result.WARN, f"{told}: no member may ever go, and no node can be drained"
     if away > spared:
-        rest = "the rest may be no quorum" if config is not None and config.hierarchical else "the rest is no quorum"
+        rest = "the rest may be no quorum" if config is not None and config.is_hierarchical else "the rest is no quorum"
         return Result.FAIL, f"{told}: {away} of {there} may be away, and {rest}"
     return Result.PASS, told
 
@@ -274,11 +274,11 @@ def _management(inventory: Inventory) -> Check:
     def seen() -> Iterator[Evidence]:
         for crew in sets:
             document = inventory.document_of(crew)
-            which = f"{crew.owners[0]}: " if len(sets) > 1 else ""
+            which = f"{crew.owner_names[0]}: " if len(sets) > 1 else ""
             if document.value is None:
                 yield Evidence("", Result.UNKNOWN, document.why)
                 continue
-            policy = text(document.value, "spec", "podManagementPolicy") or "OrderedReady"
+            policy = get_text(document.value, "spec", "podManagementPolicy") or "OrderedReady"
             words = "all members start at once" if policy == "Parallel" else "one member starts after another"
             result = Result.PASS if policy == "Parallel" else Result.WARN
             yield Evidence("", result, f"{which}{policy}: {words}")

@@ -13,9 +13,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, child, flag, mapping, objects, text, texts
-from zktui.core.zookeeper.server_address import names_nobody
-from zktui.core.zookeeper.types import Ensemble, ordinal
+from zktui.core.kube.unstructured import Document, get_bool, get_mapping, get_nested, get_objects, get_strings, get_text
+from zktui.core.zookeeper.server_address import is_wildcard_host
+from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.operations.checks.inventory.model import Inventory, find_server_container
 from zktui.operations.checks.inventory.peer_dns import (
     addresses,
@@ -104,7 +104,7 @@ def _server_lines(inventory: Inventory) -> Check:
 def _has_line(inventory: Inventory, named: Mapping[int, tuple[tuple[str, str], ...]], pod: Pod) -> bool:
     """One leads to it; where that is not known, the line of its server id is it."""
     config = inventory.config.value
-    server = config.servers_of(inventory.pods).get(pod.uid) if config is not None else None
+    server = config.match_servers(inventory.pods).get(pod.uid) if config is not None else None
     leads = {n: [leads_to(inventory, host, pod) for host, _ in peers] for n, peers in named.items()}
     if any(True in each for each in leads.values()):
         return True
@@ -116,13 +116,13 @@ def _of_nobody(inventory: Inventory, named: Mapping[int, tuple[tuple[str, str], 
     pods = {pod.name for pod in inventory.pods}
     hosts = [host for peers in named.values() for host, _ in peers]
     own = {pod_of(host) for host in hosts if is_own_name(inventory.ensemble, host)}
-    stale = sorted(own - pods, key=ordinal)
+    stale = sorted(own - pods, key=parse_ordinal)
     return [f"one for {', '.join(stale)}, which is not there"] if stale else []
 
 
 def _doubled(named: Mapping[int, tuple[tuple[str, str], ...]]) -> list[str]:
     """Two servers behind one name have ports of their own."""
-    peers = [(canonical(host), port) for each in named.values() for host, port in {*each} if not names_nobody(host)]
+    peers = [(canonical(host), port) for each in named.values() for host, port in {*each} if not is_wildcard_host(host)]
     times = Counter(peers)
     return [f"{pod_of(host)} is named {number} times" for (host, _), number in times.items() if number > 1]
 
@@ -135,7 +135,7 @@ def _services(inventory: Inventory) -> tuple[str, ...]:
 def hiding(inventory: Inventory) -> tuple[str, ...]:
     """Those of them that leave a member out until it is ready."""
     found = ((name, service_named(inventory, name)) for name in _services(inventory))
-    return tuple(n for n, s in found if s is not None and not flag(s, "spec", "publishNotReadyAddresses"))
+    return tuple(n for n, s in found if s is not None and not get_bool(s, "spec", "publishNotReadyAddresses"))
 
 
 def _endpoints(inventory: Inventory) -> Check:
@@ -153,7 +153,7 @@ def _endpoints(inventory: Inventory) -> Check:
         return made(Evidence("", Result.UNKNOWN, inventory.slices.why if services else _no_service(inventory)))
     label = "kubernetes.io/service-name"
     ends = {
-        name: [e for s in inventory.slices.value if text(s, "metadata", "labels", label) == name for e in _ends(s)]
+        name: [e for s in inventory.slices.value if get_text(s, "metadata", "labels", label) == name for e in _ends(s)]
         for name in services
     }
     found: list[Evidence] = []
@@ -167,7 +167,9 @@ def _endpoints(inventory: Inventory) -> Check:
             by = f" by {mine[0]}" if len(services) > 1 else ""
             found.append(_listed(pod, ends[mine[0]], by))
     known = {(canonical(address), pod.uid) for pod in inventory.pods for address in addresses(inventory, pod)}
-    listed = {_address(end, address) for each in ends.values() for end in each for address in texts(end, "addresses")}
+    listed = {
+        _address(end, address) for each in ends.values() for end in each for address in get_strings(end, "addresses")
+    }
     stale = sorted(address for address, uid in listed if (address, uid) not in known)
     if stale:
         found.append(Evidence("", Result.FAIL, f"of no pod that there is: {', '.join(stale)}"))
@@ -180,23 +182,25 @@ def _no_service(inventory: Inventory) -> str:
 
 
 def _ends(endpoint_slice: Document) -> tuple[Document, ...]:
-    return objects(endpoint_slice, "endpoints")
+    return get_objects(endpoint_slice, "endpoints")
 
 
 def _listed(pod: Pod, ends: Sequence[Document], by: str) -> Evidence:
-    mine = [end for end in ends for a in texts(end, "addresses") if _address(end, a) == (canonical(pod.ip), pod.uid)]
+    mine = [
+        end for end in ends for a in get_strings(end, "addresses") if _address(end, a) == (canonical(pod.ip), pod.uid)
+    ]
     if len(mine) != 1:
         words = "is not listed" if not mine else f"is listed {len(mine)} times"
         return Evidence(pod.name, Result.FAIL, f"{pod.ip} {words}{by}")
     # Since publishNotReadyAddresses makes all of them ready, DNS leaves out what is not.
-    if child(mine[0], "conditions", "ready") is False:
+    if get_nested(mine[0], "conditions", "ready") is False:
         return Evidence(pod.name, Result.FAIL, f"{pod.ip} is listed as not ready{by}: its name leads nowhere")
     return Evidence(pod.name, Result.PASS, f"{pod.ip} is listed{by}")
 
 
 def _address(endpoint: Document, address: str) -> tuple[str, str]:
     """With the UID of the pod that it is said to be of."""
-    return canonical(address), text(endpoint, "targetRef", "uid")
+    return canonical(address), get_text(endpoint, "targetRef", "uid")
 
 
 def _resolved(inventory: Inventory) -> Check:
@@ -220,7 +224,7 @@ def _resolved(inventory: Inventory) -> Check:
                 host = name.removeprefix("resolve ")
                 told = inventory.in_pod(pod.name).output(name)
                 ran = known.value
-                if ran is not None and ran.code == 2:
+                if ran is not None and ran.exit_code == 2:
                     wrong.append(f"{host} has no address")  # getent's code for a name that is not found
                 elif told.value is None:
                     unknown.append(told.why)
@@ -271,7 +275,7 @@ def _published(inventory: Inventory) -> Check:
                 yield Evidence(
                     "", Result.FAIL, f"{name} has a cluster address: only a headless service gives pods names"
                 )
-            elif flag(service, "spec", "publishNotReadyAddresses"):
+            elif get_bool(service, "spec", "publishNotReadyAddresses"):
                 yield Evidence("", Result.PASS, f"{name} publishes members that are not ready")
             else:
                 yield Evidence("", Result.WARN, f"{name} hides a member until it is ready")
@@ -353,8 +357,8 @@ def _short_caches(inventory: Inventory) -> tuple[str, ...]:
     config, variable = f"{inventory.ensemble.name}-dns", _variable(inventory)
 
     containers = [find_server_container(inventory, pod) for pod in inventory.pods]
-    listed = [each for container in containers if container is not None for each in objects(container, "env")]
-    if any(text(each, "name") == variable and mapping(each, "valueFrom") for each in listed):
+    listed = [each for container in containers if container is not None for each in get_objects(container, "env")]
+    if any(get_text(each, "name") == variable and get_mapping(each, "valueFrom") for each in listed):
         return ()  # what a ConfigMap, say, holds for it would be lost
 
     def change(crew: Ensemble) -> Document:
@@ -369,6 +373,6 @@ def _short_caches(inventory: Inventory) -> tuple[str, ...]:
         return {"volumes": [{"name": "dns-security", "configMap": {"name": config}}], "containers": [container]}
 
     given = "--from-literal=dns.security=networkaddress.cache.negative.ttl=0"
-    create = command_hints.kubectl("create", "configmap", config, given, namespace=inventory.ensemble.namespace)
+    create = command_hints.format_kubectl("create", "configmap", config, given, namespace=inventory.ensemble.namespace)
     lines = patches(inventory, change)
     return (create, *lines) if lines else ()

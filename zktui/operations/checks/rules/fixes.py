@@ -14,8 +14,8 @@ from typing import NamedTuple
 from zktui.core import command_hints
 from zktui.core.kube.labels import Labels, Requirement, Selector
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.owners import BARE
-from zktui.core.kube.unstructured import Document, flag, objects, text
+from zktui.core.kube.owners import BARE_POD_KIND
+from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Check, Result
@@ -24,14 +24,14 @@ from zktui.util.text import join_names
 
 def patch(namespace: str, kind: str, name: str, change: Document) -> str:
     """The line that patches this object with this change."""
-    return command_hints.kubectl(
+    return command_hints.format_kubectl(
         "patch", kind, name, "-p", json.dumps(change, separators=(",", ":")), namespace=namespace
     )
 
 
 def patch_template(crew: Ensemble, spec: Document) -> str:
     """The line that gives the crew's pods this specification: it replaces them."""
-    kind, _, name = crew.owners[0].partition("/")
+    kind, _, name = crew.owner_names[0].partition("/")
     return patch(crew.namespace, kind, name, {"spec": {"template": {"spec": spec}}})
 
 
@@ -89,13 +89,13 @@ def operator_of(inventory: Inventory, crew: Ensemble) -> Operator | None:
         return Operator(labels.get("strimzi.io/kind", "Kafka"), cluster, "kafka")
     managed, instance = labels.get(_MANAGED, ""), labels.get(_INSTANCE, "")
     document = inventory.document_of(crew).value
-    above = next((o for o in objects(document, "metadata", "ownerReferences") if flag(o, "controller")), None)
+    above = next((o for o in get_objects(document, "metadata", "ownerReferences") if get_bool(o, "controller")), None)
     if above is not None:
-        return _operator(text(above, "kind"), text(above, "name"), text(above, "apiVersion"))
+        return _operator(get_text(above, "kind"), get_text(above, "name"), get_text(above, "apiVersion"))
     if (named := _GROUP_KIND.fullmatch(managed)) is not None and instance:
         return _operator(named["kind"], instance, managed)
-    if crew.maker is not None and crew.maker.kind not in (*PATCHED, BARE):
-        return _operator(crew.maker.kind, crew.maker.name)
+    if crew.controller is not None and crew.controller.kind not in (*PATCHED, BARE_POD_KIND):
+        return _operator(crew.controller.kind, crew.controller.name)
     return Operator(managed, "") if managed.endswith("operator") else None
 
 
@@ -122,7 +122,7 @@ def patched(inventory: Inventory) -> tuple[Ensemble, ...]:
     return tuple(
         crew
         for crew in inventory.ensemble.parts
-        if (crew.maker is None or crew.maker.kind in PATCHED) and operator_of(inventory, crew) is None
+        if (crew.controller is None or crew.controller.kind in PATCHED) and operator_of(inventory, crew) is None
     )
 
 
@@ -140,7 +140,7 @@ def mending(inventory: Inventory, subject: str) -> str:
             words.append(f"Its operator makes the pods and undoes a patch of them: {what}")
         else:
             words.append(f"{operator} makes the pods and owns this setting: it undoes a patch of them")
-    if any(crew.maker is not None and crew.maker.kind == BARE for crew in inventory.ensemble.parts):
+    if any(crew.controller is not None and crew.controller.kind == BARE_POD_KIND for crew in inventory.ensemble.parts):
         words.append("Bare pods can't be changed: recreate them with it")
     return "".join(f" {each}." for each in words)
 
@@ -149,7 +149,7 @@ def still_needed(inventory: Inventory, check: Check) -> tuple[str, ...]:
     """The check's lines without those for objects whose members all pass it. One without pods has passed nothing."""
     results = {seen.member: seen.result for seen in check.evidence if seen.member}
     well = [
-        crew.owners[0].replace("/", " ")
+        crew.owner_names[0].replace("/", " ")
         for crew in inventory.ensemble.parts
         if {results.get(pod.name) for pod in pods_of(inventory, crew)} == {Result.PASS}
     ]
@@ -158,17 +158,17 @@ def still_needed(inventory: Inventory, check: Check) -> tuple[str, ...]:
 
 def names_last(crew: Ensemble) -> bool:
     """A pod of it that is recreated has the same name."""
-    return crew.maker is None or crew.maker.kind not in NAMES_CHANGE
+    return crew.controller is None or crew.controller.kind not in NAMES_CHANGE
 
 
 def owners_of(crews: Iterable[Ensemble]) -> str:
     """In words, for the reader."""
-    return join_names([owner for crew in crews for owner in crew.owners])
+    return join_names([owner for crew in crews for owner in crew.owner_names])
 
 
 def crews_of(inventory: Inventory, *kinds: str) -> tuple[Ensemble, ...]:
     """Those whose pods an object of one of these kinds makes."""
-    return tuple(c for c in inventory.ensemble.parts if (c.maker.kind if c.maker else "StatefulSet") in kinds)
+    return tuple(c for c in inventory.ensemble.parts if (c.controller.kind if c.controller else "StatefulSet") in kinds)
 
 
 def pods_of(inventory: Inventory, crew: Ensemble) -> tuple[Pod, ...]:

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import text
-from zktui.core.zookeeper.types import EnsembleConfig, ordinal
+from zktui.core.kube.unstructured import get_text
+from zktui.core.zookeeper.types import EnsembleConfig, parse_ordinal
 from zktui.operations.checks.inventory.model import STANDALONE, Inventory
 from zktui.operations.checks.inventory.peer_dns import hosts_of, is_address, leads_to, named_singly, subdomain
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
@@ -31,8 +31,8 @@ def _hostnames(inventory: Inventory) -> Check:
             if told.value is None:
                 yield Evidence(pod.name, Result.UNKNOWN, told.why)
             else:
-                wanted = text(inventory.pod_documents.get(pod.name), "spec", "hostname") or pod.name
-                number = f", its ordinal {ordinal(pod.name)}" if ordinal(pod.name) >= 0 else ""
+                wanted = get_text(inventory.pod_documents.get(pod.name), "spec", "hostname") or pod.name
+                number = f", its ordinal {parse_ordinal(pod.name)}" if parse_ordinal(pod.name) >= 0 else ""
                 result = Result.PASS if told.value == wanted else Result.FAIL
                 yield Evidence(pod.name, result, f"its host name is {told.value}{number}")
 
@@ -55,7 +55,9 @@ def _full_names(inventory: Inventory) -> Check:
             told = inventory.in_pod(pod.name).output("fqdn")
             service = subdomain(inventory, pod)
             start = f"{pod.name}.{service}.{pod.namespace}.svc."
-            if named_singly(inventory, pod) or (not service and inventory.ensemble.crew_of(pod).maker is not None):
+            if named_singly(inventory, pod) or (
+                not service and inventory.ensemble.get_owner_group(pod).controller is not None
+            ):
                 yield _by_its_line(inventory, pod)
             elif told.value is None:
                 yield Evidence(pod.name, Result.UNKNOWN, told.why)
@@ -132,12 +134,12 @@ def _ids(inventory: Inventory) -> Check:
 
 
 def _expected(pod: Pod, config: EnsembleConfig | None) -> tuple[int, str]:
-    named = config.named(pod) if config is not None else frozenset[int]()
+    named = config.find_ids_naming(pod) if config is not None else frozenset[int]()
     if len(named) == 1:
         return next(iter(named)), "as the configuration says"
-    if config is not None and pod.uid in config.ids:
-        return config.ids[pod.uid], "as its server says"
-    return ordinal(pod.name) + 1, "its ordinal and one"
+    if config is not None and pod.uid in config.server_ids:
+        return config.server_ids[pod.uid], "as its server says"
+    return parse_ordinal(pod.name) + 1, "its ordinal and one"
 
 
 def _distinct(inventory: Inventory) -> Check:

@@ -139,7 +139,7 @@ def setup_of(inventory: Inventory, pod: Pod) -> Known[Setup]:
 
 
 def _variables(inventory: Inventory, pod: Pod) -> tuple[tuple[str, str], ...]:
-    name = inventory.ensemble.crew_of(pod).container
+    name = inventory.ensemble.get_owner_group(pod).container
     env = next((container.env for container in pod.spec.containers if container.name == name), ())
     # Others may hold secrets.
     return tuple((key, value) for key, value in env if "LOG" in key or "LEVEL" in key)

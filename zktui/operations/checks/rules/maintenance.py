@@ -96,7 +96,7 @@ def _order(seen: Foresight, namespace: str, *, could_start: bool) -> Check:
         found.insert(0, Evidence("", _worst(found), "no node can be drained now"))
     else:
         why = "".join(f"; {reason}" for reason in seen.whole.reasons)
-        begin = command_hints.zktui("maintain", first.name, namespace=namespace)
+        begin = command_hints.format_zktui("maintain", first.name, namespace=namespace)
         words = f"{first.name} first: {begin}{why}"
         if could_start:
             found.insert(0, Evidence("", Result.PASS, words))

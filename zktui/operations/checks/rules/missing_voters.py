@@ -6,7 +6,7 @@ import re
 
 from msgspec import Struct
 
-from zktui.core.zookeeper.quorum import members_of, without_pod
+from zktui.core.zookeeper.quorum import assemble_members, find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble, Server
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.inventory.peer_dns import leads_nowhere
@@ -25,7 +25,7 @@ def absent_voters(inventory: Inventory) -> Absent:
     config = inventory.config.value
     if config is None or not inventory.pods:
         return Absent()
-    found = without_pod(members_of(inventory.pods, {}, config), config)
+    found = find_voters_without_pod(assemble_members(inventory.pods, {}, config), config)
     mine = tuple(s for s in found if is_own_name(inventory.ensemble, s.host) or leads_nowhere(inventory, s.host))
     return Absent(mine, tuple(server for server in found if server not in mine))
 
@@ -38,8 +38,8 @@ def is_own_name(ensemble: Ensemble, host: str) -> bool:
 def _names_pod_of(crew: Ensemble, host: str) -> bool:
     sts = crew.statefulset
     labels = host.split(".")
-    named = re.fullmatch(rf"{re.escape(crew.owners[0].partition('/')[2])}-\d+", labels[0]) is not None
-    service = len(labels) < 2 or labels[1] == sts.service or crew.maker is not None
+    named = re.fullmatch(rf"{re.escape(crew.owner_names[0].partition('/')[2])}-\d+", labels[0]) is not None
+    service = len(labels) < 2 or labels[1] == sts.service or crew.controller is not None
     return named and service and (len(labels) < 3 or labels[2] == sts.namespace)
 
 

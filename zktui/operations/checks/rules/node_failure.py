@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, AffinityTerm, Pod, Taint
-from zktui.core.kube.unstructured import Document, child, flag, objects, text
-from zktui.core.zookeeper.quorum_verifier import left, majority
-from zktui.core.zookeeper.types import Count, Ensemble, Mode
+from zktui.core.kube.unstructured import Document, get_bool, get_nested, get_objects, get_text
+from zktui.core.zookeeper.quorum_verifier import compute_margin, majority_size
+from zktui.core.zookeeper.types import Ensemble, ServerMode, VoterView
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
 from zktui.operations.checks.rules.fixes import mending, patches, selector_of_all
@@ -35,8 +35,8 @@ def nodes(inventory: Inventory) -> Iterable[Check]:
 
 def zones(inventory: Inventory) -> Mapping[str, str]:
     """Node to zone; nodes that name none are left out."""
-    told = ((n, text(n, "metadata", "labels", ZONE)) for n in inventory.nodes.value or ())
-    found = {text(n, "metadata", "name"): zone or text(n, "metadata", "labels", OLD_ZONE) for n, zone in told}
+    told = ((n, get_text(n, "metadata", "labels", ZONE)) for n in inventory.nodes.value or ())
+    found = {get_text(n, "metadata", "name"): zone or get_text(n, "metadata", "labels", OLD_ZONE) for n, zone in told}
     return {name: zone for name, zone in found.items() if zone}
 
 
@@ -46,15 +46,17 @@ def voters(inventory: Inventory) -> tuple[Pod, ...] | None:
     if config is None:
         return None
     ids = {server.myid for server in config.voters}
-    servers = ((pod, config.server_of(pod)) for pod in inventory.pods)
+    servers = ((pod, config.find_server(pod)) for pod in inventory.pods)
     return tuple(pod for pod, server in servers if server is not None and server.myid in ids)
 
 
 def _not_serving(inventory: Inventory) -> tuple[frozenset[str], frozenset[str]]:
     """Members that say themselves that they do not serve, and those that say nothing. By pod name."""
     told = {member.pod.name: member.report.mode for member in inventory.members}
-    stopped = (name for name, mode in told.items() if mode in (Mode.LOOKING, Mode.READ_ONLY))
-    return frozenset(stopped), frozenset(n for n, mode in told.items() if mode in (Mode.SILENT, Mode.UNKNOWN))
+    stopped = (name for name, mode in told.items() if mode in (ServerMode.LOOKING, ServerMode.READ_ONLY))
+    return frozenset(stopped), frozenset(
+        n for n, mode in told.items() if mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
+    )
 
 
 def _placement(inventory: Inventory) -> Check:
@@ -91,9 +93,9 @@ def _lost(inventory: Inventory, what: str, place: Mapping[str, str]) -> Check:
         if config is None or voting is None:
             yield Evidence("", Result.UNKNOWN, inventory.config.why)
             return
-        everyone, total = Count(config.servers), len(config.voters)
-        ids = {pod.name: server.myid for pod in voting if (server := config.server_of(pod)) is not None}
-        needed = "a quorum by groups and weights is" if config.hierarchical else f"{majority(total)} are"
+        everyone, total = VoterView(config.servers), len(config.voters)
+        ids = {pod.name: server.myid for pod in voting if (server := config.find_server(pod)) is not None}
+        needed = "a quorum by groups and weights is" if config.is_hierarchical else f"{majority_size(total)} are"
         elsewhere = [pod.name for pod in voting if pod.name not in place]
         absent = absent_voters(inventory)
         if elsewhere:
@@ -119,12 +121,12 @@ def _lost(inventory: Inventory, what: str, place: Mapping[str, str]) -> Check:
             if not heard and perhaps:
                 # No answer from any of the others does not mean that none of them is up.
                 words = f"without {what} {name} ({', '.join(there)}) 0 to {len(perhaps)} voters are left"
-            if left(everyone, perhaps) < 0:
+            if compute_margin(everyone, perhaps) < 0:
                 yield Evidence("", bad, f"{words}; {needed} needed")
-            elif left(everyone, surely) < 0:
+            elif compute_margin(everyone, surely) < 0:
                 # One that does not answer us may serve all the same.
                 yield Evidence("", Result.UNKNOWN, f"{words}, as far as they can be heard; {needed} needed")
-            elif config.hierarchical:
+            elif config.is_hierarchical:
                 yield Evidence("", Result.PASS, f"{words}, and they are a quorum by groups and weights")
             else:
                 yield Evidence("", Result.PASS, f"{words}, {needed} enough")
@@ -177,7 +179,7 @@ def _together(inventory: Inventory) -> Evidence:
     loose = [(a, b) for a, b in pairs if not (_keeps_away(a, b) or _keeps_away(b, a))]
     if not loose:
         return Evidence("", Result.PASS, "required: no two members on one node, and one that finds none waits")
-    whom = dict.fromkeys(owner for a, b in loose for owner in (*a.owners, *b.owners))
+    whom = dict.fromkeys(owner for a, b in loose for owner in (*a.owner_names, *b.owner_names))
     return Evidence(
         "", Result.WARN, f"no required rule keeps pods of {join_names(whom)} apart: where they are is chance"
     )
@@ -208,14 +210,14 @@ def _rule_of(inventory: Inventory, crew: Ensemble) -> Evidence:
     if terms:
         return Evidence("", Result.FAIL, _mismatch(terms, sts.template_labels))
     made = inventory.document_of(crew)
-    template = child(made.value, "spec", "template")
+    template = get_nested(made.value, "spec", "template")
     if made.value is None:
         # What an operator has in place of a StatefulSet is not read: its pods tell the same.
         told = next((inventory.pod_documents.get(pod.name) for pod in inventory.pods), None)
-        template = told if crew.maker is not None else None
+        template = told if crew.controller is not None else None
         if template is None:
             return Evidence("", Result.UNKNOWN, f"no rule is required; of preferred ones: {made.why}")
-    if objects(template, *_RULES, "preferredDuringSchedulingIgnoredDuringExecution"):
+    if get_objects(template, *_RULES, "preferredDuringSchedulingIgnoredDuringExecution"):
         return Evidence("", Result.WARN, "only preferred: where room is short two members share a node")
     return Evidence("", Result.WARN, "no rule keeps members apart: where they are is chance")
 
@@ -226,7 +228,9 @@ def _by_label(inventory: Inventory, keys: Sequence[str]) -> Evidence:
     words = f"required: no two members of one {', '.join(keys)}"
     if named is None:
         return Evidence("", Result.UNKNOWN, f"{words}; whether the nodes have that label: {inventory.nodes.why}")
-    bare = [text(n, "metadata", "name") for n in named if not any(text(n, "metadata", "labels", k) for k in keys)]
+    bare = [
+        get_text(n, "metadata", "name") for n in named if not any(get_text(n, "metadata", "labels", k) for k in keys)
+    ]
     if bare:
         return Evidence("", Result.WARN, f"{words}, but nothing apart on nodes without that label: {', '.join(bare)}")
     return Evidence("", Result.PASS, words)
@@ -257,7 +261,7 @@ def _spare(inventory: Inventory) -> Check:
     if inventory.nodes.value is None:
         found = Evidence("", Result.UNKNOWN, inventory.nodes.why)
     else:
-        free = [text(n, "metadata", "name") for n in inventory.nodes.value if _takes(n, inventory)]
+        free = [get_text(n, "metadata", "name") for n in inventory.nodes.value if _takes(n, inventory)]
         free = [name for name in free if name not in taken]
         words = f"{', '.join(free)} could take one" if free else "every node that takes pods has a member already"
         unscheduled = inventory.ensemble.statefulset.replicas - sum(bool(pod.node) for pod in inventory.pods)
@@ -277,10 +281,14 @@ def _spare(inventory: Inventory) -> Check:
 
 def _takes(node: Document, inventory: Inventory) -> bool:
     ready = any(
-        text(c, "type") == "Ready" and text(c, "status") == "True" for c in objects(node, "status", "conditions")
+        get_text(c, "type") == "Ready" and get_text(c, "status") == "True"
+        for c in get_objects(node, "status", "conditions")
     )
-    taints = (Taint(text(t, "key"), text(t, "effect"), text(t, "value")) for t in objects(node, "spec", "taints"))
+    taints = (
+        Taint(get_text(t, "key"), get_text(t, "effect"), get_text(t, "value"))
+        for t in get_objects(node, "spec", "taints")
+    )
     tolerated = inventory.ensemble.statefulset.template.tolerations
     barred = (t for t in taints if t.effect in ("NoSchedule", "NoExecute"))
     shut = any(not any(t.tolerates(taint) for t in tolerated) for taint in barred)
-    return ready and not shut and not flag(node, "spec", "unschedulable")
+    return ready and not shut and not get_bool(node, "spec", "unschedulable")

@@ -12,10 +12,10 @@ from decimal import Decimal
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.quantity import amount
-from zktui.core.kube.unstructured import Document, child, mapping, objects, text, texts
-from zktui.core.zookeeper.jvm_heap import heap_of, share_of
-from zktui.core.zookeeper.processes import processes_in, servers_of
+from zktui.core.kube.quantity import parse_quantity
+from zktui.core.kube.unstructured import Document, get_mapping, get_nested, get_objects, get_strings, get_text
+from zktui.core.zookeeper.jvm_heap import find_max_heap, find_max_ram_percentage
+from zktui.core.zookeeper.processes import filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory, find_server_container
 from zktui.operations.checks.inventory.run_as_user import Whom, commands_user, server_in, servers_user
@@ -40,8 +40,10 @@ def process(inventory: Inventory) -> Iterable[Check]:
 
 def _setting(inventory: Inventory, pod: Pod, field: str) -> object | None:
     """Of the container's securityContext, else of the pod's."""
-    own = child(find_server_container(inventory, pod), "securityContext", field)
-    return own if own is not None else child(inventory.pod_documents.get(pod.name), "spec", "securityContext", field)
+    own = get_nested(find_server_container(inventory, pod), "securityContext", field)
+    return (
+        own if own is not None else get_nested(inventory.pod_documents.get(pod.name), "spec", "securityContext", field)
+    )
 
 
 def _user(inventory: Inventory) -> Check:
@@ -130,26 +132,24 @@ def _resources(inventory: Inventory) -> Check:
             if container is None:
                 yield Evidence(pod.name, Result.UNKNOWN, "its specification is not known")
                 continue
-            requests, limits = (mapping(container, "resources", kind) for kind in ("requests", "limits"))
-            qos = text(inventory.pod_documents[pod.name], "status", "qosClass")
+            requests, limits = (get_mapping(container, "resources", kind) for kind in ("requests", "limits"))
+            qos = get_text(inventory.pod_documents[pod.name], "status", "qosClass")
             words = f"requests {_listed(requests)}, limits {_listed(limits)}" + (f", {qos}" if qos else "")
-            missing = [name for name in ("cpu", "memory") if not text(requests, name)]
+            missing = [name for name in ("cpu", "memory") if not get_text(requests, name)]
             yield Evidence(pod.name, Result.WARN if missing else Result.PASS, words)
 
     found = tuple(seen())
     wanted = "cpu=500m,memory=1Gi"
 
     def at_once(crew: Ensemble) -> str:
-        kind, _, name = crew.owners[0].partition("/")
+        kind, _, name = crew.owner_names[0].partition("/")
         words = ("set", "resources", kind, name, "-c", crew.container, f"--requests={wanted}")
-        return command_hints.kubectl(*words, namespace=crew.namespace)
+        return command_hints.format_kubectl(*words, namespace=crew.namespace)
 
     mend = ""
     if inventory.ensemble.is_statefulset and not operated(inventory):
         line = ("set-resources", inventory.ensemble.name, "--requests", wanted)
-        mend = (
-            f" To change it with quorum beside it: {command_hints.zktui(*line, namespace=inventory.ensemble.namespace)}"
-        )
+        mend = f" To change it with quorum beside it: {command_hints.format_zktui(*line, namespace=inventory.ensemble.namespace)}"
     return Check(
         "process.resources",
         Chapter.PROCESS,
@@ -176,12 +176,14 @@ def _heap(inventory: Inventory) -> Check:
                 yield Evidence(pod.name, Result.UNKNOWN, "its specification is not known")
                 continue
             listed = inventory.in_pod(pod.name).output("processes").value or ""
-            running = [p.command for p in servers_of(processes_in(listed))]
-            declared = [*texts(container, "command"), *texts(container, "args")]
-            env = {text(e, "name"): text(e, "value") for e in objects(container, "env")}
+            running = [p.command for p in filter_server_processes(parse_processes(listed))]
+            declared = [*get_strings(container, "command"), *get_strings(container, "args")]
+            env = {get_text(e, "name"): get_text(e, "value") for e in get_objects(container, "env")}
             words, variables = running or declared, {} if running else env
-            resources = mapping(container, "resources")
-            yield Evidence(pod.name, *_fits(heap_of(words, variables), share_of(words, variables), resources))
+            resources = get_mapping(container, "resources")
+            yield Evidence(
+                pod.name, *_fits(find_max_heap(words, variables), find_max_ram_percentage(words, variables), resources)
+            )
 
     return Check(
         "process.heap",
@@ -197,7 +199,7 @@ def _heap(inventory: Inventory) -> Check:
 
 
 def _fits(heap: int | None, percent: Decimal | None, resources: Document) -> tuple[Result, str]:
-    limit, request = (amount(text(resources, kind, "memory")) for kind in ("limits", "requests"))
+    limit, request = (parse_quantity(get_text(resources, kind, "memory")) for kind in ("limits", "requests"))
     room, what = (limit, "limit") if limit is not None else (request, "request")
     if heap is None and percent is not None:
         if limit is None:
@@ -209,7 +211,7 @@ def _fits(heap: int | None, percent: Decimal | None, resources: Document) -> tup
     size = f"heap {heap >> 20} MiB"
     if room is None:
         return Result.WARN, f"{size}, and memory is neither limited nor requested"
-    told = f"{size}, {what} {text(resources, f'{what}s', 'memory')}"
+    told = f"{size}, {what} {get_text(resources, f'{what}s', 'memory')}"
     if heap >= room:
         return (Result.FAIL if limit is not None else Result.WARN), f"{told}: it does not fit"
     if heap * BESIDE_THE_HEAP > room:

@@ -12,10 +12,10 @@ import shlex
 from collections.abc import Callable, Iterable, Iterator
 
 from zktui.core import command_hints
-from zktui.core.interfaces import Executed
+from zktui.core.interfaces import ExecResult
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, child, objects, text, texts
-from zktui.core.zookeeper.processes import INITS, line_of, processes_in, servers_of
+from zktui.core.kube.unstructured import Document, get_nested, get_objects, get_strings, get_text
+from zktui.core.zookeeper.processes import INIT_PROGRAMS, filter_server_processes, list_ancestry, parse_processes
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory, Known, find_server_container
 from zktui.operations.checks.inventory.peer_dns import services_of
@@ -60,7 +60,7 @@ def _each(inventory: Inventory, judge: Callable[[Pod, Document], Evidence]) -> t
 
 def _restarts(inventory: Inventory) -> Check:
     def judge(pod: Pod, document: Document) -> Evidence:
-        policy = text(document, "spec", "restartPolicy") or "Always"
+        policy = get_text(document, "spec", "restartPolicy") or "Always"
         return Evidence(pod.name, Result.PASS if policy == "Always" else Result.FAIL, f"restartPolicy {policy}")
 
     return Check(
@@ -89,15 +89,15 @@ def _words(probe: Probe) -> str:
 
 def _tried(inventory: Inventory, pod: Pod, probe: Probe) -> tuple[bool, str]:
     """Whether its command can't even be run there, and what it says now; nothing of one that can't be tried."""
-    ran = inventory.in_pod(pod.name).commands.get(f"try {probe.command}", Known[Executed]())
+    ran = inventory.in_pod(pod.name).commands.get(f"try {probe.command}", Known[ExecResult]())
     if ran.value is None:
         absent = any(words in ran.why for words in _NO_PROGRAM)
         return absent, f"; it can't be run: {ran.why.rpartition('exec: ')[2]}" if absent else ""
-    if ran.value.code == 0:
+    if ran.value.exit_code == 0:
         return False, ""
-    said = (ran.value.err or ran.value.out).strip().splitlines()
-    why = said[-1] if said else f"exit code {ran.value.code}"
-    if ran.value.code in _NOT_RUN:
+    said = (ran.value.stderr or ran.value.stdout).strip().splitlines()
+    why = said[-1] if said else f"exit code {ran.value.exit_code}"
+    if ran.value.exit_code in _NOT_RUN:
         return True, f"; it can't be run: {why}"
     return False, f"; it fails now: {why}"
 
@@ -127,7 +127,7 @@ def _liveness(inventory: Inventory) -> Check:
 
 def _asked(inventory: Inventory, which: str) -> str:
     """The probe's own command, to be typed; the tutorial's where it has none."""
-    found = (texts(find_server_container(inventory, pod), which, "exec", "command") for pod in inventory.pods)
+    found = (get_strings(find_server_container(inventory, pod), which, "exec", "command") for pod in inventory.pods)
     return next((shlex.join(command) for command in found if command), "zookeeper-ready 2181")
 
 
@@ -153,7 +153,7 @@ def _readiness(inventory: Inventory) -> Check:
             return Evidence(pod.name, Result.UNKNOWN, words)
         if probe.asks is not Asks.SERVING:
             return Evidence(pod.name, Result.WARN, words)
-        if inventory.ensemble.crew_of(pod) in ordered:
+        if inventory.ensemble.get_owner_group(pod) in ordered:
             why = "under OrderedReady the first member waits for a quorum that is never started"
             return Evidence(pod.name, Result.FAIL, f"{words}; {why}")
         mine = [name for name in services_of(inventory, pod) if name in hidden]
@@ -195,7 +195,7 @@ def _patches(inventory: Inventory) -> tuple[str, ...]:
 
 
 def _is_ordered(statefulset: Document | None) -> bool:
-    return statefulset is not None and text(statefulset, "spec", "podManagementPolicy") != "Parallel"
+    return statefulset is not None and get_text(statefulset, "spec", "podManagementPolicy") != "Parallel"
 
 
 def _of_server(crew: Ensemble, change: Document) -> Document:
@@ -208,7 +208,7 @@ def _serving_command(inventory: Inventory, crew: Ensemble) -> list[str]:
     for pod in pods_of(inventory, crew):
         container = find_server_container(inventory, pod) or {}
         for which in ("livenessProbe", "startupProbe", "readinessProbe"):
-            path, command = script_of(container, which), texts(container, which, "exec", "command")
+            path, command = script_of(container, which), get_strings(container, which, "exec", "command")
             script = inventory.in_pod(pod.name).output(f"probe {path}").value or ""
             if command[:1] == (path,) and takes_serving(script):
                 return [*(word for word in command if word != SERVING), SERVING]
@@ -255,7 +255,7 @@ def _question(inventory: Inventory) -> Check:
     between = ""
     if inventory.ensemble.is_statefulset and not operated(inventory):
         pause, onward = (
-            command_hints.zktui("rollout", verb, name, namespace=namespace) for verb in ("pause", "resume")
+            command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("pause", "resume")
         )
         between = f" The patch replaces every member: give it between {pause} and {onward}"
     return Check(
@@ -296,11 +296,11 @@ def _asking_anew(inventory: Inventory) -> tuple[str, ...]:
 
 
 def _printed(inventory: Inventory, pod: Pod, which: str) -> list[str]:
-    own = texts(find_server_container(inventory, pod), which, "exec", "command")
+    own = get_strings(find_server_container(inventory, pod), which, "exec", "command")
     said = [re.sub(r"\becho(?=\s)", "printf", word) for word in own]
     if said != [*own]:
         return said
-    port = inventory.ensemble.crew_of(pod).client_port
+    port = inventory.ensemble.get_owner_group(pod).client_port
     if _probe(inventory, pod, which).asks is Asks.SERVING:
         return _by_nc(port)
     return ["sh", "-c", f"printf ruok | nc -w 2 127.0.0.1 {port} | grep -q imok"]
@@ -308,14 +308,14 @@ def _printed(inventory: Inventory, pod: Pod, which: str) -> list[str]:
 
 def _exits(inventory: Inventory) -> Check:
     def judge(pod: Pod, document: Document) -> Evidence:
-        statuses = objects(document, "status", "containerStatuses")
-        name = inventory.ensemble.crew_of(pod).container
-        status = next((s for s in statuses if text(s, "name") == name), None)
+        statuses = get_objects(document, "status", "containerStatuses")
+        name = inventory.ensemble.get_owner_group(pod).container
+        status = next((s for s in statuses if get_text(s, "name") == name), None)
         if status is None:
             return Evidence(pod.name, Result.UNKNOWN, "its container has no status yet")
         return exit_of(pod.name, status, inventory.wall)
 
-    last = command_hints.kubectl("logs", "POD", "--previous", namespace=inventory.ensemble.namespace)
+    last = command_hints.format_kubectl("logs", "POD", "--previous", namespace=inventory.ensemble.namespace)
     return Check(
         "process-failure.exits",
         Chapter.PROCESS_FAILURE,
@@ -332,7 +332,7 @@ def _tree(inventory: Inventory) -> Check:
         told = inventory.in_pod(pod.name).output("processes")
         if told.value is None:
             return Evidence(pod.name, Result.UNKNOWN, told.why)
-        grace = child(document, "spec", "terminationGracePeriodSeconds")
+        grace = get_nested(document, "spec", "terminationGracePeriodSeconds")
         return _line(pod.name, told.value, grace)
 
     return Check(
@@ -347,19 +347,19 @@ def _tree(inventory: Inventory) -> Check:
 
 
 def _line(member: str, listing: str, grace: object) -> Evidence:
-    processes = processes_in(listing)
-    servers = servers_of(processes)
+    processes = parse_processes(listing)
+    servers = filter_server_processes(processes)
     if not processes:
         return Evidence(member, Result.UNKNOWN, "what ps prints there is not understood")
     if len(servers) != 1:
         return Evidence(member, Result.FAIL, f"{len(servers)} ZooKeeper servers among {len(processes)} processes")
-    line = line_of(processes, servers[0])
+    line = list_ancestry(processes, servers[0])
     shown = " > ".join(f"{p.pid} {p.program}" for p in line)
     first = line[0]
     # What exec and probes start there hangs on nobody of the container.
-    beside = [p.program for p in processes if p not in line and line_of(processes, p)[0] is line[0]]
+    beside = [p.program for p in processes if p not in line and list_ancestry(processes, p)[0] is line[0]]
     words = f"{shown}, user {servers[0].user}" + (f", beside {', '.join(beside)}" if beside else "")
-    if first.is_server or first.program in INITS:
+    if first.is_server or first.program in INIT_PROGRAMS:
         return Evidence(member, Result.PASS, words)
     after = f": SIGTERM ends at {first.program}, and the kubelet kills after {grace or 30} s"
     return Evidence(member, Result.WARN, words + after)

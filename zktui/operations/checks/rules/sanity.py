@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.write_check import Read, Round, Trouble, Write
+from zktui.core.zookeeper.write_check import ReadResult, StepFailure, WriteCheckResult, WriteResult
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result, Skipped
 
@@ -32,7 +32,7 @@ def sanity(inventory: Inventory) -> Iterable[Check]:
 def not_played(inventory: Inventory) -> Iterable[Skipped]:
     """The checks that take a round, where none was played."""
     if inventory.sanity.value is None:
-        line = command_hints.zktui("check", "sanity", namespace=inventory.ensemble.namespace)
+        line = command_hints.format_zktui("check", "sanity", namespace=inventory.ensemble.namespace)
         how = f"the round writes; {line} plays it, or --writes"
         yield Skipped("sanity.write", Chapter.SANITY, _WRITES, how)
         yield Skipped("sanity.read", Chapter.SANITY, _READS, how)
@@ -62,10 +62,10 @@ def _synced(inventory: Inventory) -> Check:
 
 
 def _runs(pod: Pod) -> bool:
-    return pod.phase == "Running" and not pod.terminating
+    return pod.phase == "Running" and not pod.is_terminating
 
 
-def _written(inventory: Inventory, played: Round) -> Check:
+def _written(inventory: Inventory, played: WriteCheckResult) -> Check:
     writes = {write.member: write for write in played.writes}
 
     def seen() -> Iterator[Evidence]:
@@ -73,8 +73,8 @@ def _written(inventory: Inventory, played: Round) -> Check:
             write = writes.get(pod.name)
             if write is None:
                 yield Evidence(pod.name, Result.FAIL, f"it does not run ({pod.status})")
-            elif write.trouble is not None:
-                yield _failed(pod.name, write.trouble)
+            elif write.failure is not None:
+                yield _failed(pod.name, write.failure)
             else:
                 yield _acknowledged(write)
 
@@ -89,16 +89,16 @@ def _written(inventory: Inventory, played: Round) -> Check:
     )
 
 
-def _acknowledged(write: Write) -> Evidence:
+def _acknowledged(write: WriteResult) -> Evidence:
     words = f"created {write.path} in {_milliseconds(write.seconds)}, zxid {write.zxid}"
     return Evidence(write.member, Result.WARN if write.seconds >= SLOW else Result.PASS, words)
 
 
-def _failed(member: str, trouble: Trouble) -> Evidence:
-    return Evidence(member, Result.FAIL if trouble.told else Result.UNKNOWN, trouble.why)
+def _failed(member: str, trouble: StepFailure) -> Evidence:
+    return Evidence(member, Result.FAIL if trouble.member_at_fault else Result.UNKNOWN, trouble.reason)
 
 
-def _read(inventory: Inventory, played: Round) -> Check:
+def _read(inventory: Inventory, played: WriteCheckResult) -> Check:
     def seen() -> Iterator[Evidence]:
         for pod in inventory.pods:
             reads = [read for read in played.reads if read.member == pod.name]
@@ -119,18 +119,20 @@ def _read(inventory: Inventory, played: Round) -> Check:
     )
 
 
-def _reads_of(member: str, reads: list[Read]) -> Evidence:
-    troubled = [read for read in reads if read.trouble is not None]
+def _reads_of(member: str, reads: list[ReadResult]) -> Evidence:
+    troubled = [read for read in reads if read.failure is not None]
     if troubled:
-        worst = min(troubled, key=lambda read: read.trouble is not None and not read.trouble.told)
-        trouble = worst.trouble or Trouble("")
-        return _failed(member, Trouble(f"written through {worst.writer}: {trouble.why}", trouble.told))
-    other = [read.writer for read in reads if not read.same]
+        worst = min(troubled, key=lambda read: read.failure is not None and not read.failure.member_at_fault)
+        trouble = worst.failure or StepFailure("")
+        return _failed(
+            member, StepFailure(f"written through {worst.writer}: {trouble.reason}", trouble.member_at_fault)
+        )
+    other = [read.writer for read in reads if not read.matches]
     if other:
         return Evidence(member, Result.FAIL, f"it has something else than was written through {', '.join(other)}")
-    slowest = max(reads, key=lambda read: read.synced + read.seconds)
-    took = f"sync {_milliseconds(slowest.synced)}, read {_milliseconds(slowest.seconds)}"
-    slow = slowest.synced + slowest.seconds >= SLOW
+    slowest = max(reads, key=lambda read: read.sync_seconds + read.seconds)
+    took = f"sync {_milliseconds(slowest.sync_seconds)}, read {_milliseconds(slowest.seconds)}"
+    slow = slowest.sync_seconds + slowest.seconds >= SLOW
     each = ", ".join(f"{read.writer}'s at zxid {read.zxid}" for read in reads)
     return Evidence(member, Result.WARN if slow else Result.PASS, f"has {each}; at most {took}")
 
@@ -139,11 +141,13 @@ def _milliseconds(seconds: float) -> str:
     return f"{seconds * 1000:.0f} ms" if seconds >= 0.01 else f"{seconds * 1000:.1f} ms"
 
 
-def _cleared(played: Round) -> Check:
-    made = sum(1 for write in played.writes if write.trouble is None)
-    if played.left:
-        when = f"go with their sessions, within {played.expires:.0f} s"
-        found = Evidence("", Result.WARN, f"not confirmed: {', '.join(played.left)}; being ephemeral they {when}")
+def _cleared(played: WriteCheckResult) -> Check:
+    made = sum(1 for write in played.writes if write.failure is None)
+    if played.leftover_paths:
+        when = f"go with their sessions, within {played.session_timeout:.0f} s"
+        found = Evidence(
+            "", Result.WARN, f"not confirmed: {', '.join(played.leftover_paths)}; being ephemeral they {when}"
+        )
     else:
         found = Evidence("", Result.PASS, f"{made} znodes were made and deleted again")
     return Check(

@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from zktui.core.discovery.data_volumes import Storage, VolumeKind, find_claim, find_storage
+from zktui.core.discovery.data_volumes import DataVolume, VolumeKind, find_claim, find_storage
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Pod
-from zktui.core.kube.unstructured import Document, objects, text, texts
+from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
@@ -41,20 +41,20 @@ def storage(inventory: Inventory) -> Iterable[Check]:
 
 
 def _claim_under(inventory: Inventory, pod: Pod, path: str) -> str:
-    return find_claim(pod, path, inventory.ensemble.crew_of(pod).container)
+    return find_claim(pod, path, inventory.ensemble.get_owner_group(pod).container)
 
 
 def _claims_of(inventory: Inventory, pod: Pod) -> dict[str, Document]:
     """The claims that the member's folders are on, by name; those that are not known are left out."""
     where = inventory.in_pod(pod.name).places
     names = {_claim_under(inventory, pod, path) for path in (where.data, where.log) if path}
-    found = {text(c, "metadata", "name"): c for c in inventory.claims.value or ()}
+    found = {get_text(c, "metadata", "name"): c for c in inventory.claims.value or ()}
     return {name: found[name] for name in sorted(names) if name in found}
 
 
 def _volume_of(inventory: Inventory, claim: Document) -> Document | None:
-    name = text(claim, "spec", "volumeName")
-    return next((v for v in inventory.volumes.value or () if name and text(v, "metadata", "name") == name), None)
+    name = get_text(claim, "spec", "volumeName")
+    return next((v for v in inventory.volumes.value or () if name and get_text(v, "metadata", "name") == name), None)
 
 
 def _claims(inventory: Inventory) -> Check:
@@ -84,7 +84,7 @@ def _claims(inventory: Inventory) -> Check:
 
 def _untold(pod: Pod) -> Evidence:
     """Without a volume that lasts it does not matter which folder it is."""
-    if pod.spec.lasting == ():
+    if pod.spec.durable_volumes == ():
         words = "the pod has no volume that outlives it: wherever its data is, it is lost whenever the pod is moved"
         return Evidence(pod.name, Result.FAIL, words)
     words = "neither its configuration file nor its server shows its dataDir: whether it outlives the pod is not known"
@@ -92,22 +92,22 @@ def _untold(pod: Pod) -> Evidence:
 
 
 def _folder(inventory: Inventory, pod: Pod, path: str) -> tuple[Result, str]:
-    place = find_storage(pod, path, inventory.ensemble.crew_of(pod).container)
+    place = find_storage(pod, path, inventory.ensemble.get_owner_group(pod).container)
     if place.is_deleted_with_pod:
         restarts = "with its container, at each restart and " if place.kind is VolumeKind.NONE else ""
         return Result.FAIL, f"{path} is {place.describe()}: lost {restarts}whenever its pod is moved"
     if place.kind is not VolumeKind.CLAIM:
         return _elsewhere(inventory, pod, path, place)
-    claim = next((c for c in inventory.claims.value or () if text(c, "metadata", "name") == place.name), None)
+    claim = next((c for c in inventory.claims.value or () if get_text(c, "metadata", "name") == place.name), None)
     if claim is None:
         return Result.FAIL, f"its claim {place.name} does not exist"
-    bound = text(claim, "status", "phase") == "Bound"
+    bound = get_text(claim, "status", "phase") == "Bound"
     return Result.PASS if bound else Result.FAIL, _claim(place.name, claim)
 
 
-def _elsewhere(inventory: Inventory, pod: Pod, path: str, place: Storage) -> tuple[Result, str]:
-    volumes = objects(inventory.pod_documents.get(pod.name), "spec", "volumes")
-    sources = (key for volume in volumes if text(volume, "name") == place.name for key in volume if key != "name")
+def _elsewhere(inventory: Inventory, pod: Pod, path: str, place: DataVolume) -> tuple[Result, str]:
+    volumes = get_objects(inventory.pod_documents.get(pod.name), "spec", "volumes")
+    sources = (key for volume in volumes if get_text(volume, "name") == place.name for key in volume if key != "name")
     source = next(sources, "")
     if source == "hostPath":
         return Result.WARN, f"{path} is a folder of {pod.node or 'its node'} (hostPath): elsewhere it starts without it"
@@ -118,11 +118,11 @@ def _elsewhere(inventory: Inventory, pod: Pod, path: str, place: Storage) -> tup
 
 def _claim(name: str, claim: Document) -> str:
     words = [
-        text(claim, "status", "phase") or "no phase",
-        text(claim, "status", "capacity", "storage"),
-        ",".join(texts(claim, "spec", "accessModes")),
-        text(claim, "spec", "storageClassName") or "no class",
-        text(claim, "spec", "volumeName"),
+        get_text(claim, "status", "phase") or "no phase",
+        get_text(claim, "status", "capacity", "storage"),
+        ",".join(get_strings(claim, "spec", "accessModes")),
+        get_text(claim, "spec", "storageClassName") or "no class",
+        get_text(claim, "spec", "volumeName"),
     ]
     return f"{name}: {' '.join(word for word in words if word)}"
 
@@ -140,16 +140,16 @@ def _kept(inventory: Inventory) -> Check:
                 yield _without_claims(inventory, pod)
             for name, claim in claims.items():
                 volume = _volume_of(inventory, claim)
-                reclaim = text(volume, "spec", "persistentVolumeReclaimPolicy")
-                owner = next((o for o in objects(claim, "metadata", "ownerReferences")), None)
-                if owner is not None and text(owner, "kind") != "StatefulSet":
-                    words = f"{name} is deleted with {text(owner, 'kind')} {text(owner, 'name')}, which owns it"
+                reclaim = get_text(volume, "spec", "persistentVolumeReclaimPolicy")
+                owner = next((o for o in get_objects(claim, "metadata", "ownerReferences")), None)
+                if owner is not None and get_text(owner, "kind") != "StatefulSet":
+                    words = f"{name} is deleted with {get_text(owner, 'kind')} {get_text(owner, 'name')}, which owns it"
                     yield Evidence(pod.name, Result.WARN, words)
                 elif not reclaim:
                     yield Evidence(pod.name, Result.UNKNOWN, inventory.volumes.why or "its volume is not known")
                 else:
                     after = "is deleted with its claim" if reclaim == "Delete" else f"outlives its claim ({reclaim})"
-                    yield Evidence(pod.name, Result.PASS, f"{text(volume, 'metadata', 'name')} {after}")
+                    yield Evidence(pod.name, Result.PASS, f"{get_text(volume, 'metadata', 'name')} {after}")
 
     found = tuple(seen())
     retain = {"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain", "whenScaled": "Retain"}}}
@@ -181,15 +181,15 @@ _POLICY = ("spec", "persistentVolumeClaimRetentionPolicy")
 
 
 def _deletes(statefulset: Document | None) -> bool:
-    return any(text(statefulset, *_POLICY, when) == "Delete" for when in ("whenDeleted", "whenScaled"))
+    return any(get_text(statefulset, *_POLICY, when) == "Delete" for when in ("whenDeleted", "whenScaled"))
 
 
 def _policy(crew: Ensemble, found: Known[Document], *, several: bool) -> Evidence:
     if found.value is None:
         return Evidence("", Result.UNKNOWN, found.why)
-    told = {when: text(found.value, *_POLICY, when) or "Retain" for when in ("whenDeleted", "whenScaled")}
+    told = {when: get_text(found.value, *_POLICY, when) or "Retain" for when in ("whenDeleted", "whenScaled")}
     words = ", ".join(f"{when} {value}" for when, value in told.items())
-    whose = crew.owners[0] if several else "the StatefulSet"
+    whose = crew.owner_names[0] if several else "the StatefulSet"
     return Evidence("", Result.WARN if _deletes(found.value) else Result.PASS, f"claims of {whose}: {words}")
 
 
@@ -239,11 +239,11 @@ def _movable(inventory: Inventory) -> Check:
 
 def _tied(volume: Document) -> str:
     """The node affinity that the volume requires, as `kubectl describe pv` has it: terms are alternatives."""
-    terms = objects(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms")
+    terms = get_objects(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms")
     return " or ".join(
         " and ".join(
-            f"{text(one, 'key')} {text(one, 'operator').lower()} {', '.join(texts(one, 'values'))}".rstrip()
-            for one in objects(term, "matchExpressions")
+            f"{get_text(one, 'key')} {get_text(one, 'operator').lower()} {', '.join(get_strings(one, 'values'))}".rstrip()
+            for one in get_objects(term, "matchExpressions")
         )
         for term in terms
     )
@@ -251,13 +251,13 @@ def _tied(volume: Document) -> str:
 
 def _hosts(volume: Document) -> tuple[str, ...]:
     """Nodes to which the volume's required node affinity ties it, by host name; none when it does not."""
-    terms = objects(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms")
+    terms = get_objects(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms")
     return tuple(
         host
         for term in terms
-        for one in objects(term, "matchExpressions")
-        if text(one, "key") == HOSTNAME_TOPOLOGY and text(one, "operator") == "In"
-        for host in texts(one, "values")
+        for one in get_objects(term, "matchExpressions")
+        if get_text(one, "key") == HOSTNAME_TOPOLOGY and get_text(one, "operator") == "In"
+        for host in get_strings(one, "values")
     )
 
 

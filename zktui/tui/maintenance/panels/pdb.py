@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.kube.objects import Budget
-from zktui.core.zookeeper.quorum import Quorum, judge, members_of
-from zktui.core.zookeeper.types import Member, Mode
+from zktui.core.kube.objects import DisruptionBudget
+from zktui.core.zookeeper.quorum import QuorumStatus, assemble_members, evaluate_quorum
+from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.maintenance.model.run import BudgetSample, PodRun, PodStep, Run
 from zktui.tui.support.format import LEADER_SIGN, Cell, cells, table
 from zktui.tui.support.text import Piece, fit, sanitize
@@ -137,14 +137,16 @@ def newest(view: EnsembleView | None, read: Sequence[Member]) -> tuple[Member, .
         if known is not None and member.report.at > known.at:
             reports[member.pod.uid] = member.report
     # Joined again: the engine does not read the configuration each time, and without it nobody is a voter.
-    return members_of([member.pod for member in view.members], reports, view.config)
+    return assemble_members([member.pod for member in view.members], reports, view.config)
 
 
-def quorum(view: EnsembleView | None, members: Sequence[Member], now: float) -> Quorum | None:
+def quorum(view: EnsembleView | None, members: Sequence[Member], now: float) -> QuorumStatus | None:
     """The ensemble judged at this moment; None when there is no ensemble to judge."""
     if view is None:
         return None
-    return view.quorum if view.afar else judge(members, view.config, now)  # `members` lacks other namespaces' voters.
+    return (
+        view.quorum if view.remote_voters else evaluate_quorum(members, view.config, now)
+    )  # `members` lacks other namespaces' voters.
 
 
 def ensemble(members: Sequence[Member], run: Run | None, now: float, width: int) -> list[Row]:
@@ -158,7 +160,7 @@ def ensemble(members: Sequence[Member], run: Run | None, now: float, width: int)
     room = max(LEAST_NODE, width - names - ROLE_AND_STATE)
     lines: list[list[Cell]] = []
     for member in members:
-        leads = member.role is Mode.LEADER and member.report.fresh(now)
+        leads = member.role is ServerMode.LEADER and member.report.is_fresh(now)
         node_name = sanitize(member.pod.node or "–")
         lines.append(
             [
@@ -173,20 +175,20 @@ def ensemble(members: Sequence[Member], run: Run | None, now: float, width: int)
 
 
 def _role(member: Member, now: float) -> Piece:
-    if not member.report.fresh(now):
+    if not member.report.is_fresh(now):
         return Piece("not known", Tone.STALE)
-    if member.role is Mode.LEADER:
+    if member.role is ServerMode.LEADER:
         return Piece(member.role.value, Tone.LEADER)
-    return Piece(member.role.value, Tone.PLAIN if member.role.serving else Tone.BLOCKED)
+    return Piece(member.role.value, Tone.PLAIN if member.role.is_serving else Tone.BLOCKED)
 
 
 def _state(member: Member, pod: PodRun | None, now: float) -> Piece:
-    if member.pod.terminating:
+    if member.pod.is_terminating:
         return Piece("leaving", Tone.WAITING)
     if pod is not None:
-        settling = pod.step is PodStep.PLACED and member.report.serving(now)
+        settling = pod.step is PodStep.PLACED and member.report.is_serving(now)
         return Piece("settling" if settling else GOING[pod.step], Tone.WAITING)
-    if not member.report.serving(now):
+    if not member.report.is_serving(now):
         return Piece("not serving", Tone.BLOCKED)
     if member.lag is None:
         return Piece("serving")
@@ -212,25 +214,32 @@ def marks(run: Run) -> list[tuple[float, str]]:
     return found
 
 
-def budget_name(timeline: Sequence[BudgetSample], budgets: Sequence[Budget]) -> str:
+def budget_name(timeline: Sequence[BudgetSample], budgets: Sequence[DisruptionBudget]) -> str:
     """The name for the pane's title."""
     if timeline and timeline[-1].budget:
         return timeline[-1].budget.rpartition("/")[2]
     return budgets[0].name if budgets else "No budget"
 
 
-def figures(timeline: Sequence[BudgetSample], budgets: Sequence[Budget]) -> BudgetSample | None:
+def figures(timeline: Sequence[BudgetSample], budgets: Sequence[DisruptionBudget]) -> BudgetSample | None:
     """The figures of now: as watched, or as the run read them last. None where no budget covers the members."""
     last = timeline[-1] if timeline else None
     for live in budgets:
         name = f"{live.namespace}/{live.name}"
         if last is None or last.budget == name:
-            return BudgetSample(0.0, live.allowed, live.current, live.desired, live.expected, name)
+            return BudgetSample(
+                0.0, live.disruptions_allowed, live.current_healthy, live.desired_healthy, live.expected_pods, name
+            )
     return last
 
 
 def budget(
-    run: Run, timeline: Sequence[BudgetSample], budgets: Sequence[Budget], now: float, begun: float, width: int
+    run: Run,
+    timeline: Sequence[BudgetSample],
+    budgets: Sequence[DisruptionBudget],
+    now: float,
+    begun: float,
+    width: int,
 ) -> list[Row]:
     """Allowed disruptions first, then how they went, then the figures that they follow from.
 

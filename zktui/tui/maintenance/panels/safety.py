@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from zktui.core.zookeeper.quorum import Health, Quorum
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.ensemble.bell import unplanned
@@ -51,20 +51,20 @@ UNSAFE = ("unknown is", "not safe")
 NOTHING = Safety(Light.IDLE, "–", "NO MEMBERS", "", ("no ensemble", "to judge"))
 
 
-def safety(run: Run, key: EnsembleKey | None, quorum: Quorum | None) -> Safety:
+def safety(run: Run, key: EnsembleKey | None, quorum: QuorumStatus | None) -> Safety:
     """The ensemble in one glance. None left to lose is amber while it is only what this run takes away, else red."""
     if quorum is None or key is None:
         return NOTHING
-    if quorum.health is Health.NO_QUORUM:
+    if quorum.health is QuorumHealth.NO_QUORUM:
         return Safety(Light.BLOCKED, "✖", "NO QUORUM", "x", ("nothing can", "be written"))
-    if quorum.health is Health.UNKNOWN:
+    if quorum.health is QuorumHealth.UNKNOWN:
         return Safety(Light.WAITING, "?", "UNKNOWN", "?", UNSAFE)
-    figure = str(quorum.can_lose)
-    if quorum.can_lose:
+    figure = str(quorum.failure_tolerance)
+    if quorum.failure_tolerance:
         return Safety(Light.SAFE, "●", "SAFE", figure)
     if unplanned(run, key, quorum):
         return Safety(Light.BLOCKED, "✖", "DANGER", figure)
-    spared = quorum.weighed.may_go if quorum.weighed is not None else ()
+    spared = quorum.weighted.removable_ids if quorum.weighted is not None else ()
     return Safety(Light.WAITING, "▲", "EXPOSED", figure, _each(spared) if spared else LOST)
 
 
@@ -79,7 +79,7 @@ def away(run: Run) -> tuple[PodRun, ...]:
     return tuple(pod for node in run.nodes for pod in node.pods if pod.member and pod.step.away)
 
 
-def answer(run: Run, quorum: Quorum | None, now: float) -> Answer:
+def answer(run: Run, quorum: QuorumStatus | None, now: float) -> Answer:
     """The run in one second. `quorum` is the ensemble's newest; None when there is none to judge."""
     match run.status:
         case RunStatus.DONE:
@@ -110,9 +110,9 @@ def _left(run: Run, why: str) -> str:
     return f"{first} {join_names(run.cordoned)} {verb} still cordoned."
 
 
-def _going(run: Run, quorum: Quorum | None, now: float) -> Answer:
-    if quorum is not None and quorum.health is Health.NO_QUORUM:
-        lost = f"{quorum.phrase().capitalize()}. Nothing is evicted until it is back."
+def _going(run: Run, quorum: QuorumStatus | None, now: float) -> Answer:
+    if quorum is not None and quorum.health is QuorumHealth.NO_QUORUM:
+        lost = f"{quorum.describe().capitalize()}. Nothing is evicted until it is back."
         return Answer(Light.BLOCKED, "✖", "NO QUORUM", lost)
     if run.aborting:
         return Answer(Light.WAITING, "■", "STOPPING", run.in_flight or "The run ends after the change under way.")
@@ -138,19 +138,19 @@ def _going(run: Run, quorum: Quorum | None, now: float) -> Answer:
     waiting = [gate for gate in run.gates if not gate.open]
     if waiting:
         return Answer(Light.WAITING, "…", "WAITING", f"{waiting[0].name.value.capitalize()}: {waiting[0].evidence}")
-    if quorum is not None and quorum.health is Health.UNKNOWN:
+    if quorum is not None and quorum.health is QuorumHealth.UNKNOWN:
         return Answer(
-            Light.WAITING, "?", "UNKNOWN", f"Quorum is {quorum.phrase()}. Nothing is evicted until it is known."
+            Light.WAITING, "?", "UNKNOWN", f"Quorum is {quorum.describe()}. Nothing is evicted until it is known."
         )
     return Answer(Light.SAFE, "▸", "WORKING", run.message or "Every member serves.")
 
 
-def _holding(run: Run, quorum: Quorum | None, now: float) -> Answer:
+def _holding(run: Run, quorum: QuorumStatus | None, now: float) -> Answer:
     name = run.node.name if run.node else ""
     yours = f"{name} is drained and yours: press u when you are done with it."
     gone = away(run)
-    if quorum is not None and quorum.health is Health.UNKNOWN:
-        return Answer(Light.WAITING, "?", "YOURS", f"{yours} Quorum is {quorum.phrase()}.")
+    if quorum is not None and quorum.health is QuorumHealth.UNKNOWN:
+        return Answer(Light.WAITING, "?", "YOURS", f"{yours} Quorum is {quorum.describe()}.")
     if not gone:
         return Answer(Light.SAFE, "●", "YOURS", yours)
     names, since = join_names(pod.pod.name for pod in gone), _since(gone, now)

@@ -14,7 +14,7 @@ from textual.widget import Widget
 from textual.widgets import Static
 
 from zktui.core.interfaces import ProbeSummary
-from zktui.core.zookeeper.quorum import Health, Quorum
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.run import BudgetSample, Run
 from zktui.tui.maintenance.panels.safety import Answer, Light, Safety
 from zktui.tui.support.format import format_duration, stopwatch
@@ -138,7 +138,7 @@ LONG_GAP = 0.5
 
 def figures(
     run: Run,
-    quorum: Quorum | None,
+    quorum: QuorumStatus | None,
     budget: BudgetSample | None,
     probe: ProbeSummary | None,
     now: float,
@@ -150,15 +150,15 @@ def figures(
     return [line for line in (*lines, felt(probe)) if line]
 
 
-def _counts(quorum: Quorum | None, budget: BudgetSample | None, *, short: bool) -> list[Piece]:
+def _counts(quorum: QuorumStatus | None, budget: BudgetSample | None, *, short: bool) -> list[Piece]:
     if quorum is None:
         return []
     # Of voters that were not heard nobody knows whether they serve: a count of the others is no answer.
-    serving = "?" if quorum.health is Health.UNKNOWN else quorum.serving
+    serving = "?" if quorum.health is QuorumHealth.UNKNOWN else quorum.serving
     allowed = budget.allowed if budget else None
     words = "budget" if short else "budget allows"
     return [
-        Piece(f"quorum {serving}/{quorum.voters or '?'}", Tone.SAFE if quorum.can_lose else Tone.WAITING),
+        Piece(f"quorum {serving}/{quorum.voters or '?'}", Tone.SAFE if quorum.failure_tolerance else Tone.WAITING),
         Piece(" · ", Tone.DIM),
         Piece(f"{words} {'–' if allowed is None else allowed}", Tone.SAFE if allowed else Tone.WAITING),
     ]

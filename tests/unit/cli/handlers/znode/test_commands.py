@@ -21,7 +21,7 @@ from zktui.cli.handlers.znode.auth import access_of
 from zktui.cli.handlers.znode.common import Desk, Request, attend
 from zktui.cli.parser import parser
 from zktui.config.settings import Settings
-from zktui.core.interfaces.znodes import Acl, Mode
+from zktui.core.interfaces.znodes import AclEntry, CreateMode
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, UsageError, ZktuiError
 from zktui.znodes.edit.backup import list_backups
 
@@ -65,7 +65,7 @@ async def test_what_is_not_there_fails_and_what_is_shut_is_forbidden(run: Run, m
     with pytest.raises(ZktuiError, match="/x: it does not exist") as gone:
         await run("get", "/x")
     assert gone.value.exit_code == EXIT_FAILED
-    memory.nodes["/app/a"].acl = (Acl(2, "world", "anyone"),)
+    memory.nodes["/app/a"].acl = (AclEntry(2, "world", "anyone"),)
     with pytest.raises(ZktuiError, match="--auth") as shut:
         await run("get", "/app/a")
     assert shut.value.exit_code == await run("find", "/", "--value", "x") == EXIT_FORBIDDEN
@@ -80,7 +80,7 @@ async def test_grep_returns_what_grep_does(run: Run, capfd: pytest.CaptureFixtur
 async def test_a_subtree_is_deleted_after_a_plan_and_comes_back(
     run: Run, memory: Memory, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    memory.put("/app/e", b"", Mode.EPHEMERAL)
+    memory.put("/app/e", b"", CreateMode.EPHEMERAL)
     before = set(memory.nodes)
     assert await run("rm", "-r", "/app", "--plan") == 0
     assert capfd.readouterr().out == (
@@ -317,7 +317,7 @@ async def test_watch_says_what_the_server_does_not_report(run: Run, memory: Memo
 
     memory.watch = interrupt
     if not readable:
-        memory.nodes["/app"].acl = (Acl(2, "world", "anyone"),)
+        memory.nodes["/app"].acl = (AclEntry(2, "world", "anyone"),)
     assert await run("watch", "/app") == EXIT_INTERRUPTED
     notes = capfd.readouterr().err
     assert "reports no changes to znodes that your login cannot read" in notes
@@ -339,8 +339,8 @@ async def test_du_lists_the_heaviest_subtrees_and_then_the_total(run: Run, capfd
 
 async def test_many_ephemeral_znodes_do_not_hide_another_undo_warning(run: Run, memory: Memory, capfd) -> None:
     for number in range(1100):
-        memory.put(f"/app/locks/{number:04}", b"", Mode.EPHEMERAL)
-    memory.put("/app/masked", b"v", acl=(Acl(31, "digest", "ann:x"), Acl(1, "world", "anyone")))
+        memory.put(f"/app/locks/{number:04}", b"", CreateMode.EPHEMERAL)
+    memory.put("/app/masked", b"v", acl=(AclEntry(31, "digest", "ann:x"), AclEntry(1, "world", "anyone")))
     assert await run("rm", "-r", "/app", "--plan") == 0
     plan = capfd.readouterr().out
     assert "Undo cannot restore /app/locks/0000 (and 1,099 more): it is ephemeral" in plan

@@ -9,11 +9,11 @@ from aiohttp import web
 
 from tests.unit.clients.kube.apiserver import ApiServer, always, cut, in_turn, node, page, refusal
 from zktui.clients.kube.connect import Connection
-from zktui.core.interfaces import Answer, Refused, Unanswered, Where
+from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Success
 
 Open = Callable[..., Connection]
-SETS = Where("/apis/apps/v1", "statefulsets")
-NODES = Where("/api/v1", "nodes", namespaced=False)
+SETS = ApiResource("/apis/apps/v1", "statefulsets")
+NODES = ApiResource("/api/v1", "nodes", namespaced=False)
 PATH = "/apis/apps/v1/namespaces/zoo/statefulsets"
 ZK = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "zk", "namespace": "zoo"}}
 
@@ -21,19 +21,19 @@ ZK = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "zk",
 async def test_one_object_whole(server: ApiServer, open_to: Open) -> None:
     server.on("GET", f"{PATH}/zk", always({**ZK, "future": {"field": [1, None, True]}}))
     reply = await open_to().objects.read(SETS, "zoo", "zk")
-    assert isinstance(reply, Answer)
+    assert isinstance(reply, Success)
     assert reply.value == {**ZK, "future": {"field": [1, None, True]}}
 
 
 async def test_what_is_not_there(open_to: Open) -> None:
     reply = await open_to().objects.read(SETS, "zoo", "zk")
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     assert reply.code == 404
 
 
 async def test_what_is_no_object_is_no_answer(server: ApiServer, open_to: Open) -> None:
     server.on("GET", f"{PATH}/zk", always(["no", "object"]))
-    assert not isinstance(await open_to().objects.read(SETS, "zoo", "zk"), Answer)
+    assert not isinstance(await open_to().objects.read(SETS, "zoo", "zk"), Success)
 
 
 async def test_a_list_page_by_page(server: ApiServer, open_to: Open) -> None:
@@ -44,7 +44,7 @@ async def test_a_list_page_by_page(server: ApiServer, open_to: Open) -> None:
 
     server.on("GET", PATH, handler)
     reply = await open_to().objects.list(SETS, "zoo", "app=zk")
-    assert isinstance(reply, Answer)
+    assert isinstance(reply, Success)
     assert [item["metadata"] for item in reply.value] == [node(n)["metadata"] for n in "abc"]
     assert {request.query["labelSelector"] for request in server.seen} == {"app=zk"}
 
@@ -55,7 +55,7 @@ async def test_a_list_whose_second_page_fails_is_no_list(server: ApiServer, open
 
     server.on("GET", PATH, in_turn(always(page(node("a"), more="next")), expired))
     reply = await open_to().objects.list(SETS, "zoo")
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     assert reply.code == 410
 
 
@@ -67,17 +67,17 @@ async def test_a_list_whose_second_page_fails_is_no_list(server: ApiServer, open
         (NODES, "zoo", "/api/v1/nodes"),
     ],
 )
-async def test_where_is_asked(server: ApiServer, open_to: Open, where: Where, namespace: str, path: str) -> None:
+async def test_where_is_asked(server: ApiServer, open_to: Open, where: ApiResource, namespace: str, path: str) -> None:
     server.on("GET", path, always(page()))
     reply = await open_to().objects.list(where, namespace)
-    assert isinstance(reply, Answer)
+    assert isinstance(reply, Success)
     assert reply.value == ()
 
 
 async def test_apply_names_its_manager(server: ApiServer, open_to: Open) -> None:
     server.on("PATCH", f"{PATH}/zk", always(ZK, 201))
     reply = await open_to().objects.apply(SETS, ZK)
-    assert isinstance(reply, Answer)
+    assert isinstance(reply, Success)
     assert reply.code == 201
     (request,) = server.seen
     assert request.headers["Content-Type"] == "application/apply-patch+yaml"
@@ -87,7 +87,7 @@ async def test_apply_names_its_manager(server: ApiServer, open_to: Open) -> None
 
 async def test_a_dry_and_forced_apply_says_so(server: ApiServer, open_to: Open) -> None:
     server.on("PATCH", f"{PATH}/zk", always(ZK))
-    await open_to().objects.apply(SETS, ZK, force=True, dry=True)
+    await open_to().objects.apply(SETS, ZK, force=True, dry_run=True)
     assert dict(server.seen[0].query) == {"fieldManager": "zktui", "force": "true", "dryRun": "All"}
 
 
@@ -99,7 +99,7 @@ async def test_a_conflict_is_told_with_its_fields(server: ApiServer, open_to: Op
 
     server.on("PATCH", f"{PATH}/zk", handler)
     reply = await open_to().objects.apply(SETS, ZK)
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     assert [(c.reason, c.field) for c in reply.causes] == [("FieldManagerConflict", ".spec.replicas")]
 
 
@@ -120,7 +120,7 @@ async def test_the_kind_of_a_patch_goes_by_its_shape(server: ApiServer, open_to:
 async def test_create_goes_to_the_collection(server: ApiServer, open_to: Open) -> None:
     server.on("POST", PATH, always(ZK, 201))
     reply = await open_to().objects.create(SETS, ZK)
-    assert isinstance(reply, Answer)
+    assert isinstance(reply, Success)
     assert server.bodies == [ZK]
 
 
@@ -138,13 +138,13 @@ async def test_a_change_that_was_cut_was_sent_once(server: ApiServer, open_to: O
     connection = open_to()
     await connection.cluster.version()  # so that a kept connection is there to be used
     reply = await connection.objects.patch(SETS, "zoo", "zk", {"spec": {}})
-    assert isinstance(reply, Unanswered)
+    assert isinstance(reply, NoResponse)
     assert reply.sent
     assert len(server.requests(f"{PATH}/zk")) == 1
 
 
 async def test_names_never_leave_their_place_in_the_path(server: ApiServer, open_to: Open) -> None:
     reply = await open_to().objects.read(SETS, "zoo", "../../../nodes/a?x=y")
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     assert server.seen[0].raw_path.startswith(f"{PATH}/")
     assert dict(server.seen[0].query) == {}

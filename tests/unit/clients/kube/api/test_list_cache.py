@@ -14,8 +14,8 @@ from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ApiServer, Handler, always, event, in_turn, node, page, refusal, streaming
 from zktui.clients.kube.api import list_cache
 from zktui.clients.kube.connect import Connection
-from zktui.core.deltas import Kind
-from zktui.core.interfaces import Answer
+from zktui.core.deltas import SourceKind
+from zktui.core.interfaces import Success
 
 Open = Callable[..., Connection]
 ALL, ZOO = "/api/v1/pods", "/api/v1/namespaces/zoo/pods"
@@ -47,8 +47,8 @@ def serve(server: ApiServer, watch: Handler, *pods: dict[str, Any]) -> list[str]
 
 
 async def names(connection: Connection) -> list[str]:
-    reply = await connection.cluster.pods_on("node-1")
-    assert isinstance(reply, Answer)
+    reply = await connection.cluster.list_pods_on_node("node-1")
+    assert isinstance(reply, Success)
     return sorted(found.name for found in reply.value)
 
 
@@ -87,7 +87,7 @@ async def test_a_watch_that_is_behind_what_was_read_is_not_believed(
         await names(connection)
     assert asked.count("list") == 1
     server.on("GET", ZOO, always(page(pod("a", 15), version="15")))
-    await connection.cluster.pods("zoo")
+    await connection.cluster.list_pods("zoo")
     await names(connection)
     assert asked.count("list") == 2
 
@@ -103,14 +103,14 @@ async def test_what_it_has_changed_itself_is_in_the_next_answer(server: ApiServe
     server.on("GET", "/api/v1/nodes", handler)
     cluster = open_to().cluster
     for _ in range(3):
-        reply = await cluster.nodes()
+        reply = await cluster.list_nodes()
     assert asked == ["list", "watch"]
-    assert isinstance(reply, Answer)
+    assert isinstance(reply, Success)
     server.on("PATCH", "/api/v1/nodes/a", always(node("a", "11", unschedulable=True)))
     server.on("GET", "/api/v1/nodes", always(page(node("a", "11", unschedulable=True), version="11")))
     await cluster.cordon(reply.value[0], True)
-    reply = await cluster.nodes()
-    assert isinstance(reply, Answer)
+    reply = await cluster.list_nodes()
+    assert isinstance(reply, Success)
     assert [each.unschedulable for each in reply.value] == [True]
 
 
@@ -124,9 +124,9 @@ async def test_a_node_that_was_read_and_has_gone_is_not_waited_for(server: ApiSe
     server.on("GET", "/api/v1/nodes", handler)
     server.on("GET", "/api/v1/nodes/b", always(node("b")))
     cluster = open_to().cluster
-    await cluster.node("b")
+    await cluster.get_node("b")
     for _ in range(5):
-        await cluster.nodes()
+        await cluster.list_nodes()
     assert asked == ["list", "watch"]
 
 
@@ -149,7 +149,7 @@ async def test_a_watch_is_no_answer_of_a_server_that_is_silent(server: ApiServer
         await names(connection)
     server.on("GET", "/version", in_turn(always({}, 500)))
     server.on("GET", ALL, always({}, 500))
-    assert not isinstance(await connection.cluster.pods_on("node-1"), Answer)
+    assert not isinstance(await connection.cluster.list_pods_on_node("node-1"), Success)
     assert asked.count("list") == 1
 
 
@@ -166,8 +166,8 @@ async def test_pods_are_listed_for_a_decision_and_watched_while_it_is_waited(ser
     cluster = open_to().cluster
 
     async def seen(*, waiting: bool) -> list[str]:
-        reply = await cluster.pods("zoo", waiting=waiting)
-        assert isinstance(reply, Answer)
+        reply = await cluster.list_pods("zoo", allow_cached=waiting)
+        assert isinstance(reply, Success)
         return [each.name for each in reply.value]
 
     assert await seen(waiting=False) == ["a", "b"]
@@ -197,12 +197,12 @@ async def test_the_watch_behind_the_screen_answers_while_it_is_open_and_never_fo
         return await (streaming() if "watch" in request.query else listed)(request)
 
     async def seen(waiting):
-        return [each.name for each in (await connection.cluster.budgets("zoo", waiting=waiting)).value]
+        return [each.name for each in (await connection.cluster.list_budgets("zoo", allow_cached=waiting)).value]
 
     server.on("GET", "/apis/policy/v1/poddisruptionbudgets", everywhere)
     server.on("GET", "/apis/policy/v1/namespaces/zoo/poddisruptionbudgets", always(page(budget("listed", "zoo"))))
     connection = open_to()
-    (source,) = (each for each in connection.sources(None) if each.kinds == (Kind.BUDGETS,))
+    (source,) = (each for each in connection.sources(None) if each.kinds == (SourceKind.BUDGETS,))
     async with aclosing(source.open()) as batches:
         await anext(batches)
         assert await seen(waiting=True) == ["watched"]

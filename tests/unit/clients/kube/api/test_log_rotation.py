@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.clients.kube.api.test_pod_logs import KEY, POD, RUNNING, Open, follow, pod, read, stamped, texts
 from tests.unit.clients.kube.apiserver import ApiServer, always, by_query, streaming
-from zktui.core.interfaces import Past
+from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor
 from zktui.logs.history import History
@@ -22,7 +22,7 @@ def serve_log(server: ApiServer, head: bytes, body: bytes) -> None:
     server.on("GET", POD + "/log", by_query("limitBytes", streaming(head, then="end"), streaming(body, then="end")))
 
 
-async def read_failures(open_to: Open, past: Past) -> dict[str, str]:
+async def read_failures(open_to: Open, past: LogRange) -> dict[str, str]:
     history = History(open_to().logs)
     async for _ in history.read([(Pod(KEY.namespace, KEY.name, KEY.uid), "zk")], past):
         pass
@@ -44,7 +44,7 @@ async def read_failures(open_to: Open, past: Past) -> dict[str, str]:
 async def test_rotation(server: ApiServer, open_to: Open, since: str, head: bytes, expected: str) -> None:
     server.on("GET", POD, always(pod(RUNNING)))
     serve_log(server, head, head and stamped(40, 5, "a"))
-    reason = (await read_failures(open_to, Past(since=since))).get("zk-0", "")
+    reason = (await read_failures(open_to, LogRange(since=since))).get("zk-0", "")
     assert reason.partition(",")[0] == expected
 
 
@@ -54,7 +54,7 @@ async def test_rotation_matters_only_if_the_tail_is_short(
 ) -> None:
     server.on("GET", POD, always(pod(RUNNING)))
     serve_log(server, stamped(40, 0, "a"), stamped(40, 0, "a"))
-    assert bool(await read_failures(open_to, Past(tail, SINCE))) is incomplete
+    assert bool(await read_failures(open_to, LogRange(tail, SINCE))) is incomplete
 
 
 @pytest.mark.parametrize(("state", "previous"), [({"waiting": {"reason": "CrashLoopBackOff"}}, False), (RUNNING, True)])
@@ -67,7 +67,7 @@ async def test_an_exited_container_is_compared_with_its_own_start(
     body["status"]["containerStatuses"][0]["lastState"] = {"terminated": exited}
     server.on("GET", POD, always(body))
     serve_log(server, stamped(40, 0, "a"), stamped(40, 0, "a"))
-    assert bool(await read_failures(open_to, Past(since=SINCE, previous=previous))) is incomplete
+    assert bool(await read_failures(open_to, LogRange(since=SINCE, previous=previous))) is incomplete
 
 
 @pytest.mark.parametrize("since", ["", SINCE])
@@ -75,19 +75,19 @@ async def test_an_exited_container_is_compared_with_its_own_start(
 async def test_the_kubelets_error_fails_the_read(server: ApiServer, open_to: Open, since: str, body: bytes) -> None:
     server.on("GET", POD, always(pod(RUNNING)))
     serve_log(server, body, body)
-    assert await read_failures(open_to, Past(since=since)) == {"zk-0": f"the kubelet reports an error: {ERROR}"}
+    assert await read_failures(open_to, LogRange(since=since)) == {"zk-0": f"the kubelet reports an error: {ERROR}"}
 
 
 async def test_the_kubelets_error_ends_a_followed_log(server: ApiServer, open_to: Open) -> None:
     server.on("GET", POD, always(pod(RUNNING)))
     serve_log(server, b"", b"failed to create fsnotify watcher: too many open files")
-    assert "too many open files" in (await follow(open_to(), LogCursor(SINCE)))[-1].ended
+    assert "too many open files" in (await follow(open_to(), LogCursor(SINCE)))[-1].end_reason
 
 
 async def test_leading_lines_without_a_timestamp_are_kept(server: ApiServer, open_to: Open) -> None:
     server.on("GET", POD, always(pod(RUNNING)))
     body = b"leading\n" + stamped(20, 1, "too early") + b"its continuation\n" + stamped(21, 0, "a")
     serve_log(server, stamped(1, 0, "first"), body)
-    batches = await read(open_to(), Past(since="2026-01-01T00:00:20.5Z"))
+    batches = await read(open_to(), LogRange(since="2026-01-01T00:00:20.5Z"))
     assert texts(batches) == ["leading", "a"]
     assert batches[-1].complete

@@ -12,7 +12,7 @@ from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ApiServer, always, cut, in_turn, refusal, streaming
 from zktui.clients.kube.api.log_lines import LogBlocks, since_time
 from zktui.clients.kube.connect import Connection
-from zktui.core.interfaces import LogBatch, Past
+from zktui.core.interfaces import LogBatch, LogRange
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
 
@@ -64,7 +64,7 @@ async def test_a_cut_log_is_resumed_without_a_line_lost_or_repeated(server: ApiS
     server.on("GET", POD + "/log", in_turn(first, second))
     found = await follow(open_to())
     assert texts(found) == ["a", "b", "twin", "c", "d"]
-    assert found[-1].ended == "container zk ended (Error, code 143)"
+    assert found[-1].end_reason == "container zk ended (Error, code 143)"
     assert found[-1].cursor == LogCursor("2026-01-01T00:00:03.000000000Z", 1)
     queries = [request.query for request in server.requests(POD + "/log")]
     assert (queries[0]["tailLines"], queries[0]["timestamps"]) == ("500", "true")
@@ -84,9 +84,9 @@ async def test_the_log_ends_when_the_pod_is_gone_or_another(server: ApiServer, o
     server.on("GET", POD, in_turn(always(pod(RUNNING)), always(pod(RUNNING, "uid-1"))))
     found = await follow(open_to())
     assert texts(found) == ["a"]
-    assert "another of its name" in found[-1].ended
+    assert "another of its name" in found[-1].end_reason
     del server.routes["GET", POD]
-    assert (await follow(open_to()))[-1].ended == "pod zk-0 is gone"
+    assert (await follow(open_to()))[-1].end_reason == "pod zk-0 is gone"
 
 
 async def test_a_container_that_starts_late_is_waited_for(server: ApiServer, open_to: Open) -> None:
@@ -106,7 +106,7 @@ async def test_without_permission_it_ends(server: ApiServer, open_to: Open) -> N
     server.on("GET", POD, always(pod(RUNNING)))
     server.on("GET", POD + "/log", forbidden)
     end = (await follow(open_to()))[-1]
-    assert (end.ended, end.denied) == ("not permitted: pods/log is forbidden", True)
+    assert (end.end_reason, end.denied) == ("not permitted: pods/log is forbidden", True)
 
 
 async def test_long_lines_and_bad_utf8_survive(server: ApiServer, open_to: Open) -> None:
@@ -161,11 +161,11 @@ async def test_a_fault_of_our_own_ends_the_log_with_a_word_and_is_kept(
     server.on("GET", POD, always(pod(RUNNING)))
     server.on("GET", POD + "/log", streaming(stamped(1, 1, "a")))
     found = await follow(open_to())
-    assert found[-1].ended == "zktui failed to read it (LookupError)"
+    assert found[-1].end_reason == "zktui failed to read it (LookupError)"
     assert [thread.exc_type for thread in died] == [LookupError]
 
 
-async def read(connection: Connection, past: Past) -> list[LogBatch]:
+async def read(connection: Connection, past: LogRange) -> list[LogBatch]:
     async with asyncio.timeout(DEADLINE):
         return [batch async for batch in connection.logs.read(KEY, "zk", past)]
 
@@ -174,7 +174,7 @@ async def test_what_was_logged_so_far_is_read_to_its_end_through_a_cut(server: A
     first, last = stamped(1, 1, "a"), stamped(2, 5, "b")
     server.on("GET", POD, always(pod(RUNNING)))
     server.on("GET", POD + "/log", in_turn(streaming(first, last[:9], then="cut"), streaming(first + last, then="end")))
-    found = await read(open_to(), Past(tail=5, since="2026-01-01T00:00:01.000000001Z"))
+    found = await read(open_to(), LogRange(tail=5, since="2026-01-01T00:00:01.000000001Z"))
     assert texts(found) == ["a", "b"]
     assert found[-1].complete
     queries = [request.query for request in server.requests(POD + "/log")]
@@ -189,7 +189,7 @@ async def test_a_container_that_was_never_restarted_has_no_previous_log(server: 
 
     server.on("GET", POD, always(pod(RUNNING)))
     server.on("GET", POD + "/log", none)
-    (end,) = await read(open_to(), Past(previous=True))
+    (end,) = await read(open_to(), LogRange(previous=True))
     assert not end.complete
-    assert "previous terminated container" in end.ended
+    assert "previous terminated container" in end.end_reason
     assert server.requests(POD + "/log")[0].query["previous"] == "true"

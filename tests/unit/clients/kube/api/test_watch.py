@@ -29,14 +29,16 @@ from zktui.clients.kube.api.heartbeat import Beat
 from zktui.clients.kube.api.watch import Events
 from zktui.clients.kube.connect import Connection
 from zktui.clients.kube.rest.transport import Timeouts
-from zktui.core.deltas import Alive, Batch, Delta, Kind, Lost, Remove, Reset, Upsert
+from zktui.core.deltas import Batch, Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
 
 Open = Callable[..., Connection]
 NODES = "/api/v1/nodes"
 HOLD = streaming()
 
 
-async def gather(connection: Connection, done: Callable[[list[Delta]], bool], kind: Kind = Kind.NODES) -> list[Delta]:
+async def gather(
+    connection: Connection, done: Callable[[list[Delta]], bool], kind: SourceKind = SourceKind.NODES
+) -> list[Delta]:
     """The deltas of a kind's source until `done`; whether its thread ends when it is closed is checked each time."""
     source = next(source for source in connection.sources(None) if source.kinds == (kind,))
     found: list[Delta] = []
@@ -52,7 +54,7 @@ async def gather(connection: Connection, done: Callable[[list[Delta]], bool], ki
 
 
 def kinds(deltas: list[Delta]) -> list[str]:
-    return [type(delta).__name__ for delta in deltas if not isinstance(delta, Alive)]
+    return [type(delta).__name__ for delta in deltas if not isinstance(delta, SourceHeartbeat)]
 
 
 def watched_from(server: ApiServer) -> list[str]:
@@ -72,14 +74,14 @@ async def test_a_list_and_then_what_changes(server: ApiServer, open_to: Open) ->
     server.on("GET", NODES, by_query("watch", streaming(*lines), always(page(node("a"), version="10"))))
     found = await gather(open_to(), count(Remove, 1))
     assert kinds(found) == ["Reset", "Upsert", "Upsert", "Remove"]
-    reset, added, changed, removed = (delta for delta in found if not isinstance(delta, Alive))
+    reset, added, changed, removed = (delta for delta in found if not isinstance(delta, SourceHeartbeat))
     assert isinstance(reset, Reset)
     assert [item.uid for item in reset.items] == ["uid-a"]
     assert isinstance(added, Upsert)
     assert added.item.uid == "uid-b"
     assert isinstance(changed, Upsert)
     assert cast("Any", changed.item).unschedulable
-    assert removed == Remove(Kind.NODES, "uid-b", removed.seen_at)
+    assert removed == Remove(SourceKind.NODES, "uid-b", removed.seen_at)
     assert watched_from(server) == ["10"]
     assert server.requests(NODES)[-1].query["allowWatchBookmarks"] == "true"
 
@@ -88,7 +90,7 @@ async def test_of_ten_thousand_pods_only_those_of_statefulsets_are_sent(server: 
     member = {"metadata": {"name": "zk-0", "uid": "uid-0", "resourceVersion": "11"}}
     lines = streaming(event("ADDED", member))
     server.on("GET", "/api/v1/pods", by_query("watch", lines, always(page(version="10"))))
-    await gather(open_to(), count(Upsert, 1), Kind.PODS)
+    await gather(open_to(), count(Upsert, 1), SourceKind.PODS)
     asked = [request.query.get("labelSelector") for request in server.requests("/api/v1/pods")]
     assert asked == ["statefulset.kubernetes.io/pod-name"] * 2, "the list, and the watch that goes on from it"
 
@@ -113,8 +115,8 @@ async def test_a_cut_is_lost_and_then_taken_up_without_a_new_list(server: ApiSer
     found = await gather(open_to(), count(Upsert, 2))
     assert kinds(found) == ["Reset", "Upsert", "Lost", "Upsert"]
     assert watched_from(server) == ["10", "20"]
-    lost = next(number for number, delta in enumerate(found) if isinstance(delta, Lost))
-    assert isinstance(found[lost + 1], Alive)
+    lost = next(number for number, delta in enumerate(found) if isinstance(delta, SourceFailure))
+    assert isinstance(found[lost + 1], SourceHeartbeat)
 
 
 async def test_all_three_forms_of_410_end_in_a_new_list(server: ApiServer, open_to: Open) -> None:
@@ -140,9 +142,9 @@ async def test_all_three_forms_of_410_end_in_a_new_list(server: ApiServer, open_
 async def test_another_error_in_a_stream_is_lost(server: ApiServer, open_to: Open) -> None:
     broken = streaming(event("ERROR", status(500, "InternalError", "etcd has no leader")), then="end")
     server.on("GET", NODES, by_query("watch", in_turn(broken, HOLD), always(page(node("a"), version="10"))))
-    found = await gather(open_to(), count(Lost, 1))
-    lost = next(delta for delta in found if isinstance(delta, Lost))
-    assert lost.why == "etcd has no leader (500)"
+    found = await gather(open_to(), count(SourceFailure, 1))
+    lost = next(delta for delta in found if isinstance(delta, SourceFailure))
+    assert lost.error == "etcd has no leader (500)"
     assert not lost.permanent
 
 
@@ -154,9 +156,9 @@ async def test_a_missing_permission_is_permanent_and_tried_again(server: ApiServ
     found = await gather(open_to(), count(Reset, 1))
     assert kinds(found) == ["Lost", "Reset"]
     lost = found[0]
-    assert isinstance(lost, Lost)
+    assert isinstance(lost, SourceFailure)
     assert lost.permanent
-    assert "cannot list" in lost.why
+    assert "cannot list" in lost.error
 
 
 async def test_a_throttled_list_waits_as_long_as_it_is_told(server: ApiServer, open_to: Open) -> None:
@@ -190,14 +192,14 @@ async def test_a_server_that_freezes_is_noticed_by_the_heartbeat_although_the_st
     server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
 
     def until_lost(found: list[Delta]) -> bool:
-        if any(isinstance(delta, Alive) for delta in found):
+        if any(isinstance(delta, SourceHeartbeat) for delta in found):
             frozen.set()
-        return count(Lost, 1)(found)
+        return count(SourceFailure, 1)(found)
 
     found = await gather(open_to(rhythm=replace(QUICK, beat=Beat(0.05, 0.5))), until_lost)
     lost = found[-1]
-    assert isinstance(lost, Lost)
-    assert "did not answer in time" in lost.why
+    assert isinstance(lost, SourceFailure)
+    assert "did not answer in time" in lost.error
     assert len(watched_from(server)) == 1
 
 
@@ -213,10 +215,10 @@ async def test_a_server_that_freezes_before_the_watch_is_open_is_noticed_too(ser
 
     server.on("GET", "/livez", health)
     server.on("GET", NODES, by_query("watch", never_opens, always(page(node("a")))))
-    found = await gather(open_to(timeouts=Timeouts(DEADLINE, read=2.0)), count(Lost, 1))
+    found = await gather(open_to(timeouts=Timeouts(DEADLINE, read=2.0)), count(SourceFailure, 1))
     lost = found[-1]
-    assert isinstance(lost, Lost)
-    assert "did not answer in time" in lost.why
+    assert isinstance(lost, SourceFailure)
+    assert "did not answer in time" in lost.error
 
 
 async def unauthorized(_: web.Request) -> web.StreamResponse:
@@ -227,20 +229,20 @@ async def test_the_end_of_a_login_is_noticed_while_its_watch_goes_on(server: Api
     server.on("GET", "/livez", unauthorized)
     server.on("GET", "/version", unauthorized)
     server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
-    lost = (await gather(open_to(), count(Lost, 1)))[-1]
-    assert isinstance(lost, Lost)
-    assert lost.why == "the API server does not accept the credentials (401): log in again"
+    lost = (await gather(open_to(), count(SourceFailure, 1)))[-1]
+    assert isinstance(lost, SourceFailure)
+    assert lost.error == "the API server does not accept the credentials (401): log in again"
 
 
 async def test_a_gateway_that_hides_the_health_behind_a_401_ends_no_watch(server: ApiServer, open_to: Open) -> None:
     server.on("GET", "/livez", unauthorized)
     server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
-    assert kinds(await gather(open_to(), count(Alive, 3))) == ["Reset"]
+    assert kinds(await gather(open_to(), count(SourceHeartbeat, 3))) == ["Reset"]
 
 
 async def test_a_quiet_source_is_told_to_be_alive(server: ApiServer, open_to: Open) -> None:
     server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
-    found = await gather(open_to(), count(Alive, 3))
+    found = await gather(open_to(), count(SourceHeartbeat, 3))
     assert kinds(found) == ["Reset"]
 
 
@@ -254,7 +256,7 @@ async def test_a_silent_watch_is_taken_up_anew_without_being_lost(server: ApiSer
 
 async def test_watches_that_end_at_once_do_not_spin(server: ApiServer, open_to: Open) -> None:
     server.on("GET", NODES, by_query("watch", streaming(then="end"), always(page(node("a"), version="10"))))
-    await gather(open_to(), count(Alive, 10))  # beats come 0.05 s apart
+    await gather(open_to(), count(SourceHeartbeat, 10))  # beats come 0.05 s apart
     assert 1 < len(watched_from(server)) < 30
 
 
@@ -284,18 +286,23 @@ async def test_a_fault_of_our_own_is_a_loss_and_is_kept_and_the_watch_goes_on(
     server.on("GET", NODES, by_query("watch", changes, always(page(node("a"), version="10"))))
     found = await gather(open_to(), count(Upsert, 1))
     assert kinds(found)[:4] == ["Reset", "Lost", "Reset", "Upsert"]
-    assert [delta.why for delta in found if isinstance(delta, Lost)] == ["zktui failed to read it (LookupError)"]
+    assert [delta.error for delta in found if isinstance(delta, SourceFailure)] == [
+        "zktui failed to read it (LookupError)"
+    ]
     assert [thread.exc_type for thread in died] == [LookupError]
 
 
 async def test_namespaces_narrow_what_is_watched(open_to: Open, server: ApiServer) -> None:
     sources = open_to().sources("zoo")
-    assert {kind for source in sources for kind in source.kinds} == set(Kind) - {Kind.MEMBERS, Kind.CONFIG}
+    assert {kind for source in sources for kind in source.kinds} == set(SourceKind) - {
+        SourceKind.MEMBERS,
+        SourceKind.CONFIG,
+    }
     asked: set[str] = set()
     for source in sources:
         async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
             batch = await anext(batches)
-            assert isinstance(batch[0], Lost)  # a 404: the server has none of these
+            assert isinstance(batch[0], SourceFailure)  # a 404: the server has none of these
     asked = {request.path for request in server.seen if request.path != "/livez"}
     assert asked == {
         "/api/v1/nodes",

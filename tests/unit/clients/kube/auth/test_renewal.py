@@ -29,7 +29,7 @@ from zktui.clients.kube.auth import oidc
 from zktui.clients.kube.connect import Connection, connect
 from zktui.clients.kube.rest import endpoint
 from zktui.clients.kube.rest.transport import Timeouts
-from zktui.core.interfaces import Answer, DialError, Refused, Reply, Unanswered, Where
+from zktui.core.interfaces import ApiResource, DialError, NoResponse, Rejection, Reply, Success
 from zktui.demo.certificates import Certificate
 
 pytestmark = SECURE
@@ -89,8 +89,8 @@ def only(server: ApiServer, *tokens: str, method: str = "GET") -> None:
 
 def asked(connection: Connection) -> str | Reply[object]:
     """The token that the server took, or what came instead."""
-    reply = asyncio.run(connection.cluster.node("a"))
-    return reply.value.name if isinstance(reply, Answer) else reply
+    reply = asyncio.run(connection.cluster.get_node("a"))
+    return reply.value.name if isinstance(reply, Success) else reply
 
 
 def in_an_hour() -> str:
@@ -112,7 +112,7 @@ def test_a_renewed_kubeconfig_is_read_again(server: ApiServer, tmp_path: Path, b
     text = file.read_text()
     file.write_text("users: [")  # half written
     reply = asked(connection)
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     assert "not valid YAML" in reply.message
     file.write_text(text.replace("token: old", "token: new").replace("context: here", "context: there"))
     assert asked(connection) == "new"
@@ -129,7 +129,7 @@ def test_a_kubeconfig_from_a_pipe_is_read_once(server: ApiServer, tmp_path: Path
         assert asked(connection) == "old"
         only(server)
         reply = asked(connection)
-        assert isinstance(reply, Refused)
+        assert isinstance(reply, Rejection)
         assert reply.message == "Unauthorized"
     finally:
         os.close(reader)
@@ -142,7 +142,7 @@ def test_another_server_is_never_taken_silently(server: ApiServer, tmp_path: Pat
     only(server)
     file.write_text(file.read_text().replace("127.0.0.1", "localhost").replace("token: old", "token: theirs"))
     reply = asked(connection)
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     assert f"now leads to https://localhost:{server.port} as u. This session stays with {server.url}" in reply.message
     assert {request.headers["Authorization"] for request in server.seen} == {"Bearer old"}
 
@@ -208,9 +208,9 @@ def test_one_renewal_serves_all_that_ask_at_once(
     clock.ahead = 3600
 
     async def all_at_once() -> list[Reply[Any]]:
-        return await asyncio.gather(*(connection.cluster.node("a") for _ in range(8)))
+        return await asyncio.gather(*(connection.cluster.get_node("a") for _ in range(8)))
 
-    assert all(isinstance(reply, Answer) for reply in asyncio.run(all_at_once()))
+    assert all(isinstance(reply, Success) for reply in asyncio.run(all_at_once()))
     assert (tmp_path / "runs").read_text().count("x") == 2
 
 
@@ -235,9 +235,9 @@ def test_a_failed_early_renewal_changes_nothing_and_is_told_in_the_end(
     assert asked(connection) == "one"
     clock.ahead = 3600
     reply = asked(connection)
-    assert isinstance(reply, Unanswered)
+    assert isinstance(reply, NoResponse)
     whole = "Please log in: " + "at https://login.example " * 30 + "␇with code 12"
-    assert f"plugin failed with exit code 7: {whole}" in reply.why
+    assert f"plugin failed with exit code 7: {whole}" in reply.error
 
 
 @pytest.mark.parametrize("body", [json.dumps(status(401, "Unauthorized", "Unauthorized")), ""], ids=["status", "bare"])
@@ -264,8 +264,8 @@ def test_an_apply_that_meets_the_end_of_a_login_is_sent_once_more(
     gives(tmp_path, token="one")
     connection = begin(server.kubeconfig(tmp_path, changing(tmp_path)))
     gives(tmp_path, token=next_token)
-    reply = asyncio.run(connection.objects.apply(Where("/api/v1", "nodes", namespaced=False), node("a")))
-    assert isinstance(reply, Answer if next_token == "two" else Refused)
+    reply = asyncio.run(connection.objects.apply(ApiResource("/api/v1", "nodes", namespaced=False), node("a")))
+    assert isinstance(reply, Success if next_token == "two" else Rejection)
     assert len(server.requests("/api/v1/nodes/a")) == 2
 
 

@@ -9,7 +9,7 @@ import pytest
 from zktui.clients.kube.codec import decode, structs
 from zktui.clients.kube.codec.scalars import micro_time, millicores, whole
 from zktui.core.kube.labels import Requirement, Selector
-from zktui.core.kube.objects import AffinityTerm, AttachLimits, HostPort, Owner, Pod, SpreadConstraint, Taint
+from zktui.core.kube.objects import AffinityTerm, AttachLimits, HostPort, OwnerReference, Pod, SpreadConstraint, Taint
 from zktui.util.text import parse_timestamp
 
 T = TypeVar("T")
@@ -114,7 +114,7 @@ def test_a_dying_pod_is_terminating_since_its_deletion_was_asked_for() -> None:
     found = pod(metadata=meta, status={"phase": "Failed", "containerStatuses": [ended(143, "Error")]})
     assert found.deleting_since == parse_timestamp("2026-01-01T00:00:00Z")
     assert found.deletion_grace == 30
-    assert (found.status, found.finished) == ("Terminating", False)
+    assert (found.status, found.is_finished) == ("Terminating", False)
 
 
 def test_identity_owner_conditions_and_counts() -> None:
@@ -125,7 +125,7 @@ def test_identity_owner_conditions_and_counts() -> None:
         metadata={"ownerReferences": references, "annotations": {"kubernetes.io/config.mirror": "h"}},
         status={"conditions": [READY, target], "containerStatuses": statuses, "podIP": "10.0.0.1"},
     )
-    assert found.owner == Owner("StatefulSet", "zk", "s")
+    assert found.owner == OwnerReference("StatefulSet", "zk", "s")
     assert (found.ready, found.ready_since) == (True, parse_timestamp("2026-01-01T00:00:00Z"))
     assert (found.containers_ready, found.restarts) == (1, 2)
     assert (found.mirror, found.disruption_target, found.ip) == (True, "EvictionByEvictionAPI", "10.0.0.1")
@@ -134,8 +134,8 @@ def test_identity_owner_conditions_and_counts() -> None:
 def test_when_each_running_container_was_started() -> None:
     started = {**running("zookeeper"), "state": {"running": {"startedAt": "2026-01-01T00:00:07Z"}}}
     found = pod(status={"phase": "Running", "containerStatuses": [running("untold"), started, ended(0)]})
-    assert found.started("zookeeper") == parse_timestamp("2026-01-01T00:00:07Z")
-    assert found.started("untold") is found.started("e") is found.started("nobody") is None
+    assert found.get_start_time("zookeeper") == parse_timestamp("2026-01-01T00:00:07Z")
+    assert found.get_start_time("untold") is found.get_start_time("e") is found.get_start_time("nobody") is None
 
 
 def requests(cpu: str, **more: Any) -> dict[str, Any]:
@@ -185,7 +185,7 @@ def test_where_a_pod_can_run() -> None:
     app = Requirement("app", "In", ("zk",))
     assert spec.anti_affinity == (
         AffinityTerm("kubernetes.io/hostname", Selector((app,))),
-        AffinityTerm("zone", None, every_namespace=True),
+        AffinityTerm("zone", None, all_namespaces=True),
     )
     assert spec.spread == (SpreadConstraint(2, "zone", Selector((app, Requirement("rev", "In", ("7",))))),)
     assert spec.tolerations[0].tolerates(Taint("k", "NoSchedule", "v"))
@@ -214,13 +214,13 @@ def test_what_a_pod_keeps_its_data_on() -> None:
     spec = pod(spec={"volumes": volumes, "containers": [container], "terminationGracePeriodSeconds": 0}).spec
     assert spec.claims == ("data-p", "p-scratch")
     assert spec.empty_dirs == ("tmp",)
-    assert spec.lasting == ("data", "node")
+    assert spec.durable_volumes == ("data", "node")
     assert spec.mounts == (("data", "/data"),)
-    assert spec.grace == 0
+    assert spec.grace_period == 0
     (only,) = spec.containers
     assert (only.command, only.ports, only.env) == (("sh", "-c", "run"), (("client", 2181),), (("A", "1"),))
     assert only.readiness == "sh -c zk ready 2181 every 5 s"
-    assert only.mounts == spec.mounts_in("c") == (("data", "/data"),)
+    assert only.mounts == spec.get_mounts("c") == (("data", "/data"),)
 
 
 def test_nodes_budgets_and_sets() -> None:
@@ -243,7 +243,7 @@ def test_nodes_budgets_and_sets() -> None:
     budget = decode.budget(decoded(body, structs.Budget))
     assert (budget.max_unavailable, budget.min_available, budget.is_current) == ("1", "", False)
     assert budget.selector == Selector((Requirement("a", "Exists"),))
-    assert budget.disrupted == {"zk-0": 1767225600.0}
+    assert budget.disrupted_pods == {"zk-0": 1767225600.0}
     body = {
         "metadata": {"name": "zk", "creationTimestamp": None},
         "spec": {
@@ -276,10 +276,10 @@ def test_what_else_a_pod_takes_of_its_node() -> None:
     passing = requests("1", ports=[{"hostPort": 99}])
     passing["resources"]["requests"] |= {"ephemeral-storage": "3Gi"}
     spec = pod(spec={"containers": [main], "initContainers": [sidecar, passing]}).spec
-    assert spec.more == (("ephemeral-storage", 3 * 2**30), ("hugepages-2Mi", 4 * 2**20))
+    assert spec.other_requests == (("ephemeral-storage", 3 * 2**30), ("hugepages-2Mi", 4 * 2**20))
     assert spec.host_ports == (HostPort(2181), HostPort(53, "UDP", "10.0.0.1"))
     body: Any = {"status": {"allocatable": {"cpu": "4", "pods": "110", "ephemeral-storage": "1Ki"}}}
-    assert decode.node(decoded(body, structs.Node)).more == {"ephemeral-storage": 1024}
+    assert decode.node(decoded(body, structs.Node)).other_allocatable == {"ephemeral-storage": 1024}
 
 
 def test_policies_of_a_spread_and_namespaces_of_a_term() -> None:
@@ -293,7 +293,7 @@ def test_policies_of_a_spread_and_namespaces_of_a_term() -> None:
         SpreadConstraint(1, "zone", None),
         SpreadConstraint(1, "zone", None, 3, honours_affinity=False, honours_taints=True),
     )
-    assert spec.affinity == (AffinityTerm("zone", None, namespace_selector=Selector.of_labels({"team": "a"})),)
+    assert spec.affinity == (AffinityTerm("zone", None, namespace_selector=Selector.from_labels({"team": "a"})),)
 
 
 @pytest.mark.parametrize(
@@ -316,7 +316,7 @@ def test_where_a_volume_is_and_whose() -> None:
         "spec": {"claimRef": {"namespace": "zoo", "name": "data-zk-0"}},
     }
     volume = decode.volume(decoded(body, structs.Volume))
-    assert volume.places == (Requirement(old, "In", ("a", "b")),), "a list with an empty zone says nothing"
+    assert volume.topology == (Requirement(old, "In", ("a", "b")),), "a list with an empty zone says nothing"
     assert volume.claim == ("zoo", "data-zk-0")
     drivers = [{"name": "x", "allocatable": {"count": 25}}, {"name": "y", "allocatable": None}, {"name": "z"}]
     found = decode.attach_limits(decoded({"metadata": {"name": "n"}, "spec": {"drivers": drivers}}, structs.CsiNode))

@@ -25,7 +25,7 @@ from zktui.clients.kube.connect import Connection, connect
 from zktui.clients.kube.net import http1, proxy_tunnel
 from zktui.clients.kube.net.proxy import ProxyFailed, proxy_for
 from zktui.clients.kube.rest.transport import Stream, Timeouts
-from zktui.core.interfaces import Answer, DialError, Unanswered
+from zktui.core.interfaces import DialError, NoResponse, Success
 from zktui.demo.certificates import Certificate
 from zktui.util.errors import ConnectionFailedError
 
@@ -88,8 +88,8 @@ async def test_everything_goes_through_the_proxy(
             assert stream.read() == b"one\n"
             stream.release()
             ran = await connection.executor.run(KEY, "server", ["hostname"])
-            assert isinstance(ran, Answer)
-            assert ran.value.out == "zk-0\n"
+            assert isinstance(ran, Success)
+            assert ran.value.stdout == "zk-0\n"
             data = bytes(range(256)) * 2048
             with await asyncio.to_thread(connection.dialer.dial, KEY, 2181, 2.0) as sock:
                 sock.settimeout(DEADLINE)
@@ -162,9 +162,9 @@ async def test_a_proxy_that_refuses_is_named(
             connection.dialer.dial(KEY, 2181, 1.0)
         ran = await connection.executor.run(KEY, "server", ["hostname"])
         connection.close()
-    assert isinstance(ran, Unanswered)
+    assert isinstance(ran, NoResponse)
     assert not ran.sent
-    for text in (str(failed.value), str(refused.value), ran.why):
+    for text in (str(failed.value), str(refused.value), ran.error):
         assert not any(secret in text for secret in (PASSWORD, "p%3Aw", "ops", "\x1b"))
 
 

@@ -17,7 +17,7 @@ from tests.unit.clients.kube.apiserver import ANY, ApiServer, always, node, refu
 from tests.unit.clients.kube.conftest import QUICK, SECURE
 from zktui.clients.kube.connect import Connection, connect
 from zktui.clients.kube.rest.transport import Timeouts
-from zktui.core.interfaces import Answer
+from zktui.core.interfaces import Success
 from zktui.core.kube.objects import PodKey, Taint
 from zktui.util.errors import ConnectionFailedError, CredentialsRejectedError, UsageError, ZktuiError
 
@@ -159,8 +159,8 @@ async def test_a_plugin_whose_clock_is_wrong_is_not_run_for_each_request(server:
     connection = opened(server.kubeconfig(tmp_path, plugin(tmp_path, script)))
     server.on("GET", "/api/v1/nodes/a", always(node("a")))
     connection.prepare()
-    replies = await asyncio.gather(*(connection.cluster.node("a") for _ in range(8)))
-    assert all(isinstance(reply, Answer) for reply in replies)
+    replies = await asyncio.gather(*(connection.cluster.get_node("a") for _ in range(8)))
+    assert all(isinstance(reply, Success) for reply in replies)
     assert count.read_text().count("x") == 1
     assert {request.headers["Authorization"] for request in server.requests("/api/v1/nodes/a")} == {"Bearer t1"}
     connection.close()
@@ -179,7 +179,7 @@ async def test_a_401_loads_the_credentials_anew_and_asks_again(server: ApiServer
 
     server.on("GET", "/api/v1/nodes/a", handler)
     connection = opened(server.kubeconfig(tmp_path, f"{{tokenFile: '{token}'}}"))
-    assert isinstance(await connection.cluster.node("a"), Answer)
+    assert isinstance(await connection.cluster.get_node("a"), Success)
     assert len(server.seen) == 2
     connection.close()
 
@@ -211,16 +211,16 @@ async def test_only_a_change_that_stops_no_pod_is_resent_after_a_401(server, tmp
     server.on("POST", ANY, handler)
     with closing(opened(server.kubeconfig(tmp_path, f"{{tokenFile: '{token}'}}"))) as connection:
         cluster = connection.cluster
-        target = (await cluster.node("a")).value
+        target = (await cluster.get_node("a")).value
         send = {
             "cordon": lambda: cluster.cordon(target, True),
             "uncordon": lambda: cluster.cordon(target, False),
             "annotation": lambda: cluster.annotate_node(target, {"a": "b"}),
-            "event": lambda: connection.announcer.announce(ON_NODE),
+            "event": lambda: connection.announcer.record(ON_NODE),
             "eviction": lambda: cluster.evict(PodKey("zoo", "zk-0", "uid-0")),
             "taint": lambda: cluster.taint_node(target, Taint("out", "NoExecute")),
         }
-        assert isinstance(await send[change](), Answer) is resent
+        assert isinstance(await send[change](), Success) is resent
     tokens = [request.headers["Authorization"] for request in server.seen[1:]]
     assert tokens == (["Bearer old", "Bearer new"] if resent else ["Bearer old"])
 

@@ -19,7 +19,7 @@ from tests.unit.clients.kube.streaming.test_portforward import PATH as PORT_FORW
 from tests.unit.clients.kube.streaming.test_upgrade import pod_of
 from zktui.clients.kube.connect import connect
 from zktui.clients.kube.rest import official_client
-from zktui.core.interfaces import Answer, Refused
+from zktui.core.interfaces import Rejection, Success
 from zktui.demo.apiserver.pod_exec import serve_exec
 from zktui.demo.apiserver.portforward import serve_portforward
 
@@ -84,7 +84,7 @@ async def test_every_kind_of_request_goes_through_the_official_client(server, tm
         connection.prepare()
         connection._transport.change("PATCH", "/change", {}, bytes)
         connection._transport.stream("/stream", {}, DEADLINE).release()
-        assert isinstance(await connection.executor.run(KEY, "zookeeper", ["both"]), Answer)
+        assert isinstance(await connection.executor.run(KEY, "zookeeper", ["both"]), Success)
         connection.dialer.dial(KEY, server.port, DEADLINE).close()
 
     expected = [("GET", "/version"), ("PATCH", "/change"), ("GET", "/stream"), ("GET", EXEC), ("GET", PORT_FORWARD)]
@@ -109,7 +109,7 @@ def test_a_redirected_change_is_refused_and_sent_once(server, open_to, status, l
 
     server.on("POST", ANY, redirect)
     reply = open_to()._transport.change("POST", "/change", {}, bytes)
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     assert (reply.code, len(server.seen)) == (status, 1)
 
 
@@ -117,5 +117,5 @@ def test_a_redirected_change_is_refused_and_sent_once(server, open_to, status, l
 def test_a_tls_failure_keeps_its_cause(server, open_to):
     server.certificate = type(server.certificate).self_signed("127.0.0.1")  # the kubeconfig trusts a different CA
     reply = open_to()._transport.change("POST", "/change", {}, bytes)
-    assert "shows a certificate that can't be trusted" in reply.why
+    assert "shows a certificate that can't be trusted" in reply.error
     assert not reply.sent

@@ -13,11 +13,11 @@ from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ApiServer, Handler, always, cut, in_turn, node, page, refusal, streaming
 from zktui.clients.kube.connect import Connection
 from zktui.clients.kube.rest.transport import TRIES
-from zktui.core.interfaces import Answer, Refused, Reply, Where
+from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.util.errors import ConnectionFailedError
 
 Open = Callable[..., Connection]
-ASK = Where("/api/v1", "nodes", namespaced=False)
+ASK = ApiResource("/api/v1", "nodes", namespaced=False)
 REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
 
@@ -29,10 +29,10 @@ def busy(code: int = 429, seconds: str = "0") -> Handler:
 
 
 REQUESTS: dict[str, tuple[str, str, object, Callable[[Connection], Awaitable[Reply[object]]]]] = {
-    "an object": ("GET", "/api/v1/nodes/a", node("a"), lambda to: to.cluster.node("a")),
-    "a list": ("GET", "/api/v1/nodes", page(node("a")), lambda to: to.cluster.nodes()),
+    "an object": ("GET", "/api/v1/nodes/a", node("a"), lambda to: to.cluster.get_node("a")),
+    "a list": ("GET", "/api/v1/nodes", page(node("a")), lambda to: to.cluster.list_nodes()),
     "the version": ("GET", "/version", {"gitVersion": "v1.37.2"}, lambda to: to.cluster.version()),
-    "a right": ("POST", REVIEWS, {"status": {"allowed": True}}, lambda to: to.cluster.allowed("list", "nodes")),
+    "a right": ("POST", REVIEWS, {"status": {"allowed": True}}, lambda to: to.cluster.check_access("list", "nodes")),
     "a document": ("GET", "/api/v1/nodes/a", node("a"), lambda to: to.objects.read(ASK, "", "a")),
     "documents": ("GET", "/api/v1/nodes", page(node("a")), lambda to: to.objects.list(ASK)),
     "a manifest": ("PATCH", "/api/v1/nodes/a", node("a"), lambda to: to.objects.apply(ASK, node("a"))),
@@ -43,7 +43,7 @@ REQUESTS: dict[str, tuple[str, str, object, Callable[[Connection], Awaitable[Rep
 async def test_a_throttled_request_is_sent_again(server: ApiServer, open_to: Open, what: str) -> None:
     method, path, body, ask = REQUESTS[what]
     server.on(method, path, in_turn(busy(), busy(), always(body)))
-    assert isinstance(await ask(open_to()), Answer)
+    assert isinstance(await ask(open_to()), Success)
     assert len(server.requests(path)) == 3
 
 
@@ -54,8 +54,8 @@ async def test_a_throttled_request_is_sent_again(server: ApiServer, open_to: Ope
 async def test_how_often_it_is_asked(server: ApiServer, open_to: Open, code: int, seconds: str, times: int) -> None:
     """As long as it is told to, and not where it would wait for nothing."""
     server.on("GET", "/api/v1/nodes/a", busy(code, seconds))
-    reply = await open_to().cluster.node("a")
-    assert isinstance(reply, Refused)
+    reply = await open_to().cluster.get_node("a")
+    assert isinstance(reply, Rejection)
     assert reply.code == code
     assert len(server.seen) == times
 
@@ -63,8 +63,8 @@ async def test_how_often_it_is_asked(server: ApiServer, open_to: Open, code: int
 async def test_it_waits_for_as_long_as_it_is_told_and_its_evidence_is_new(server: ApiServer, open_to: Open) -> None:
     server.on("GET", "/api/v1/nodes", in_turn(busy(seconds="1"), always(page(node("a")))))
     asked = time.monotonic()
-    reply = await open_to().cluster.nodes()
-    assert isinstance(reply, Answer)
+    reply = await open_to().cluster.list_nodes()
+    assert isinstance(reply, Success)
     assert reply.at - asked >= 0.99
 
 
@@ -73,15 +73,15 @@ async def test_a_question_is_put_again_where_its_connection_breaks(server: ApiSe
     server.on("GET", "/api/v1/nodes/a", in_turn(cut, cut, always(node("a"))))
     server.on("GET", "/api/v1/nodes/b", in_turn(streaming(b'{"meta', then="cut"), always(node("b"))))
     cluster = open_to().cluster
-    replies = await asyncio.gather(cluster.node("a"), cluster.node("b"))
-    assert [reply.value.name for reply in replies if isinstance(reply, Answer)] == ["a", "b"]
+    replies = await asyncio.gather(cluster.get_node("a"), cluster.get_node("b"))
+    assert [reply.value.name for reply in replies if isinstance(reply, Success)] == ["a", "b"]
 
 
 async def test_a_wait_ends_with_its_asker(server: ApiServer, open_to: Open, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("zktui.clients.kube.rest.transport.PATIENCE", 20 * DEADLINE)
     server.on("GET", "/api/v1/nodes", busy(seconds=f"{10 * DEADLINE:.0f}"))
     connection = open_to()
-    question = asyncio.ensure_future(connection.cluster.nodes())
+    question = asyncio.ensure_future(connection.cluster.list_nodes())
     async with asyncio.timeout(DEADLINE):
         while not server.seen:  # noqa: ASYNC110 - a thread sets no event
             await asyncio.sleep(0.005)

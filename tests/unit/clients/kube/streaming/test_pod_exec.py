@@ -13,7 +13,7 @@ from aiohttp import web
 from tests.unit.clients.kube.apiserver import ApiServer, Handler, refusal, stall
 from tests.unit.clients.kube.conftest import SECURE
 from zktui.clients.kube.connect import Connection
-from zktui.core.interfaces import Answer, Executed, Refused, Reply, Unanswered
+from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import PodKey
 
 Open = Callable[..., Connection]
@@ -49,7 +49,7 @@ def saying(*messages: tuple[int, bytes], status: object = SUCCESS, protocol: str
     return handler
 
 
-async def run(connection: Connection, *command: str, **options: Any) -> Reply[Executed]:
+async def run(connection: Connection, *command: str, **options: Any) -> Reply[ExecResult]:
     return await connection.executor.run(POD, "server", command or ("hostname",), **options)
 
 
@@ -58,8 +58,8 @@ async def run(connection: Connection, *command: str, **options: Any) -> Reply[Ex
 async def test_both_outputs_and_what_was_asked(server: ApiServer, open_to: Open, protocol: str) -> None:
     server.on("GET", PATH, saying((1, b""), (1, b"zk-"), (2, b"careful\n"), (1, b"0\n"), protocol=protocol))
     reply = await run(open_to(), "cat", "/a b&c")
-    assert isinstance(reply, Answer)
-    assert reply.value == Executed("zk-0\n", "careful\n", 0, cut=False)
+    assert isinstance(reply, Success)
+    assert reply.value == ExecResult("zk-0\n", "careful\n", 0, truncated=False)
     (request,) = server.seen
     assert list(request.query.items()) == [
         ("container", "server"),
@@ -74,16 +74,16 @@ async def test_both_outputs_and_what_was_asked(server: ApiServer, open_to: Open,
 async def test_an_exit_code_is_an_answer(server: ApiServer, open_to: Open) -> None:
     server.on("GET", PATH, saying((2, b"cat: /x: No such file or directory\n"), status=ended_with(1)))
     reply = await run(open_to(), "cat", "/x")
-    assert isinstance(reply, Answer)
-    assert (reply.value.code, reply.value.out) == (1, "")
-    assert reply.value.err == "cat: /x: No such file or directory\n"
+    assert isinstance(reply, Success)
+    assert (reply.value.exit_code, reply.value.stdout) == (1, "")
+    assert reply.value.stderr == "cat: /x: No such file or directory\n"
 
 
 async def test_a_program_that_is_not_there_is_a_refusal(server: ApiServer, open_to: Open) -> None:
     said = {"status": "Failure", "code": 500, "reason": "InternalError", "message": 'exec: "x": not found in $PATH'}
     server.on("GET", PATH, saying(status=said))
     reply = await run(open_to(), "x")
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     assert (reply.code, reply.message) == (500, 'exec: "x": not found in $PATH')
 
 
@@ -96,7 +96,7 @@ async def test_a_handshake_that_is_refused_keeps_its_status(
 
     server.on("GET", PATH, handler)
     reply = await run(open_to())
-    assert isinstance(reply, Refused)
+    assert isinstance(reply, Rejection)
     assert reply.code == code
     assert "pods/exec: no" in reply.message
 
@@ -104,39 +104,39 @@ async def test_a_handshake_that_is_refused_keeps_its_status(
 async def test_more_than_the_limit_is_cut_and_said(server: ApiServer, open_to: Open) -> None:
     server.on("GET", PATH, saying((1, b"x" * 700), (1, b"y" * 700), (2, b"whole")))
     reply = await run(open_to(), limit=1000)
-    assert isinstance(reply, Answer)
-    assert (reply.value.out, reply.value.err) == ("x" * 700 + "y" * 300, "whole")
-    assert reply.value.cut
+    assert isinstance(reply, Success)
+    assert (reply.value.stdout, reply.value.stderr) == ("x" * 700 + "y" * 300, "whole")
+    assert reply.value.truncated
 
 
 async def test_output_of_the_limits_length_is_whole(server: ApiServer, open_to: Open) -> None:
     server.on("GET", PATH, saying((1, b"x" * 1000)))
     reply = await run(open_to(), limit=1000)
-    assert isinstance(reply, Answer)
-    assert (len(reply.value.out), reply.value.cut) == (1000, False)
+    assert isinstance(reply, Success)
+    assert (len(reply.value.stdout), reply.value.truncated) == (1000, False)
 
 
 async def test_bytes_that_are_no_text_are_replaced(server: ApiServer, open_to: Open) -> None:
     # A letter that two messages share is whole; what is no UTF-8 is not lost silently.
     server.on("GET", PATH, saying((1, b"\xc3"), (1, b"\xa9\xff")))
     reply = await run(open_to())
-    assert isinstance(reply, Answer)
-    assert reply.value.out == "é\ufffd"
+    assert isinstance(reply, Success)
+    assert reply.value.stdout == "é\ufffd"
 
 
 async def test_a_close_without_a_status_is_no_answer(server: ApiServer, open_to: Open) -> None:
     server.on("GET", PATH, saying((1, b"half"), status=None))
     reply = await run(open_to())
-    assert isinstance(reply, Unanswered)
+    assert isinstance(reply, NoResponse)
     assert reply.sent
-    assert "without saying how" in reply.why
+    assert "without saying how" in reply.error
 
 
 async def test_a_status_that_cant_be_read_is_no_answer(server: ApiServer, open_to: Open) -> None:
     server.on("GET", PATH, saying(status=b"{nonsense"))
     reply = await run(open_to())
-    assert isinstance(reply, Unanswered)
-    assert "can't be read" in reply.why
+    assert isinstance(reply, NoResponse)
+    assert "can't be read" in reply.error
 
 
 async def test_a_connection_that_is_cut_is_no_answer(server: ApiServer, open_to: Open) -> None:
@@ -151,8 +151,8 @@ async def test_a_connection_that_is_cut_is_no_answer(server: ApiServer, open_to:
 
     server.on("GET", PATH, handler)
     reply = await run(open_to())
-    assert isinstance(reply, Unanswered)
-    assert "cut" in reply.why
+    assert isinstance(reply, NoResponse)
+    assert "cut" in reply.error
 
 
 @pytest.mark.parametrize("greets", [False, True], ids=["no handshake", "no end"])
@@ -164,11 +164,11 @@ async def test_the_time_is_kept(server: ApiServer, open_to: Open, socket_timeout
 
     server.on("GET", PATH, hang if greets else stall)
     reply = await run(open_to(), timeout=0.4)
-    assert isinstance(reply, Unanswered)
+    assert isinstance(reply, NoResponse)
     assert max(socket_timeouts) <= 0.4
     assert reply.sent is greets
     if greets:
-        assert "did not end within 0.4 s" in reply.why
+        assert "did not end within 0.4 s" in reply.error
 
 
 async def test_a_ping_is_answered(server: ApiServer, open_to: Open) -> None:
@@ -185,7 +185,7 @@ async def test_a_ping_is_answered(server: ApiServer, open_to: Open) -> None:
         return ws
 
     server.on("GET", PATH, handler)
-    assert isinstance(await run(open_to()), Answer)
+    assert isinstance(await run(open_to()), Success)
     assert ponged == [b"there?"]
 
 
@@ -198,4 +198,4 @@ async def test_many_at_once_do_not_mix(server: ApiServer, open_to: Open) -> None
     connection = open_to()
     words = [f"word-{n}" for n in range(24)]
     replies = await asyncio.gather(*(run(connection, "echo", word) for word in words))
-    assert [r.value.out for r in replies if isinstance(r, Answer)] == words
+    assert [r.value.stdout for r in replies if isinstance(r, Success)] == words

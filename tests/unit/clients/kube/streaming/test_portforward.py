@@ -17,7 +17,7 @@ from tests.unit.clients.kube.conftest import SECURE
 from zktui.clients.kube.connect import Connection
 from zktui.clients.kube.streaming.websocket import BINARY, BrokenFrame, FrameReader
 from zktui.core.interfaces import DialError
-from zktui.core.interfaces.zookeeper import Confirming, Holding, WayLost
+from zktui.core.interfaces.zookeeper import AckingSocket, TrackingDialer, TunnelLostError
 from zktui.core.kube.objects import PodKey
 
 Open = Callable[..., Connection]
@@ -102,7 +102,7 @@ def test_a_lost_websocket_is_an_end_and_an_error_where_no_data_came(
         if data:
             assert read_all(sock) == data
         else:
-            with pytest.raises(WayLost, match="without a reply"):
+            with pytest.raises(TunnelLostError, match="without a reply"):
                 sock.recv(100)
 
 
@@ -119,7 +119,7 @@ def test_a_way_that_is_lost_before_the_question_is_no_broken_pipe(server: ApiSer
     server.on("GET", PATH, lose)
     with dialled(open_to()) as sock:
         assert select.select([sock], [], [], DEADLINE)[0]
-        with pytest.raises(WayLost, match="without a reply"):
+        with pytest.raises(TunnelLostError, match="without a reply"):
             sock.sendall(b"srvr")
 
 
@@ -136,7 +136,7 @@ def test_an_error_of_the_kubelet_is_told_where_data_was_expected(server: ApiServ
         pytest.raises(DialError, match=r"^error forwarding port 2181: connection refused$") as error,
     ):
         sock.recv(100)
-    assert not isinstance(error.value, WayLost)
+    assert not isinstance(error.value, TunnelLostError)
 
 
 def test_the_way_confirms_a_question_that_the_server_leaves_unanswered(server: ApiServer, open_to: Open) -> None:
@@ -156,11 +156,11 @@ def test_the_way_confirms_a_question_that_the_server_leaves_unanswered(server: A
 
     server.on("GET", PATH, mute)
     with dialled(open_to()) as sock:
-        assert isinstance(sock, Confirming)
-        assert sock.confirmed() is None
+        assert isinstance(sock, AckingSocket)
+        assert sock.get_ack_time() is None
         asked = time.monotonic()
         sock.sendall(b"srvr")
-        while (confirmed := sock.confirmed()) is None:
+        while (confirmed := sock.get_ack_time()) is None:
             assert time.monotonic() < asked + DEADLINE
             time.sleep(0.005)
         assert asked <= confirmed <= time.monotonic()
@@ -207,14 +207,14 @@ def test_closing_the_dialer_ends_its_connections(server: ApiServer, open_to: Ope
 def test_open_connections_are_counted_by_pod_and_port(server: ApiServer, open_to: Open) -> None:
     server.on("GET", PATH, echo)
     dialer = open_to().dialer
-    assert isinstance(dialer, Holding)
+    assert isinstance(dialer, TrackingDialer)
     with dialer.dial(KEY, 2181, DEADLINE), dialer.dial(KEY, 2181, DEADLINE), dialer.dial(KEY, 8080, DEADLINE):
-        assert (dialer.held(KEY, 2181), dialer.held(KEY, 8080)) == (2, 1)
-        assert dialer.held(PodKey("zoo", "zk-0", "uid-1"), 2181) == 0
+        assert (dialer.count_connections(KEY, 2181), dialer.count_connections(KEY, 8080)) == (2, 1)
+        assert dialer.count_connections(PodKey("zoo", "zk-0", "uid-1"), 2181) == 0
     deadline = time.monotonic() + DEADLINE
-    while dialer.held(KEY, 2181) and time.monotonic() < deadline:
+    while dialer.count_connections(KEY, 2181) and time.monotonic() < deadline:
         time.sleep(0.001)  # the pump's thread closes them
-    assert dialer.held(KEY, 2181) == 0
+    assert dialer.count_connections(KEY, 2181) == 0
 
 
 def test_the_callers_close_reaches_the_server(server: ApiServer, open_to: Open) -> None:

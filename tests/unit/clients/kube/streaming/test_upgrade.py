@@ -32,7 +32,7 @@ from zktui.clients.kube.streaming import upgrade
 from zktui.clients.kube.streaming.channels import Numbered
 from zktui.clients.kube.streaming.spdy_channels import Streams, Tunnelled
 from zktui.clients.kube.streaming.websocket import BrokenFrame
-from zktui.core.interfaces import Answer, DialError, Refused
+from zktui.core.interfaces import DialError, Rejection, Success
 from zktui.demo.apiserver.pod_exec import serve_exec
 from zktui.demo.apiserver.portforward import TUNNEL, serve_portforward
 from zktui.util import spdy
@@ -138,7 +138,7 @@ def test_a_port_is_reached_by_what_gets_through(
                 got += more
             writer.join()
             assert got == data
-            assert sock.confirmed() is not None
+            assert sock.get_ack_time() is not None
     tried = [way_of(request) for request in server.seen]
     search = ["WebSocket", "tunnel"] if lets_through == "tunnel" else ["WebSocket", "tunnel", "SPDY"]
     assert tried == [*search, lets_through], "and it is kept to"
@@ -169,8 +169,8 @@ async def test_a_command_runs_by_what_gets_through(server: ApiServer, open_to: O
     executor = open_to().executor
     for _ in range(2):
         ran = await executor.run(KEY, "zookeeper", ["both"])
-        assert isinstance(ran, Answer)
-        assert (ran.value.out, ran.value.err, ran.value.code) == ("out\n", "err\n", 3)
+        assert isinstance(ran, Success)
+        assert (ran.value.stdout, ran.value.stderr, ran.value.exit_code) == ("out\n", "err\n", 3)
     assert [way_of(request) for request in server.seen] == ["WebSocket", "SPDY", "SPDY"]
 
 
@@ -321,7 +321,7 @@ async def test_a_refusal_that_a_gateway_cut_into_chunks_is_the_api_servers(serve
 
     server.on("GET", EXEC, no)
     ran = await open_to().executor.run(KEY, "zookeeper", ["both"])
-    assert isinstance(ran, Refused)
+    assert isinstance(ran, Rejection)
     assert ran.message == "pods zk-0 not found (404)"
     assert len(server.seen) == 1
 
@@ -343,7 +343,7 @@ async def test_what_is_no_matter_of_protocols_is_asked_once(
 
     server.on("GET", EXEC, no)
     ran = await open_to().executor.run(KEY, "zookeeper", ["both"])
-    assert isinstance(ran, Refused)
+    assert isinstance(ran, Rejection)
     assert (ran.code, ran.message) == (code, f"{said} ({code})")
     assert len(server.seen) == 1
 

@@ -11,7 +11,7 @@ import pytest
 
 from zktui.clients.zookeeper.admin.four_letter import Ended, NoAnswer, exchange
 from zktui.core.interfaces import DialError
-from zktui.core.interfaces.zookeeper import WayLost
+from zktui.core.interfaces.zookeeper import TunnelLostError
 
 SRVR = b"Mode: follower\nNode count: 5\n"
 
@@ -22,13 +22,13 @@ class Confirmed(socket.socket):
     at: float | None = None
     lost = ""
 
-    def confirmed(self) -> float | None:
+    def get_ack_time(self) -> float | None:
         return self.at
 
     def recv(self, bufsize: int, flags: int = 0, /) -> bytes:
         data = super().recv(bufsize, flags)
         if not data and self.lost:
-            raise WayLost(self.lost)
+            raise TunnelLostError(self.lost)
         return data
 
 
@@ -68,7 +68,7 @@ def test_a_late_answer_is_awaited_while_the_way_is_slow(ends: tuple[Confirmed, s
 def test_a_way_that_breaks_is_not_the_servers_end(ends: tuple[Confirmed, socket.socket]) -> None:
     ends[0].lost = "the API server closed the connection without a reply"
     ends[1].shutdown(socket.SHUT_WR)
-    with pytest.raises(WayLost, match="without a reply"):
+    with pytest.raises(TunnelLostError, match="without a reply"):
         exchange(ends[0], "srvr", 5)
 
 

@@ -15,9 +15,9 @@ from zktui.clients.zookeeper.admin import member_poll
 from zktui.clients.zookeeper.admin.member_poll import Looker
 from zktui.clients.zookeeper.connection.endpoints import Approach
 from zktui.clients.zookeeper.connection.predial import Ahead
-from zktui.core.interfaces.zookeeper import WayLost
+from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, Mode
+from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, ServerMode
 
 SRVR = (Path(__file__).parents[1] / "replies" / "srvr-3.9.4-leader.txt").read_bytes()
 POD = make_pod("zk-0").key
@@ -56,7 +56,7 @@ class Broken(socket.socket):
         self.why = why
 
     def recv(self, bufsize: int, flags: int = 0, /) -> bytes:
-        raise WayLost(self.why)
+        raise TunnelLostError(self.why)
 
 
 @pytest.fixture
@@ -93,7 +93,7 @@ def test_evidence_is_as_old_as_its_question_not_as_its_connection(
     dialer.addresses["zk-0"] = scripted(answer).address
     began = clock.now()
     report, reached = looker.look(Approach(2181), POD, 1.5, detail=False)
-    assert (report.mode, reached) == (Mode.LEADER, True)
+    assert (report.mode, reached) == (ServerMode.LEADER, True)
     assert began + dialer.takes <= report.at <= asked[0]
 
 
@@ -108,10 +108,10 @@ def test_a_kept_connection_that_lost_its_server_is_not_the_new_servers_silence(
     dialer.takes = 0.1
     server = scripted(outlived)
     dialer.addresses["zk-0"] = server.address
-    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is Mode.LEADER
+    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
     while len(dialer.dialled) < 2 or pool.expected(POD, 2181):
         time.sleep(0.002)
-    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is Mode.LEADER
+    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
     assert server.asked.count(b"srvr") == 3
 
 
@@ -125,10 +125,10 @@ def test_a_kept_connection_that_lost_its_way_is_replaced(
     monkeypatch.setattr(dialer, "dial", dial)
     dialer.takes = 0.1
     dialer.addresses["zk-0"] = scripted(lambda _word, _sock: SRVR).address
-    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is Mode.LEADER
+    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
     while len(dialer.dialled) < 2 or pool.expected(POD, 2181):
         time.sleep(0.002)
-    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is Mode.LEADER
+    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
 
 
 @pytest.mark.parametrize(("takes", "latest"), [(0.01, 0.7), (0.25, EVIDENCE_MAX_AGE)])
@@ -155,4 +155,4 @@ def test_a_way_that_breaks_leaves_the_member_unknown(looker: Looker, dialer: Lon
     dialer.broken = "the API server closed the connection without a reply"
     dialer.addresses["zk-0"] = scripted(lambda _word, _sock: SRVR).address
     report, reached = looker.look(Approach(2181), POD, 1.5, detail=False)
-    assert (report.mode, report.error, reached) == (Mode.UNKNOWN, dialer.broken, False)
+    assert (report.mode, report.error, reached) == (ServerMode.UNKNOWN, dialer.broken, False)

@@ -28,7 +28,7 @@ from zktui.clients.zookeeper.admin.parsers import (
 )
 from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.types import MemberDetail, Mode, Server, ServerRole
+from zktui.core.zookeeper.types import MemberDetail, Server, ServerMode, ServerRole
 
 REPLIES = Path(__file__).parents[1] / "replies"
 RELEASES = ("3.4.14", "3.5.10", "3.6.4", "3.9.4")
@@ -40,37 +40,37 @@ def reply(name: str) -> str:
 
 
 @pytest.mark.parametrize("release", RELEASES)
-@pytest.mark.parametrize("mode", [Mode.LEADER, Mode.FOLLOWER, Mode.OBSERVER])
-def test_srvr_of_each_release_and_role(release: str, mode: Mode) -> None:
+@pytest.mark.parametrize("mode", [ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER])
+def test_srvr_of_each_release_and_role(release: str, mode: ServerMode) -> None:
     status = parse_srvr(reply(f"srvr-{release}-{mode}"))
     assert (status.mode, status.version, status.error) == (mode, release, "")
     assert (status.connections, status.outstanding, status.latency) == (1, 0, (0.0, 0.0, 0.0))
     assert status.znodes == (4 if release == "3.4.14" else 5)
     assert status.zxid is not None
-    assert status.zxid.epoch == (1 if mode is Mode.LEADER else 0)
+    assert status.zxid.epoch == (1 if mode is ServerMode.LEADER else 0)
 
 
 def test_srvr_of_a_standalone_server() -> None:
-    assert parse_srvr(reply("srvr-3.9.4-standalone")).mode is Mode.STANDALONE
+    assert parse_srvr(reply("srvr-3.9.4-standalone")).mode is ServerMode.STANDALONE
 
 
 def test_latency_with_a_fraction_and_a_read_only_server() -> None:
     text = reply("srvr-3.9.4-follower").replace("0/0.0/0", "0/1.2345/67").replace("Mode: follower", "Mode: read-only")
     status = parse_srvr(text)
     assert status.latency == (0.0, 1.2345, 67.0)
-    assert status.mode is Mode.READ_ONLY
-    assert not status.mode.serving
+    assert status.mode is ServerMode.READ_ONLY
+    assert not status.mode.is_serving
 
 
 def test_a_server_without_quorum_is_looking() -> None:
     status = parse_srvr("This ZooKeeper instance is not currently serving requests\n")
-    assert (status.mode, status.error) == (Mode.LOOKING, "")
+    assert (status.mode, status.error) == (ServerMode.LOOKING, "")
 
 
 def test_a_closed_word_is_unknown_with_the_servers_reason() -> None:
     sentence = "srvr is not executed because it is not in the whitelist."
     status = parse_srvr(sentence + "\n")
-    assert (status.mode, status.error) == (Mode.UNKNOWN, sentence)
+    assert (status.mode, status.error) == (ServerMode.UNKNOWN, sentence)
     assert closed(sentence)
     assert not closed(reply("srvr-3.9.4-follower"))
 
@@ -86,7 +86,7 @@ def test_a_closed_word_is_unknown_with_the_servers_reason() -> None:
 )
 def test_other_words_are_unknown_and_say_what_was_said(text: str, why: str) -> None:
     status = parse_srvr(text)
-    assert status.mode is Mode.UNKNOWN
+    assert status.mode is ServerMode.UNKNOWN
     assert status.error.startswith(why)
     assert (status.zxid, status.latency, status.connections) == (None, None, None)
 
@@ -95,7 +95,7 @@ def test_other_words_are_unknown_and_say_what_was_said(text: str, why: str) -> N
 def test_mntr_of_each_releases_leader(release: str) -> None:
     monitor = parse_mntr(reply(f"mntr-{release}-leader"))
     assert monitor is not None
-    assert (monitor.mode, monitor.version) == (Mode.LEADER, release)
+    assert (monitor.mode, monitor.version) == (ServerMode.LEADER, release)
     assert monitor.detail.synced_followers == 2
     assert monitor.detail.data_bytes is not None
 
@@ -150,7 +150,7 @@ def test_the_config_znode() -> None:
     config = parse_config(reply("config-3.9.4"))
     assert len(config.servers) == 4
     assert len(config.voters) == 3
-    assert not config.hierarchical
+    assert not config.is_hierarchical
     assert parse_config("").servers == ()
 
 
@@ -163,7 +163,7 @@ def test_the_config_znode() -> None:
         ("[fd00::1]:2888:3888:participant;[::]:2181", Server(1, "fd00::1", client_port=2181)),
         (
             "net1:2888:3888|net2:2889:3889:observer;2181",
-            Server(1, "net1", ServerRole.OBSERVER, 2181, more_hosts=("net2",)),
+            Server(1, "net1", ServerRole.OBSERVER, 2181, extra_hosts=("net2",)),
         ),
         ("zk-0:2888", Server(1, "zk-0")),
     ],
@@ -184,7 +184,7 @@ def test_groups_and_weights() -> None:
     )
     config = parse_config(text)
     assert [(s.group, s.weight) for s in config.servers] == [(1, 1), (1, 0), (2, 1)]
-    assert config.hierarchical
+    assert config.is_hierarchical
     assert config.version == "1f"
     with pytest.raises(Unreadable):
         parse_config("server.x=zk-0:2888:3888")

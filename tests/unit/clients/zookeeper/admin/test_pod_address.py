@@ -16,9 +16,9 @@ from tests.unit.clients.zookeeper.servers import RealClock, Scripted, make_ensem
 from tests.unit.clients.zookeeper.status.test_member_client import recorded, saying
 from zktui.clients.zookeeper.connection.endpoints import NoClients
 from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.core.interfaces import Answer, Executed, Refused, Reply, Unanswered
+from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
-from zktui.core.zookeeper.types import MemberReport, Mode
+from zktui.core.zookeeper.types import MemberReport, ServerMode
 
 pytestmark = pytest.mark.skipif(shutil.which("bash") is None, reason="bash is not on the PATH")
 REPLIES = {b"srvr": recorded("srvr-3.9.4-leader"), b"conf": recorded("conf-3.9.4")}
@@ -29,24 +29,26 @@ class LocalExec:
 
     def __init__(self) -> None:
         self.forbidden = False
-        self.nc: Executed | None = None
+        self.nc: ExecResult | None = None
         """If set, the container has no bash, and nc ends like this."""
         self.clients = 0
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
-    ) -> Reply[Executed]:
+    ) -> Reply[ExecResult]:
         is_client = command[0] == "bash" or "| nc " in command[-1]
         self.clients += is_client
         if self.forbidden:
-            return Refused(403, "Forbidden", "pods/exec is forbidden", 0.0)
+            return Rejection(403, "Forbidden", "pods/exec is forbidden", 0.0)
         if not is_client:
-            return Unanswered("not played here", 0.0)
+            return NoResponse("not played here", 0.0)
         if self.nc is not None:
-            return Refused(500, "", "executable file not found", 0.0) if command[0] == "bash" else Answer(self.nc, 0.0)
+            return (
+                Rejection(500, "", "executable file not found", 0.0) if command[0] == "bash" else Success(self.nc, 0.0)
+            )
         process = await asyncio.create_subprocess_exec(*command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         out, err = await process.communicate()
-        return Answer(Executed(out.decode(), err.decode(), process.returncode or 0), 0.0)
+        return Success(ExecResult(out.decode(), err.decode(), process.returncode or 0), 0.0)
 
 
 class Bench:
@@ -62,7 +64,7 @@ class Bench:
 
     async def add_peer_on_localhost(self) -> None:
         self.ports.open["zk-1", self.ensemble.client_port] = self.server.address
-        assert (await self.poll(make_pod("zk-1"))).mode is Mode.LEADER
+        assert (await self.poll(make_pod("zk-1"))).mode is ServerMode.LEADER
 
 
 @pytest.fixture
@@ -75,20 +77,20 @@ async def bench(scripted: Make) -> AsyncIterator[Bench]:
 async def test_a_bound_server_is_asked_by_exec_and_counts_as_down_once_it_exits(bench: Bench) -> None:
     for _ in range(2):
         report = await bench.poll()
-        assert (report.mode, report.source) == (Mode.LEADER, "srvr")
+        assert (report.mode, report.source) == (ServerMode.LEADER, "srvr")
         assert "clientPortAddress" in report.note
     with pytest.raises(NoClients, match="clientPortAddress"):
         bench.members.for_sessions.dial(bench.pod.key, bench.ensemble.client_port, 1.0)
-    assert isinstance(await bench.members.word(bench.ensemble, bench.pod, "conf"), Answer)
+    assert isinstance(await bench.members.send_command(bench.ensemble, bench.pod, "conf"), Success)
     bench.server.close()
     report = await bench.poll()
-    assert (report.mode, report.error) == (Mode.SILENT, "connection refused")
+    assert (report.mode, report.error) == (ServerMode.UNREACHABLE, "connection refused")
 
 
 async def test_the_membership_of_a_bound_server_is_read_before_any_poll(bench: Bench) -> None:
     reply = await bench.members.config(bench.ensemble, [bench.pod])
-    assert isinstance(reply, Answer), reply
-    assert (len(reply.value.voters), reply.value.ids) == (3, {bench.pod.uid: 1})
+    assert isinstance(reply, Success), reply
+    assert (len(reply.value.voters), reply.value.server_ids) == (3, {bench.pod.uid: 1})
 
 
 async def test_admin_server_stands_in_without_exec(bench: Bench, scripted: Make) -> None:
@@ -100,24 +102,24 @@ async def test_admin_server_stands_in_without_exec(bench: Bench, scripted: Make)
     }
     bench.ports.open["zk-0", 8080] = scripted(admin(replies, [])).address
     report = await bench.poll()
-    assert (report.mode, report.source) == (Mode.FOLLOWER, "AdminServer")
-    assert isinstance(await bench.members.config(bench.ensemble, [bench.pod]), Answer)
+    assert (report.mode, report.source) == (ServerMode.FOLLOWER, "AdminServer")
+    assert isinstance(await bench.members.config(bench.ensemble, [bench.pod]), Success)
     del bench.ports.open["zk-0", 8080]
-    assert (await bench.poll()).mode is Mode.SILENT
+    assert (await bench.poll()).mode is ServerMode.UNREACHABLE
 
 
 async def test_the_admin_server_of_another_server_is_not_believed(bench: Bench, scripted: Make) -> None:
     bench.server.close()
     replies = {"configuration": {"server_id": 1, "client_port": 1}, "server_stats": stats("leader")}
     bench.ports.open["zk-0", 8080] = scripted(admin(replies, [])).address
-    assert (await bench.poll()).mode is Mode.SILENT
+    assert (await bench.poll()).mode is ServerMode.UNREACHABLE
 
 
 async def test_without_a_fallback_a_ready_pod_is_unknown_with_the_cause(bench: Bench) -> None:
     bench.exec.forbidden = True
     for _ in range(3):
         report = await bench.poll()
-        assert report.mode is Mode.UNKNOWN
+        assert report.mode is ServerMode.UNKNOWN
         assert "clientPortAddress" in report.error
         assert report.error.endswith("AdminServer: connection refused; exec: pods/exec is forbidden")
     assert bench.exec.clients == 1, "a forbidden exec is not repeated at every poll"
@@ -125,17 +127,17 @@ async def test_without_a_fallback_a_ready_pod_is_unknown_with_the_cause(bench: B
 
 async def test_without_a_fallback_other_evidence_decides(bench: Bench) -> None:
     bench.exec.forbidden = True
-    assert (await bench.poll(replace(bench.pod, ready=False))).mode is Mode.SILENT
-    assert (await bench.poll(replace(bench.pod, starts=()))).mode is Mode.SILENT
+    assert (await bench.poll(replace(bench.pod, ready=False))).mode is ServerMode.UNREACHABLE
+    assert (await bench.poll(replace(bench.pod, start_times=()))).mode is ServerMode.UNREACHABLE
     await bench.add_peer_on_localhost()
-    assert (await bench.poll()).mode is Mode.SILENT
+    assert (await bench.poll()).mode is ServerMode.UNREACHABLE
     spec = PodSpec((Container("zookeeper", env=(("ZOO_CFG_EXTRA", "clientPortAddress=$(POD_IP)"),)),))
-    assert (await bench.poll(replace(bench.pod, uid="another", spec=spec))).mode is Mode.UNKNOWN
+    assert (await bench.poll(replace(bench.pod, uid="another", spec=spec))).mode is ServerMode.UNKNOWN
 
 
 async def test_a_member_that_is_starting_beside_ordinary_peers_costs_no_exec(bench: Bench) -> None:
     await bench.add_peer_on_localhost()
-    assert (await bench.poll(replace(bench.pod, ready=False))).mode is Mode.SILENT
+    assert (await bench.poll(replace(bench.pod, ready=False))).mode is ServerMode.UNREACHABLE
     assert bench.exec.clients == 0
 
 
@@ -146,7 +148,7 @@ async def test_a_server_that_has_just_finished_starting_is_not_taken_for_bound(b
 
     bench.ensemble = replace(bench.ensemble, client_port=scripted(open_port).address[1])
     report = await bench.poll()
-    assert report.mode is Mode.LEADER
+    assert report.mode is ServerMode.LEADER
     assert "clientPortAddress" not in report.note
 
 
@@ -154,19 +156,19 @@ async def test_a_bound_server_that_hangs_is_down_and_the_command_ends(bench: Ben
     with socket.create_server(("127.0.0.1", 0)) as hung:
         bench.ensemble = replace(bench.ensemble, client_port=hung.getsockname()[1])
         report = await bench.members.poll(bench.ensemble, bench.pod, 1.0)
-    assert (report.mode, report.error) == (Mode.SILENT, "no answer in 1 s")
+    assert (report.mode, report.error) == (ServerMode.UNREACHABLE, "no answer in 1 s")
 
 
 @pytest.mark.parametrize(
     ("result", "mode"),
     [
-        (Executed(REPLIES[b"srvr"], "", 0), Mode.LEADER),
-        (Executed("", "", 1), Mode.SILENT),
-        (Executed("", "", 0), Mode.UNKNOWN),
-        (Executed("", "sh: 1: nc: not found", 127), Mode.UNKNOWN),
+        (ExecResult(REPLIES[b"srvr"], "", 0), ServerMode.LEADER),
+        (ExecResult("", "", 1), ServerMode.UNREACHABLE),
+        (ExecResult("", "", 0), ServerMode.UNKNOWN),
+        (ExecResult("", "sh: 1: nc: not found", 127), ServerMode.UNKNOWN),
     ],
     ids=["reply", "refused", "closed at the connection limit", "no nc"],
 )
-async def test_nc_stands_in_for_bash(bench: Bench, result: Executed, mode: Mode) -> None:
+async def test_nc_stands_in_for_bash(bench: Bench, result: ExecResult, mode: ServerMode) -> None:
     bench.exec.nc = result
     assert (await bench.poll()).mode is mode

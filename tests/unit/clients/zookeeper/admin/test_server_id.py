@@ -19,7 +19,7 @@ from zktui.clients.zookeeper.admin.server_id import Identity, of_session, parse_
 from zktui.clients.zookeeper.membership import voters
 from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
 from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.core.interfaces import Answer
+from zktui.core.interfaces import Success
 from zktui.core.zookeeper.types import EnsembleConfig, Server
 
 Make = Callable[[Callable[[bytes, socket.socket], bytes | None]], Scripted]
@@ -66,12 +66,12 @@ class Bench:
 
     async def config(self) -> EnsembleConfig:
         reply = await self.members.config(make_ensemble(), self.pods)
-        assert isinstance(reply, Answer), reply
+        assert isinstance(reply, Success), reply
         return reply.value
 
     async def servers(self) -> list[int | None]:
         config = await self.config()
-        found = [config.server_of(pod, self.pods) for pod in self.pods]
+        found = [config.find_server(pod, self.pods) for pod in self.pods]
         return [server.myid if server is not None else None for server in found]
 
 
@@ -97,8 +97,8 @@ async def test_what_it_has_told_holds_while_it_runs_also_without_a_quorum(bench:
     bench.pods.append(make_pod("zk-9", started=1000.0))
     bench.open_conf("zk-9", 9)
     config = await bench.config()
-    assert config.ids == {"uid-zk-0": 1, "uid-zk-1": 2, "uid-zk-9": 9}
-    assert config.server_of(bench.pods[2], bench.pods) == config.servers[2], "its seat is the third's until it tells"
+    assert config.server_ids == {"uid-zk-0": 1, "uid-zk-1": 2, "uid-zk-9": 9}
+    assert config.find_server(bench.pods[2], bench.pods) == config.servers[2], "its seat is the third's until it tells"
 
 
 @pytest.mark.parametrize(
@@ -143,7 +143,7 @@ async def test_admin_server_tells_it_of_one_that_gives_no_session(bench: Bench, 
     bench.quorum = False
     bench.open_conf("zk-0", 1)
     for _ in range(3):
-        assert (await bench.config()).ids == {"uid-zk-0": 1, "uid-zk-2": 3}
+        assert (await bench.config()).server_ids == {"uid-zk-0": 1, "uid-zk-2": 3}
     assert asked.count(b"configuration") == 1, "an id does not change while its server runs"
 
 

@@ -15,9 +15,9 @@ from tests.unit.clients.zookeeper.connection.test_endpoints import Tls
 from tests.unit.clients.zookeeper.servers import RealClock, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.status.test_member_client import recorded
 from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.core.interfaces import Answer, Executed, Reply, Unanswered
+from zktui.core.interfaces import ExecResult, NoResponse, Reply, Success
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.types import MemberReport, Mode
+from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.demo.certificates import Authority
 
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="openssl is not on the PATH")
@@ -34,18 +34,18 @@ class Container:
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
-    ) -> Reply[Executed]:
+    ) -> Reply[ExecResult]:
         if command[0] == "ps":
             line = f"zk self 0 0 20:00 ? 00:00:09 java org.apache.zookeeper.server.quorum.QuorumPeerMain {self.conf}\n"
-            return Answer(Executed(line.replace("self", "1"), "", 0), 0.0)
+            return Success(ExecResult(line.replace("self", "1"), "", 0), 0.0)
         if command[0] != "sh":
-            return Unanswered("not played here", 0.0)
+            return NoResponse("not played here", 0.0)
         self.asked += 1
         here = [f"127.0.0.1:{self.port}" if word.startswith("127.0.0.1:") else word for word in command]
         ran = await asyncio.create_subprocess_exec(*here, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         out, err = await ran.communicate()
         assert WORD.encode() not in out + err
-        return Answer(Executed(out.decode(), err.decode(), ran.returncode or 0), 0.0)
+        return Success(ExecResult(out.decode(), err.decode(), ran.returncode or 0), 0.0)
 
 
 @pytest.fixture
@@ -93,7 +93,7 @@ async def test_it_answers_a_client_with_its_own_certificate(
     other = "ssl.quorum.keyStore.location=/none"
     conf.write_text(f"{other}\n ssl.keyStore.location = {store(tmp_path, authority, said)}\nssl.keyStore.{words}\n")
     for report in (await looks(server, conf))[0]:
-        assert (report.mode, report.source, str(report.zxid)) == (Mode.LEADER, "srvr", "1:00000000")
+        assert (report.mode, report.source, str(report.zxid)) == (ServerMode.LEADER, "srvr", "1:00000000")
         assert report.note == "clients are served by TLS only, on port 2181"
 
 
@@ -101,5 +101,5 @@ async def test_one_whose_certificate_is_no_client_s_stays_unknown(server: Tls, t
     conf = tmp_path / "zoo.cfg"
     conf.write_text(f"ssl.keyStore.location={store(tmp_path, Authority(), 'PEM')}\n")
     reports, container = await looks(server, conf, 3)
-    assert [report.mode for report in reports] == [Mode.UNKNOWN] * 3
+    assert [report.mode for report in reports] == [ServerMode.UNKNOWN] * 3
     assert container.asked == 1, "and is not asked so again at each look"

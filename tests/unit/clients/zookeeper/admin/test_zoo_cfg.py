@@ -10,7 +10,7 @@ import pytest
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, Scripted, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.status.test_member_client import recorded, saying
 from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.core.interfaces import Answer, Executed, Refused, Reply, Unanswered
+from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleConfig
 
@@ -44,20 +44,20 @@ class Containers:
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
-    ) -> Reply[Executed]:
+    ) -> Reply[ExecResult]:
         self.ran.append((pod.name, container, *command))
         if self.denied:
-            return Refused(403, "Forbidden", "pods/exec is forbidden", 0.0)
+            return Rejection(403, "Forbidden", "pods/exec is forbidden", 0.0)
         if command[0] == "ps":
-            return Answer(Executed(PS, "", 0), 0.0)
+            return Success(ExecResult(PS, "", 0), 0.0)
         if command[-1] == "/data/myid":
-            return Answer(Executed(self.myids[pod.name] if command[0] == "cat" else f"{self.written}\n", "", 0), 0.0)
+            return Success(ExecResult(self.myids[pod.name] if command[0] == "cat" else f"{self.written}\n", "", 0), 0.0)
         assert command[-1] == "/opt/zookeeper/bin/../conf/zoo.cfg"
         if command[0] == "stat":
-            return Answer(Executed(f"{self.written}\n", "", 0), 0.0)
+            return Success(ExecResult(f"{self.written}\n", "", 0), 0.0)
         if pod.name not in self.files:
-            return Answer(Executed("", "cat: zoo.cfg: No such file or directory\n", 1), 0.0)
-        return Answer(Executed(self.files[pod.name], "", 0), 0.0)
+            return Success(ExecResult("", "cat: zoo.cfg: No such file or directory\n", 1), 0.0)
+        return Success(ExecResult(self.files[pod.name], "", 0), 0.0)
 
 
 class Bench:
@@ -88,14 +88,14 @@ async def bench(scripted: Make) -> AsyncIterator[Bench]:
 async def test_it_is_what_the_servers_were_started_with(bench: Bench) -> None:
     bench.serve("3.4.14")
     reply = await bench.config()
-    assert isinstance(reply, Answer), reply
+    assert isinstance(reply, Success), reply
     assert (reply.value.source, [s.myid for s in reply.value.servers]) == ("zoo.cfg", [1, 2, 3])
     assert [s.myid for s in reply.value.voters] == [1, 2]
-    assert reply.value.server_of(bench.pods[1], bench.pods) == reply.value.servers[1]
+    assert reply.value.find_server(bench.pods[1], bench.pods) == reply.value.servers[1]
     assert reply.value.at == reply.at
     bench.containers.ran.clear()
     again = await bench.config()
-    assert isinstance(again, Answer)
+    assert isinstance(again, Success)
     assert bench.containers.ran == [], "what a server was started with does not change"
 
 
@@ -104,16 +104,16 @@ async def test_a_file_that_was_changed_since_is_not_what_the_server_counts(bench
     bench.serve("3.4.14")
     bench.containers.written = 1_100
     reply = await bench.config()
-    assert isinstance(reply, Unanswered)
-    assert reply.why.endswith("zoo.cfg: it was changed after the server had read it")
+    assert isinstance(reply, NoResponse)
+    assert reply.error.endswith("zoo.cfg: it was changed after the server had read it")
 
 
 async def test_each_counts_by_its_own_file(bench: Bench) -> None:
     bench.serve("3.4.14")
     bench.containers.files["zk-2"] = ZOO_CFG.replace(":observer", "")
     reply = await bench.config()
-    assert isinstance(reply, Answer), reply
-    counts = reply.value.counts or {}
+    assert isinstance(reply, Success), reply
+    counts = reply.value.voter_views or {}
     assert [sorted(counts[pod.uid].voters) for pod in bench.pods] == [[1, 2], [1, 2], [1, 2, 3]]
     assert [s.myid for s in reply.value.voters] == [1, 2, 3], "whoever is a voter for one of them is one"
 
@@ -121,7 +121,7 @@ async def test_each_counts_by_its_own_file(bench: Bench) -> None:
 async def test_one_that_can_t_be_read_leaves_the_others_word(bench: Bench) -> None:
     bench.serve("3.4.14")
     del bench.containers.files["zk-1"]
-    assert isinstance(await bench.config(), Answer)
+    assert isinstance(await bench.config(), Success)
 
 
 async def test_its_own_line_may_be_any_address(bench: Bench) -> None:
@@ -130,23 +130,23 @@ async def test_its_own_line_may_be_any_address(bench: Bench) -> None:
         host = f"zk-{number}.zk-hs.default.svc.cluster.local"
         bench.containers.files[f"zk-{number}"] = ZOO_CFG.replace(host, "0.0.0.0")
     reply = await bench.config()
-    assert isinstance(reply, Answer), reply
-    assert all(reply.value.server_of(pod, bench.pods) is not None for pod in bench.pods)
+    assert isinstance(reply, Success), reply
+    assert all(reply.value.find_server(pod, bench.pods) is not None for pod in bench.pods)
 
 
 async def test_it_says_why_when_nobody_may_look(bench: Bench) -> None:
     bench.serve("3.4.14")
     bench.containers.denied = True
     reply = await bench.config()
-    assert isinstance(reply, Unanswered)
+    assert isinstance(reply, NoResponse)
     told = "zk-0, zk-1, zk-2: ZooKeeper 3.4.x does not report its voters; zoo.cfg: pods/exec is forbidden"
-    assert reply.why == told
+    assert reply.error == told
 
 
 async def test_without_a_quorum_the_version_of_before_counts(bench: Bench) -> None:
     bench.serve("3.4.14")
-    assert isinstance(await bench.config(), Answer)
+    assert isinstance(await bench.config(), Success)
     looking = {b"srvr": "This ZooKeeper instance is not currently serving requests\n"}
     for pod in bench.pods:
         bench.dialer.addresses[pod.name] = bench.scripted(saying(looking)).address
-    assert isinstance(await bench.config(), Answer)
+    assert isinstance(await bench.config(), Success)

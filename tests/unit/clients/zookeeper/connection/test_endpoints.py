@@ -19,11 +19,11 @@ from tests.unit.clients.zookeeper.servers import RealClock, Scripted, make_ensem
 from tests.unit.clients.zookeeper.status.test_member_client import closed, recorded, saying
 from zktui.clients.zookeeper.connection.endpoints import NoClients
 from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.core.interfaces import Answer, LogBatch, Reply, Unanswered
+from zktui.core.interfaces import LogBatch, NoResponse, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
 from zktui.core.log_buffer import LogCursor, LogLine
-from zktui.core.zookeeper.quorum import judge, may_go, members_of
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, Mode
+from zktui.core.zookeeper.quorum import assemble_members, check_removal, evaluate_quorum
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
 from zktui.demo.certificates import Authority, Certificate
 
 NAMES: tuple[str, ...] = ("zk-0", "zk-1", "zk-2")
@@ -59,17 +59,17 @@ class Bench:
 
     async def config(self) -> EnsembleConfig:
         reply = await self.members.config(self.ensemble, self.pods)
-        assert isinstance(reply, Answer), reply
+        assert isinstance(reply, Success), reply
         return reply.value
 
     async def may_go(self) -> list[str]:
         """Why each of them may not."""
         config = await self.config()
         reports = {pod.uid: await self.look(pod) for pod in self.pods}
-        members = members_of(self.pods, reports, config)
+        members = assemble_members(self.pods, reports, config)
         now = RealClock().now()
-        assert judge(members, config, now).leader == "zk-1"
-        return [may_go(members, config, pod.uid, now).why for pod in self.pods]
+        assert evaluate_quorum(members, config, now).leader == "zk-1"
+        return [check_removal(members, config, pod.uid, now).reason for pod in self.pods]
 
 
 @contextlib.contextmanager
@@ -96,16 +96,16 @@ async def test_what_is_no_zookeeper_is_asked_once(plain: Bench) -> None:
     server = plain.serve("zk-0", 2181, {b"srvr": keeper, b"conf": "server_id=1\n"})
     for _ in range(3):
         report = await plain.look(plain.pods[0])
-        assert report.mode is Mode.UNKNOWN
+        assert report.mode is ServerMode.UNKNOWN
         assert report.error.startswith("what answers on port 2181 is no ZooKeeper server: ClickHouse Keeper")
-    assert not isinstance(await plain.members.config(plain.ensemble, plain.pods[:1]), Answer)
+    assert not isinstance(await plain.members.config(plain.ensemble, plain.pods[:1]), Success)
     with pytest.raises(NoClients):
         plain.members.for_sessions.dial(plain.pods[0].key, 2181, 1.0)
     assert server.asked == [b"srvr"]
     assert set(plain.ports.dialled) == {("zk-0", 2181)}, "nor is its port 8080 tried"
     again = replace(plain.pods[0], restarts=1)
     plain.serve("zk-0", 2181, {b"srvr": recorded("srvr-3.9.4-leader")})
-    assert (await plain.look(again)).mode is Mode.LEADER
+    assert (await plain.look(again)).mode is ServerMode.LEADER
 
 
 @pytest.mark.parametrize("groups", ["", "group.1=1:2:3\nweight.1=10\nweight.2=1\nweight.3=1\n"])
@@ -117,7 +117,7 @@ async def test_where_clients_need_tls_admin_server_tells(scripted: Make, groups:
         for name in NAMES:
             bench.admin(name)
         report = await bench.look(bench.pods[1])
-        assert (report.mode, report.source, str(report.zxid)) == (Mode.LEADER, "AdminServer", "1:00000002")
+        assert (report.mode, report.source, str(report.zxid)) == (ServerMode.LEADER, "AdminServer", "1:00000002")
         assert report.note == "clients are served by TLS only, on port 3181"
         blocked = [why != "" for why in await bench.may_go()]
         assert blocked == ([True, False, False] if groups else [False] * 3)
@@ -194,13 +194,13 @@ async def test_a_port_that_turns_out_to_speak_tls_is_asked_so(plain: Bench, cert
     assert server.hellos[:2] == [False, True] and server.hellos.count(False) <= 1 + certificates * 2
     for report in (first, second):
         if certificates:
-            assert (report.mode, report.note) == (Mode.UNKNOWN, "")
+            assert (report.mode, report.note) == (ServerMode.UNKNOWN, "")
             assert report.error.startswith("clients are served by TLS only, on port 2181, and AdminServer does not")
         else:
-            assert (report.mode, report.source) == (Mode.LEADER, "srvr")
+            assert (report.mode, report.source) == (ServerMode.LEADER, "srvr")
             assert report.note == "clients are served by TLS only, on port 2181"
     gone = await plain.look(plain.pods[0])
-    assert (gone.mode, gone.error) == (Mode.SILENT, "connection refused")
+    assert (gone.mode, gone.error) == (ServerMode.UNREACHABLE, "connection refused")
 
 
 async def test_a_leader_that_serves_no_clients_leads(plain: Bench) -> None:
@@ -211,11 +211,11 @@ async def test_a_leader_that_serves_no_clients_leads(plain: Bench) -> None:
     plain.serve("zk-1", 2181, {b"srvr": NOT_SERVING, b"conf": closed("conf")})
     plain.admin("zk-1")
     report = await plain.look(plain.pods[1])
-    assert (report.mode, report.source) == (Mode.LEADER, "AdminServer")
+    assert (report.mode, report.source) == (ServerMode.LEADER, "AdminServer")
     assert "leaderServes=no" in report.note
     assert await plain.may_go() == [""] * 3
     plain.admin("zk-1", server_stats={"error": NOT_SERVING})
-    assert (await plain.look(plain.pods[1])).mode is Mode.LOOKING
+    assert (await plain.look(plain.pods[1])).mode is ServerMode.LOOKING
 
 
 async def test_a_follower_that_has_just_begun_hides_no_leader(plain: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -228,7 +228,7 @@ async def test_a_follower_that_has_just_begun_hides_no_leader(plain: Bench, monk
     async def led(ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Reply[float]:
         through.append(pod.name)
         now = RealClock().now()
-        return Answer(now, now) if pod.name == "zk-0" else Unanswered("no session in 1 s", now)
+        return Success(now, now) if pod.name == "zk-0" else NoResponse("no session in 1 s", now)
 
     monkeypatch.setattr(plain.members, "led", led)
     old, leader, new = plain.pods
@@ -236,7 +236,7 @@ async def test_a_follower_that_has_just_begun_hides_no_leader(plain: Bench, monk
     while len(through) < 3:
         reports = [await plain.look(pod) for pod in (leader, new, old)]
     assert through == ["zk-0"] * 3
-    assert all(report.led(RealClock().now()) for report in reports[1:])
+    assert all(report.has_live_leader(RealClock().now()) for report in reports[1:])
     leaving = replace(old, deleting_since=1.0)
     while through[-1] != "zk-2":
         await plain.look(leaving)
@@ -254,7 +254,7 @@ async def test_the_port_of_another_container_is_not_admin_server_s(plain: Bench)
     other = Container("web", ports=(("http", 8080),))
     pod = replace(plain.pods[0], spec=PodSpec((PLAIN, other)))
     plain.serve("zk-0", 2181, {b"srvr": NOT_SERVING})
-    assert (await plain.look(pod)).mode is Mode.LOOKING
+    assert (await plain.look(pod)).mode is ServerMode.LOOKING
     assert plain.ports.dialled == [("zk-0", 2181)]
 
 
@@ -265,7 +265,7 @@ async def test_zoo_cfg_names_the_port_where_the_manifest_does_not(scripted: Make
     with made(scripted, Container("zookeeper", "zookeeper:3.9"), containers) as bench:
         bench.serve("zk-0", 2191, {b"srvr": recorded("srvr-3.9.4-leader")})
         report = (await bench.members.look(ensemble, bench.pods[0], detail=False)).report
-        assert report.mode is Mode.LEADER
+        assert report.mode is ServerMode.LEADER
         await bench.look(bench.pods[0])
         assert sorted(set(bench.ports.dialled)) == [("zk-0", 2181), ("zk-0", 2191)]
         assert len([ran for ran in containers.ran if ran[2] == "ps"]) == 1
@@ -323,7 +323,7 @@ async def test_who_answers_nobody_has_said_its_role_in_its_log(
         bench.ports.open["zk-0", 3181] = server.address
         report = await bench.look(bench.pods[0])
     server.close()
-    assert report.mode is Mode.UNKNOWN
+    assert report.mode is ServerMode.UNKNOWN
     assert report.error.endswith(said)
 
 
@@ -335,5 +335,5 @@ async def test_without_a_quorum_its_log_tells_which_server_it_is(scripted: Make)
         for name in NAMES:
             bench.serve(name, 2181, {b"srvr": NOT_SERVING, b"conf": NOT_SERVING})
         for _ in range(2):
-            assert (await bench.config()).ids == {"uid-zk-0": 1, "uid-zk-1": 2, "uid-zk-2": 3}
+            assert (await bench.config()).server_ids == {"uid-zk-0": 1, "uid-zk-1": 2, "uid-zk-2": 3}
         assert sorted(logs.read) == list(NAMES)

@@ -34,11 +34,20 @@ from zktui.clients.zookeeper.connection.max_connections import ConnectionLimit, 
 from zktui.clients.zookeeper.connection.slots import MemberSlots, NoSlot, Purpose, Slot
 from zktui.clients.zookeeper.status.member_client import PodMembers
 from zktui.clients.zookeeper.znode_connect import PodLinks
-from zktui.core.interfaces import Answer, Executed, Reply
-from zktui.core.interfaces.znodes import Access, Acl, Create, Happening, Link, Why, WritableLink, ZnodeError
-from zktui.core.interfaces.znodes import Mode as CreateMode
+from zktui.core.interfaces import ExecResult, Reply, Success
+from zktui.core.interfaces.znodes import (
+    AclEntry,
+    ClientCredentials,
+    CreateMode,
+    CreateOp,
+    WatchEventType,
+    WritableZnodeClient,
+    ZnodeClient,
+    ZnodeError,
+    ZnodeErrorReason,
+)
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
-from zktui.core.zookeeper.types import Mode, Stat
+from zktui.core.zookeeper.types import ServerMode, Stat
 from zktui.demo.kubelet import zk_distribution
 
 ENSEMBLE = make_ensemble()
@@ -125,9 +134,9 @@ class Bench:
         self.containers = Containers()
         self.members = PodMembers(self.dialer, RealClock(), threads=8, executor=self.containers)
 
-    def open_link(self, pod: Pod, *, writable: bool = False) -> Link:
+    def open_link(self, pod: Pod, *, writable: bool = False) -> ZnodeClient:
         links = PodLinks(self.members.for_sessions, self.members.limiter, "", self.members.limits)
-        return links.open(ENSEMBLE, [pod], Access(writable=writable))
+        return links.open(ENSEMBLE, [pod], ClientCredentials(writable=writable))
 
 
 @pytest.fixture
@@ -144,8 +153,8 @@ async def test_concurrent_questions_stay_within_the_limit(
 ) -> None:
     witness, pod = Witness(company=most), make_member(limit)
     bench.dialer.addresses["zk-0"] = scripted(witness.reply).address
-    replies = await asyncio.gather(*(bench.members.word(ENSEMBLE, pod, "srvr", DEADLINE) for _ in range(6)))
-    assert [type(reply) for reply in replies] == [Answer] * 6
+    replies = await asyncio.gather(*(bench.members.send_command(ENSEMBLE, pod, "srvr", DEADLINE) for _ in range(6)))
+    assert [type(reply) for reply in replies] == [Success] * 6
     assert witness.most == most
 
 
@@ -183,12 +192,12 @@ async def test_a_rejected_connection_is_retried_and_is_not_a_member_that_is_down
     server = scripted(lambda _word, _sock: reply.encode() if replies and (reply := replies.pop()) else None)
     bench.dialer.addresses["zk-0"] = server.address
     for _ in range(2):
-        assert (await bench.members.poll(ENSEMBLE, pod, detail=False)).mode is Mode.LEADER
+        assert (await bench.members.poll(ENSEMBLE, pod, detail=False)).mode is ServerMode.LEADER
     report = await bench.members.poll(ENSEMBLE, pod, detail=False)
-    assert report.mode is Mode.UNKNOWN
+    assert report.mode is ServerMode.UNKNOWN
     assert report.error.endswith("localhost has probably reached maxClientCnxns (2)")
     server.close()
-    assert (await bench.members.poll(ENSEMBLE, pod, detail=False)).mode is Mode.SILENT
+    assert (await bench.members.poll(ENSEMBLE, pod, detail=False)).mode is ServerMode.UNREACHABLE
 
 
 async def test_a_queue_at_a_frozen_member_does_not_delay_another_member(bench: Bench, scripted: Make) -> None:
@@ -196,18 +205,18 @@ async def test_a_queue_at_a_frozen_member_does_not_delay_another_member(bench: B
     frozen, healthy = make_member(1), make_member(1, "zk-1")
     server = scripted(lambda _word, _sock: SRVR.encode() if thaw.wait(DEADLINE) else None)
     bench.dialer.addresses |= {"zk-0": server.address, "zk-1": scripted(saying({b"srvr": SRVR})).address}
-    queue = [asyncio.create_task(bench.members.word(ENSEMBLE, frozen, "srvr", DEADLINE)) for _ in range(20)]
+    queue = [asyncio.create_task(bench.members.send_command(ENSEMBLE, frozen, "srvr", DEADLINE)) for _ in range(20)]
     try:
         await wait_until(lambda: server.asked)
-        assert (await bench.members.poll(ENSEMBLE, healthy, detail=False)).mode is Mode.LEADER
-        assert (await bench.members.poll(ENSEMBLE, frozen, 0.6, detail=False)).mode is Mode.SILENT
+        assert (await bench.members.poll(ENSEMBLE, healthy, detail=False)).mode is ServerMode.LEADER
+        assert (await bench.members.poll(ENSEMBLE, frozen, 0.6, detail=False)).mode is ServerMode.UNREACHABLE
         assert len(server.asked) == 1
     finally:
         for question in queue:
             question.cancel()
         thaw.set()
         await asyncio.wait(queue)
-    assert (await bench.members.poll(ENSEMBLE, frozen, DEADLINE, detail=False)).mode is Mode.LEADER
+    assert (await bench.members.poll(ENSEMBLE, frozen, DEADLINE, detail=False)).mode is ServerMode.LEADER
 
 
 async def test_a_connection_that_was_cut_is_still_counted_for_a_moment(bench: Bench, scripted: Make) -> None:
@@ -226,20 +235,20 @@ async def test_a_command_in_the_pod_takes_the_connection_until_it_is_cancelled(b
     class Hanging:
         async def run(
             self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 0
-        ) -> Reply[Executed]:
+        ) -> Reply[ExecResult]:
             running.set()
-            return await asyncio.Future[Reply[Executed]]()
+            return await asyncio.Future[Reply[ExecResult]]()
 
     pod = make_member(2)
     bench.dialer.addresses["zk-0"] = scripted(Witness().reply).address
-    assert (await bench.members.poll(ENSEMBLE, pod, detail=False)).mode is Mode.LEADER
+    assert (await bench.members.poll(ENSEMBLE, pod, detail=False)).mode is ServerMode.LEADER
     command = asyncio.create_task(CountedExecutor(Hanging(), bench.members.limiter).run(pod.key, "zookeeper", ["nc"]))
     await running.wait()
     report = await bench.members.poll(ENSEMBLE, pod, 0.1, detail=False)
-    assert report.mode is Mode.UNKNOWN and "maxClientCnxns is 2" in report.error
+    assert report.mode is ServerMode.UNKNOWN and "maxClientCnxns is 2" in report.error
     command.cancel()
     await asyncio.wait([command])
-    assert (await bench.members.poll(ENSEMBLE, pod, detail=False)).mode is Mode.LEADER
+    assert (await bench.members.poll(ENSEMBLE, pod, detail=False)).mode is ServerMode.LEADER
 
 
 def test_background_sessions_leave_a_connection_for_safety_reads_and_end_when_the_limit_drops() -> None:
@@ -300,7 +309,7 @@ def standalone(
 async def relay(bench: Bench, standalone: Address) -> AsyncIterator[Relay]:
     bench.dialer.addresses["ready"] = standalone
     deadline = time.monotonic() + DEADLINE
-    while not (await bench.members.poll(ENSEMBLE, make_member(0, "ready"), detail=False)).mode.serving:
+    while not (await bench.members.poll(ENSEMBLE, make_member(0, "ready"), detail=False)).mode.is_serving:
         assert time.monotonic() < deadline
         await asyncio.sleep(0.1)
     relay = Relay(standalone)
@@ -315,41 +324,41 @@ async def test_a_busy_user_session_yields_to_polls_and_is_closed_when_idle(bench
 
     def read_until_stopped() -> None:
         while not stop.is_set():
-            assert isinstance(link.stats(["/zookeeper"])[0], Stat)
+            assert isinstance(link.get_stats(["/zookeeper"])[0], Stat)
 
     reading = asyncio.create_task(asyncio.to_thread(read_until_stopped))
     try:
         for _ in range(3):
-            assert (await bench.members.poll(ENSEMBLE, pod, DEADLINE, detail=False)).mode.serving
+            assert (await bench.members.poll(ENSEMBLE, pod, DEADLINE, detail=False)).mode.is_serving
             await wait_until(lambda: relay.open)
     finally:
         stop.set()
         await reading
     await wait_until(lambda: not relay.open)
-    assert link.alive and isinstance((await asyncio.to_thread(link.stats, ["/zookeeper"]))[0], Stat)
+    assert link.is_alive and isinstance((await asyncio.to_thread(link.get_stats, ["/zookeeper"]))[0], Stat)
     link.close()
     assert relay.most == 1
 
 
 async def test_a_watch_and_an_ephemeral_znode_are_refused_at_a_limit_of_one(bench: Bench, relay: Relay) -> None:
-    link = cast("WritableLink", await asyncio.to_thread(bench.open_link, make_member(1), writable=True))
-    create = Create("/ephemeral", b"", (Acl(31, "world", "anyone"),), CreateMode.EPHEMERAL)
+    link = cast("WritableZnodeClient", await asyncio.to_thread(bench.open_link, make_member(1), writable=True))
+    create = CreateOp("/ephemeral", b"", (AclEntry(31, "world", "anyone"),), CreateMode.EPHEMERAL)
     for request in (lambda: link.watch("/", lambda _event, _path: None), lambda: link.commit([create])):
         with pytest.raises(ZnodeError, match="on zk-0, maxClientCnxns is 1") as refusal:
             await asyncio.to_thread(request)
-        assert refusal.value.why is Why.LIMIT
-    assert isinstance((await asyncio.to_thread(link.stats, ["/ephemeral"]))[0], ZnodeError)
+        assert refusal.value.code is ZnodeErrorReason.CONNECTION_LIMIT
+    assert isinstance((await asyncio.to_thread(link.get_stats, ["/ephemeral"]))[0], ZnodeError)
     await wait_until(lambda: not relay.open)
     link.close()
 
 
 async def test_a_watch_at_a_limit_of_three_lasts_until_a_poll_needs_the_connection(bench: Bench, relay: Relay) -> None:
-    pod, events = make_member(3), list[Happening]()
+    pod, events = make_member(3), list[WatchEventType]()
     link = await asyncio.to_thread(bench.open_link, pod)
     await asyncio.to_thread(link.watch, "/", lambda event, _: events.append(event))
-    assert link.alive and not events
-    assert (await bench.members.poll(ENSEMBLE, pod, DEADLINE, detail=False)).mode.serving
-    await wait_until(lambda: Happening.LOST in events)
+    assert link.is_alive and not events
+    assert (await bench.members.poll(ENSEMBLE, pod, DEADLINE, detail=False)).mode.is_serving
+    await wait_until(lambda: WatchEventType.SESSION_LOST in events)
     link.close()
     link = await asyncio.to_thread(bench.open_link, pod)
     with pytest.raises(ZnodeError, match="maxClientCnxns is 3"):
@@ -363,7 +372,7 @@ async def test_a_sync_session_is_kept_only_where_there_is_room(
     bench: Bench, relay: Relay, limit: int, is_kept: bool
 ) -> None:
     for _ in range(2):
-        assert isinstance(await bench.members.led(ENSEMBLE, make_member(limit), DEADLINE), Answer)
+        assert isinstance(await bench.members.led(ENSEMBLE, make_member(limit), DEADLINE), Success)
     await wait_until(lambda: relay.open == is_kept)
     assert sum(word != b"conf" for word in relay.server.asked) == (1 if is_kept else 2)
 
@@ -372,7 +381,7 @@ async def test_the_probe_leaves_out_a_member_with_a_low_limit_and_says_why(bench
     bench.dialer.addresses["zk-1"] = bench.dialer.addresses["ready"]
     probe = SessionProbe(bench.members.for_probe, RealClock(), limits=bench.members.limits)
     probe.start(ENSEMBLE, [make_member(3), make_member(4, "zk-1")])
-    await wait_until(lambda: probe.summary().operations > 2 and relay.total and not relay.open)
+    await wait_until(lambda: probe.summarize().operations > 2 and relay.total and not relay.open)
     summary = await probe.stop()
     assert [session.home for session in summary.sessions] == ["zk-1"]
     assert summary.off.startswith("The client probe is off on zk-0, where maxClientCnxns is 3.")

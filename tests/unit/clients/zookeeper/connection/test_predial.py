@@ -29,7 +29,7 @@ class Hands:
     def now(self) -> float:
         return self.at
 
-    def wall(self) -> float:
+    def timestamp(self) -> float:
         return self.at
 
     async def sleep(self, seconds: float) -> None:

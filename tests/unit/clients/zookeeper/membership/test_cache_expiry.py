@@ -12,7 +12,7 @@ import pytest
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, Scripted, make_ensemble, make_pod
 from zktui.clients.zookeeper.membership import voters
 from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.core.interfaces import Answer
+from zktui.core.interfaces import Success
 
 CLOSED = b"conf is not executed because it is not in the whitelist.\n"
 CONFIG = b"server.1=zk-0:2888:3888:participant;2181\nversion=100000000"
@@ -36,7 +36,7 @@ async def test_a_pod_that_is_gone_is_forgotten_with_its_session(
     members = PodMembers(dialer, clock)
     try:
         for _ in range(2):
-            assert isinstance(await members.config(make_ensemble(), pods), Answer)
+            assert isinstance(await members.config(make_ensemble(), pods), Success)
         assert [len(made) for made in sessions.values()] == [1, 1]
         clock.now.side_effect = lambda: time.monotonic() + 100
         await members.config(make_ensemble(), pods[1:])

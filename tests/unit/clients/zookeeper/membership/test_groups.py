@@ -15,28 +15,28 @@ from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, Scri
 from zktui.clients.zookeeper.admin.parsers import Unreadable, parse_config
 from zktui.clients.zookeeper.membership import voters
 from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.core.interfaces import Answer
-from zktui.core.zookeeper.quorum_verifier import in_words, quorum
-from zktui.core.zookeeper.types import Count
+from zktui.core.interfaces import Success
+from zktui.core.zookeeper.quorum_verifier import format_voters, is_quorum
+from zktui.core.zookeeper.types import VoterView
 
 LINES = "".join(f"server.{n}=zk-{n - 1}:2888:3888\n" for n in (1, 2, 3))
 
 
 def test_weights_are_read_with_their_groups() -> None:
     config = parse_config(f"{LINES}group.1=1:2:3\nweight.1=10\nweight.2=1\nversion=100000000")
-    count = Count(config.servers)
-    assert in_words(count) == "1 (weight 10), 2, 3"
-    assert quorum(count, {1}) and not quorum(count, {2, 3})
+    count = VoterView(config.servers)
+    assert format_voters(count) == "1 (weight 10), 2, 3"
+    assert is_quorum(count, {1}) and not is_quorum(count, {2, 3})
 
 
 def test_weights_alone_are_no_groups() -> None:
     config = parse_config(f"{LINES}weight.1=10\n")
-    assert not config.hierarchical and not quorum(Count(config.servers), {1})
+    assert not config.is_hierarchical and not is_quorum(VoterView(config.servers), {1})
 
 
 def test_an_observer_needs_no_group() -> None:
     config = parse_config(f"{LINES}server.4=zk-3:2888:3888:observer\ngroup.1=1:2:3\n")
-    assert quorum(Count(config.servers), {1, 2})
+    assert is_quorum(VoterView(config.servers), {1, 2})
 
 
 @pytest.mark.parametrize(
@@ -105,8 +105,8 @@ async def test_who_votes_is_no_count_where_weights_are_in_use(
         reply = await members.config(make_ensemble(), pods)
     finally:
         members.close(2.0)
-    assert isinstance(reply, Answer) and reply.value.hierarchical
-    counts = reply.value.counts or {}
-    assert [in_words(counts[pod.uid]) for pod in pods] == [words, *["1 (weight 10), 2, 3"] * 2]
+    assert isinstance(reply, Success) and reply.value.is_hierarchical
+    counts = reply.value.voter_views or {}
+    assert [format_voters(counts[pod.uid]) for pod in pods] == [words, *["1 (weight 10), 2, 3"] * 2]
     assert counts[pods[0].uid].source == source
-    assert source or "AdminServer reports no groups and weights" in counts[pods[0].uid].why
+    assert source or "AdminServer reports no groups and weights" in counts[pods[0].uid].error

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
 from zktui.clients.zookeeper.membership.timing import Timings
 from zktui.core.kube.objects import Container, Pod, PodSpec
-from zktui.core.zookeeper.timing import Timing
+from zktui.core.zookeeper.timing import ServerTiming
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 
-WRITTEN = Timing(2500, 5, 2)
+WRITTEN = ServerTiming(2500, 5, 2)
 SHOWN = EnsembleConfig((), source="/zookeeper/config")
 
 
@@ -38,7 +38,7 @@ async def test_each_start_is_looked_at_once(files: Files) -> None:
     for _ in range(3):
         assert await files.timings.read(make_ensemble(), pods, SHOWN) == WRITTEN
     assert files.asked == ["zk-0", "zk-1"]
-    files.written = EnsembleConfig((), timing=Timing(9000, 5, 2))
+    files.written = EnsembleConfig((), timing=ServerTiming(9000, 5, 2))
     await files.timings.read(make_ensemble(), [replace(pods[0], restarts=1), pods[1]], SHOWN)
     await asyncio.sleep(0)  # nobody waits for it: what the last starts have told holds
     assert files.asked == ["zk-0", "zk-1", "zk-0"]
@@ -53,8 +53,8 @@ async def test_a_file_that_can_not_be_read(files: Files) -> None:
 
 
 async def test_what_told_the_membership_may_have_told_them_too(files: Files) -> None:
-    told = EnsembleConfig((), source="conf", timing=Timing(500, 5, 2))
-    assert await files.timings.read(make_ensemble(), [make_pod("zk-0")], told) == Timing(500, 5, 2)
+    told = EnsembleConfig((), source="conf", timing=ServerTiming(500, 5, 2))
+    assert await files.timings.read(make_ensemble(), [make_pod("zk-0")], told) == ServerTiming(500, 5, 2)
     assert files.asked == []
 
 

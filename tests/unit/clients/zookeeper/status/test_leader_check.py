@@ -16,8 +16,8 @@ from zktui.clients.zookeeper.protocol.types import SessionLost
 from zktui.clients.zookeeper.status.leader_check import Vouching
 from zktui.clients.zookeeper.status.member_client import PodMembers
 from zktui.core.interfaces import DialError
-from zktui.core.zookeeper.quorum import Health, judge, members_of
-from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, EnsembleConfig, Mode, Server
+from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum
+from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, EnsembleConfig, Server, ServerMode
 
 pytestmark = pytest.mark.cluster
 
@@ -32,18 +32,18 @@ def vouching(zookeepers: ZooKeepers) -> Iterator[Vouching]:
         session.close(1.0)
 
 
-def roles(servers: ZooKeepers) -> dict[Mode, str]:
+def roles(servers: ZooKeepers) -> dict[ServerMode, str]:
     """Once one leads and all others follow."""
     dialer = LoopbackDialer(servers.addresses)
     deadline = time.monotonic() + CLUSTER_DEADLINE
     while True:
-        found: dict[Mode, str] = {}
+        found: dict[ServerMode, str] = {}
         for name in servers.hosts:
             try:
                 found[parse_srvr(ask(dialer, make_pod(name).key, 2181, "srvr", 2.0)).mode] = name
             except (NoAnswer, OSError):
-                found[Mode.SILENT] = name
-        if found.keys() == {Mode.LEADER, Mode.FOLLOWER}:
+                found[ServerMode.UNREACHABLE] = name
+        if found.keys() == {ServerMode.LEADER, ServerMode.FOLLOWER}:
             return found
         assert time.monotonic() < deadline, found
         time.sleep(0.1)
@@ -51,15 +51,15 @@ def roles(servers: ZooKeepers) -> dict[Mode, str]:
 
 def test_a_follower_tells_a_leader_that_lives_from_a_frozen_one(vouching: Vouching, zookeepers: ZooKeepers) -> None:
     found = roles(zookeepers)
-    follower = make_pod(found[Mode.FOLLOWER]).key
+    follower = make_pod(found[ServerMode.FOLLOWER]).key
     began = time.monotonic()
     assert vouching.ask(ENSEMBLE, follower, 5.0) >= began
-    zookeepers.freeze(found[Mode.LEADER])
+    zookeepers.freeze(found[ServerMode.LEADER])
     try:
         with pytest.raises(SessionLost):
             vouching.ask(ENSEMBLE, follower, 1.0)
     finally:
-        zookeepers.thaw(found[Mode.LEADER])
+        zookeepers.thaw(found[ServerMode.LEADER])
 
 
 async def test_a_leader_behind_a_slow_way_is_no_lost_quorum(zookeepers: ZooKeepers) -> None:
@@ -70,23 +70,23 @@ async def test_a_leader_behind_a_slow_way_is_no_lost_quorum(zookeepers: ZooKeepe
     servers = tuple(Server(number, pod.name) for number, pod in enumerate(pods, 1))
     members = PodMembers(dialer, RealClock())
 
-    async def health() -> Health:
+    async def health() -> QuorumHealth:
         reports = [await members.poll(ENSEMBLE, pod, 0.5, detail=False) for pod in pods]
         known = {report.pod.uid: report for report in reports}
         config = EnsembleConfig(servers)
-        return judge(members_of(pods, known, config), config, time.monotonic()).health
+        return evaluate_quorum(assemble_members(pods, known, config), config, time.monotonic()).health
 
     try:
-        dialer.refuse[found[Mode.LEADER]] = DialError("no connection to it in 1.5 s")
+        dialer.refuse[found[ServerMode.LEADER]] = DialError("no connection to it in 1.5 s")
         deadline = time.monotonic() + DEADLINE
-        while await health() is not Health.QUORUM:
+        while await health() is not QuorumHealth.QUORUM:
             assert time.monotonic() < deadline
             await asyncio.sleep(0.1)
-        zookeepers.freeze(found[Mode.LEADER])
+        zookeepers.freeze(found[ServerMode.LEADER])
         await asyncio.sleep(EVIDENCE_MAX_AGE)
-        assert await health() is Health.UNKNOWN
+        assert await health() is QuorumHealth.UNKNOWN
         dialer.refuse.clear()
-        assert await health() is Health.NO_QUORUM
+        assert await health() is QuorumHealth.NO_QUORUM
     finally:
-        zookeepers.thaw(found[Mode.LEADER])
+        zookeepers.thaw(found[ServerMode.LEADER])
         members.close(1.0)

@@ -29,18 +29,18 @@ from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.status.member_client import PodMembers
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
 from zktui.clients.zookeeper.znode_connect import PodLinks
-from zktui.core.deltas import Polled
-from zktui.core.interfaces import Answer, Tree, TreeError, Unanswered
+from zktui.core.deltas import PollResult
+from zktui.core.interfaces import BrowserError, BrowserSession, NoResponse, Success
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.quorum import Health, judge, members_of
-from zktui.core.zookeeper.types import EnsembleConfig, MemberReport, Mode
+from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum
+from zktui.core.zookeeper.types import EnsembleConfig, MemberReport, ServerMode
 from zktui.util.concurrency import run_in_daemon_thread
 from zktui.znodes.tree_client import LinkTrees
 
 pytestmark = pytest.mark.cluster
 
 ENSEMBLE = make_ensemble()
-Modes = dict[str, Mode]
+Modes = dict[str, ServerMode]
 
 
 class Live:
@@ -69,21 +69,21 @@ class Live:
             assert time.monotonic() < deadline, reports
             await asyncio.sleep(0.1)
 
-    async def counted(self) -> Answer[EnsembleConfig]:
+    async def counted(self) -> Success[EnsembleConfig]:
         """The configuration once all have told which voters they count: one reading does not wait for the last."""
         deadline = time.monotonic() + CLUSTER_DEADLINE
         while True:
             reply = await self.members.config(ENSEMBLE, self.pods)
-            if isinstance(reply, Answer) and all(count.servers for count in (reply.value.counts or {}).values()):
+            if isinstance(reply, Success) and all(count.servers for count in (reply.value.voter_views or {}).values()):
                 return reply
             assert time.monotonic() < deadline, reply
             await asyncio.sleep(0.1)
 
     async def all_serving(self) -> str:
         """Wait for one leader and two followers; the leader's name."""
-        whole = [Mode.FOLLOWER, Mode.FOLLOWER, Mode.LEADER]
+        whole = [ServerMode.FOLLOWER, ServerMode.FOLLOWER, ServerMode.LEADER]
         reports = await self.until(lambda modes: sorted(modes.values()) == whole)
-        return next(name for name, report in reports.items() if report.mode is Mode.LEADER)
+        return next(name for name, report in reports.items() if report.mode is ServerMode.LEADER)
 
 
 @pytest.fixture
@@ -110,19 +110,19 @@ async def test_which_voters_each_counts_is_asked_once(live: Live) -> None:
     first = await live.counted()
     assert (first.value.source, first.value.at) == ("conf", first.at)
     assert [server.host for server in first.value.voters] == list(live.servers.hosts.values())
-    counts = first.value.counts or {}
+    counts = first.value.voter_views or {}
     assert [counts[pod.uid].voters for pod in live.pods] == [{1, 2, 3}] * 3
     dialled = len(live.dialer.dialled)
     again = await live.members.config(ENSEMBLE, live.pods)
-    assert isinstance(again, Answer)
+    assert isinstance(again, Success)
     assert again.value.servers == first.value.servers
     assert len(live.dialer.dialled) == dialled
 
 
 async def test_a_synced_read_succeeds_through_every_member(live: Live) -> None:
     for pod in live.pods:
-        reply = await live.members.synced_read(ENSEMBLE, pod)
-        assert isinstance(reply, Answer)
+        reply = await live.members.check_synced_read(ENSEMBLE, pod)
+        assert isinstance(reply, Success)
         assert reply.value is True
 
 
@@ -130,7 +130,7 @@ async def test_a_root_that_may_not_be_read_is_no_reason_to_doubt_a_member(live: 
     written.add_auth("digest", "u:p")
     written.set_acls("/", [make_digest_acl("u", "p", all=True)])
     try:
-        assert isinstance(await live.members.synced_read(ENSEMBLE, live.pods[1]), Answer)
+        assert isinstance(await live.members.check_synced_read(ENSEMBLE, live.pods[1]), Success)
     finally:
         written.set_acls("/", OPEN_ACL_UNSAFE)
 
@@ -140,15 +140,19 @@ async def test_a_frozen_leader_is_silent_while_followers_still_follow(live: Live
     config = await live.counted()
     live.servers.freeze(leader)
     try:
-        reports = await live.until(lambda modes: sorted(modes.values()) == [Mode.FOLLOWER, Mode.FOLLOWER, Mode.SILENT])
+        reports = await live.until(
+            lambda modes: sorted(modes.values()) == [ServerMode.FOLLOWER, ServerMode.FOLLOWER, ServerMode.UNREACHABLE]
+        )
         frozen = reports[leader]
-        assert (frozen.mode, frozen.error) == (Mode.SILENT, "no answer in 1 s")
+        assert (frozen.mode, frozen.error) == (ServerMode.UNREACHABLE, "no answer in 1 s")
         by_uid = {report.pod.uid: report for report in reports.values()}
         pods = [_at(pod, live.servers.hosts[pod.name]) for pod in live.pods]
-        verdict = judge(members_of(pods, by_uid, config.value), config.value, max(r.at for r in by_uid.values()))
-        assert (verdict.health, verdict.why) == (Health.NO_QUORUM, "no member leads")
-        silent = await live.members.synced_read(ENSEMBLE, live.pod(leader), timeout=1.0)
-        assert isinstance(silent, Unanswered)
+        verdict = evaluate_quorum(
+            assemble_members(pods, by_uid, config.value), config.value, max(r.at for r in by_uid.values())
+        )
+        assert (verdict.health, verdict.reason) == (QuorumHealth.NO_QUORUM, "no member leads")
+        silent = await live.members.check_synced_read(ENSEMBLE, live.pod(leader), timeout=1.0)
+        assert isinstance(silent, NoResponse)
         requested_at = time.monotonic()
         moved = await asyncio.wait_for(live.members.config(ENSEMBLE, [live.pod(leader), *live.pods]), DEADLINE)
         assert moved.at >= requested_at
@@ -166,32 +170,32 @@ async def test_a_killed_member_is_refused_and_comes_back(live: Live) -> None:
     victim = next(name for name in ("zk-1", "zk-2") if name != leader)
     live.servers.kill(victim)
     report = (await live.poll())[victim]
-    assert (report.mode, report.error) == (Mode.SILENT, "connection refused")
-    refused = await live.members.synced_read(ENSEMBLE, live.pod(victim))
-    assert isinstance(refused, Unanswered)
-    assert refused.why == "connection refused"
+    assert (report.mode, report.error) == (ServerMode.UNREACHABLE, "connection refused")
+    refused = await live.members.check_synced_read(ENSEMBLE, live.pod(victim))
+    assert isinstance(refused, NoResponse)
+    assert refused.error == "connection refused"
     live.servers.start(victim)
     await live.all_serving()
-    assert isinstance(await live.members.synced_read(ENSEMBLE, live.pod(victim)), Answer)
+    assert isinstance(await live.members.check_synced_read(ENSEMBLE, live.pod(victim)), Success)
 
 
 @pytest.mark.sample
 async def test_the_watcher_follows_an_election(live: Live) -> None:
     leader = await live.all_serving()
     watcher = MemberWatcher(live.members, RealClock(), lambda: [(ENSEMBLE, live.pods)], interval=0.3)
-    seen = set[tuple[str, Mode]]()
+    seen = set[tuple[str, ServerMode]]()
     killed = False
     batches = watcher.open()
     deadline = time.monotonic() + CLUSTER_DEADLINE
     async for batch in batches:
         for delta in batch:
-            if isinstance(delta, Polled):
+            if isinstance(delta, PollResult):
                 seen.update((report.pod.name, report.mode) for report in delta.reports)
-        if not killed and (leader, Mode.LEADER) in seen:
+        if not killed and (leader, ServerMode.LEADER) in seen:
             live.servers.kill(leader)
             killed = True
             seen.clear()
-        if killed and (leader, Mode.SILENT) in seen and any(mode is Mode.LEADER for _, mode in seen):
+        if killed and (leader, ServerMode.UNREACHABLE) in seen and any(mode is ServerMode.LEADER for _, mode in seen):
             break
         assert time.monotonic() < deadline, seen
     await batches.aclose()
@@ -200,21 +204,21 @@ async def test_the_watcher_follows_an_election(live: Live) -> None:
 
 
 @pytest.fixture
-async def tree(live: Live) -> AsyncIterator[Tree]:
+async def tree(live: Live) -> AsyncIterator[BrowserSession]:
     tree = live.trees.open(ENSEMBLE, live.pods)
     yield tree
     await tree.close()
 
 
-async def test_the_tree_reads_data_stat_and_acl(live: Live, tree: Tree, written: Any) -> None:
+async def test_the_tree_reads_data_stat_and_acl(live: Live, tree: BrowserSession, written: Any) -> None:
     base = f"/reads-{time.monotonic_ns()}"
     written.create(f"{base}/b", b"0123456789", makepath=True)
     written.create(f"{base}/a", b"x", ephemeral=True)
     written.create(f"{base}/secret", b"s", acl=[make_digest_acl("nobody", "x", all=True)])
-    assert tree.through == ""
-    children = await tree.children(base)
-    assert (children.names, children.stat.children) == (("a", "b", "secret"), 3)
-    assert tree.through == "zk-0"
+    assert tree.member_name == ""
+    children = await tree.get_children(base)
+    assert (children.names, children.stat.num_children) == (("a", "b", "secret"), 3)
+    assert tree.member_name == "zk-0"
     znode = await tree.get(f"{base}/b", limit=4)
     assert (znode.data, znode.truncated, znode.stat.data_length) == (b"0123", True, 10)
     assert znode.acl == ("world:anyone:cdrwa",)
@@ -222,33 +226,33 @@ async def test_the_tree_reads_data_stat_and_acl(live: Live, tree: Tree, written:
     ephemeral = await tree.stat(f"{base}/a")
     assert (ephemeral.data, ephemeral.stat.ephemeral_owner) == (b"", written.client_id[0])
     assert ephemeral.acl == ("world:anyone:cdrwa",)
-    with pytest.raises(TreeError, match="not permitted by its ACL") as refused:
+    with pytest.raises(BrowserError, match="not permitted by its ACL") as refused:
         await tree.get(f"{base}/secret")
-    assert refused.value.gone is False
-    with pytest.raises(TreeError, match="not permitted"):
-        await tree.children(f"{base}/secret")
-    for read in (tree.get, tree.stat, tree.children):
-        with pytest.raises(TreeError, match="it does not exist") as gone:
+    assert refused.value.not_found is False
+    with pytest.raises(BrowserError, match="not permitted"):
+        await tree.get_children(f"{base}/secret")
+    for read in (tree.get, tree.stat, tree.get_children):
+        with pytest.raises(BrowserError, match="it does not exist") as gone:
             await read(f"{base}/none")
-        assert gone.value.gone is True
+        assert gone.value.not_found is True
 
 
 async def test_the_tree_goes_on_through_another_member(live: Live) -> None:
     leader = await live.all_serving()
     first, second = [name for name in live.servers.hosts if name != leader][::-1]
     tree = live.trees.open(ENSEMBLE, [live.pod(first), live.pod(second)])
-    assert "zookeeper" in (await tree.children("/")).names
-    assert tree.through == first
+    assert "zookeeper" in (await tree.get_children("/")).names
+    assert tree.member_name == first
     live.servers.kill(first)
-    assert "zookeeper" in (await tree.children("/")).names
-    assert tree.through == second
+    assert "zookeeper" in (await tree.get_children("/")).names
+    assert tree.member_name == second
     await tree.close()
-    assert tree.through == ""
-    with pytest.raises(TreeError, match="closed"):
-        await tree.children("/")
+    assert tree.member_name == ""
+    with pytest.raises(BrowserError, match="closed"):
+        await tree.get_children("/")
     none = live.trees.open(ENSEMBLE, [live.pod(first)])
-    with pytest.raises(TreeError, match=f"no member serves \\({first}: connection refused\\)"):
-        await none.children("/")
+    with pytest.raises(BrowserError, match=f"no member serves \\({first}: connection refused\\)"):
+        await none.get_children("/")
     await none.close()
     live.servers.start(first)
     await live.all_serving()
@@ -263,12 +267,12 @@ async def test_a_frozen_member_holds_up_neither_the_tree_nor_its_end(
     first, second = [name for name in live.servers.hosts if name != leader][::-1]
     tree = live.trees.open(ENSEMBLE, [live.pod(first), live.pod(second)])
     stuck = live.trees.open(ENSEMBLE, [live.pod(first)])
-    await tree.children("/")
-    await stuck.children("/")
+    await tree.get_children("/")
+    await stuck.get_children("/")
     live.servers.freeze(first)
     try:
         await asyncio.wait_for(tree.stat("/"), DEADLINE)
-        assert tree.through == second
+        assert tree.member_name == second
         async with asyncio.timeout(DEADLINE):
             await stuck.close()
             await tree.close()
@@ -278,7 +282,7 @@ async def test_a_frozen_member_holds_up_neither_the_tree_nor_its_end(
     await live.all_serving()
 
 
-async def test_a_hundred_thousand_children(live: Live, tree: Tree, written: Any) -> None:
+async def test_a_hundred_thousand_children(live: Live, tree: BrowserSession, written: Any) -> None:
     base = f"/many-{time.monotonic_ns()}"
     written.create(base, b"")
     count = 100_000
@@ -288,8 +292,8 @@ async def test_a_hundred_thousand_children(live: Live, tree: Tree, written: Any)
         for name in names[start : start + 2000]:
             transaction.create(f"{base}/{name}", b"")
         assert len(transaction.commit()) == 2000
-    children = await tree.children(base)
-    assert len(children.names) == children.stat.children == count
+    children = await tree.get_children(base)
+    assert len(children.names) == children.stat.num_children == count
     assert list(children.names) == sorted(names)
 
 
@@ -299,14 +303,14 @@ async def test_the_probe_feels_a_member_going_away_and_nothing_else(live: Live) 
     started = time.monotonic()
     probe = SessionProbe(live.dialer, RealClock())
     probe.start(ENSEMBLE, live.pods)
-    await _until(lambda: probe.summary().operations > 30)
-    calm = probe.summary()
+    await _until(lambda: probe.summarize().operations > 30)
+    calm = probe.summarize()
     assert (calm.failures, set(calm.by_member)) == (0, set(live.servers.hosts))
     live.servers.kill(victim)
     try:
-        await _until(lambda: probe.summary().failures > 0)
-        at = probe.summary().operations
-        await _until(lambda: probe.summary().operations > at + 30)
+        await _until(lambda: probe.summarize().failures > 0)
+        at = probe.summarize().operations
+        await _until(lambda: probe.summarize().operations > at + 30)
         felt = await asyncio.wait_for(probe.stop(), DEADLINE)
         probed_for = time.monotonic() - started
     finally:
@@ -332,10 +336,10 @@ async def test_nothing_is_left_behind_and_nothing_printed(live: Live, capfd: pyt
     probe = SessionProbe(live.dialer, RealClock())
     members = PodMembers(live.dialer, RealClock())
     probe.start(ENSEMBLE, live.pods)
-    await tree.children("/")
+    await tree.get_children("/")
     await members.config(ENSEMBLE, live.pods)
     for pod in live.pods:
-        await members.synced_read(ENSEMBLE, pod)
+        await members.check_synced_read(ENSEMBLE, pod)
     logging.getLogger("kazoo.client").warning("a connection is lost, says kazoo")
     assert len(set(threading.enumerate()) - before) > 5
     await tree.close()
@@ -359,11 +363,11 @@ async def test_sessions_are_told_with_their_timeouts_and_their_ephemerals(live: 
     try:
         for number in range(3):
             client.create(f"/temporary-{number}", b"", ephemeral=True)
-        told = await live.members.sessions(ENSEMBLE, live.pod("zk-1"), 5.0)
+        told = await live.members.read_sessions(ENSEMBLE, live.pod("zk-1"), 5.0)
         assert told.min_timeout == 1000, "2 x tickTime of 500 ms"
-        assert told.shortest == client._session_timeout  # what was negotiated, in milliseconds
+        assert told.shortest_timeout == client._session_timeout  # what was negotiated, in milliseconds
         assert told.ephemerals == 3
-        other = await live.members.sessions(ENSEMBLE, live.pod("zk-2"), 5.0)
+        other = await live.members.read_sessions(ENSEMBLE, live.pod("zk-2"), 5.0)
         assert other.ephemerals == 0, "those are of sessions through another member"
     finally:
         client.stop()

@@ -23,9 +23,9 @@ from tests.unit.clients.zookeeper.servers import (
 )
 from zktui.clients.zookeeper.connection.predial import DIALLING
 from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.core.interfaces import Answer, DialError, Unanswered
+from zktui.core.interfaces import DialError, NoResponse, Success
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 
 REPLIES = Path(__file__).parents[1] / "replies"
 Make = Callable[[Callable[[bytes, socket.socket], bytes | None]], Scripted]
@@ -69,8 +69,8 @@ async def test_srvr_alone_makes_a_whole_report(members: PodMembers, dialer: Loop
     dialer.addresses["zk-0"] = server.address
     before = time.monotonic()
     report = await members.poll(make_ensemble(), make_pod("zk-0"))
-    assert before <= report.at <= time.monotonic() - report.took
-    assert (report.mode, report.source, report.error, report.detail) == (Mode.LEADER, "srvr", "", None)
+    assert before <= report.at <= time.monotonic() - report.duration
+    assert (report.mode, report.source, report.error, report.detail) == (ServerMode.LEADER, "srvr", "", None)
     assert (report.version, report.connections, report.outstanding, report.znodes) == ("3.9.4", 0, 0, 5)
     assert str(report.zxid) == "1:00000000"
 
@@ -104,8 +104,8 @@ async def test_mntr_adds_details_and_its_silence_takes_nothing_away(
 
     dialer.addresses["zk-1"] = scripted(mute_mntr).address
     report = await members.poll(make_ensemble(), make_pod("zk-1"), timeout=1.5)
-    assert (report.mode, report.detail) == (Mode.LEADER, None)
-    assert report.took < 1.5
+    assert (report.mode, report.detail) == (ServerMode.LEADER, None)
+    assert report.duration < 1.5
 
 
 async def test_where_only_mntr_is_open_the_role_comes_from_it(
@@ -114,10 +114,10 @@ async def test_where_only_mntr_is_open_the_role_comes_from_it(
     replies = {b"srvr": closed("srvr"), b"mntr": recorded("mntr-3.9.4-follower")}
     dialer.addresses["zk-0"] = scripted(saying(replies)).address
     report, _ = await members.look(make_ensemble(), make_pod("zk-0"), detail=False)
-    assert (report.mode, report.source, report.version, report.zxid) == (Mode.FOLLOWER, "mntr", "3.9.4", None)
+    assert (report.mode, report.source, report.version, report.zxid) == (ServerMode.FOLLOWER, "mntr", "3.9.4", None)
     dialer.addresses["zk-1"] = scripted(saying({b"srvr": closed("srvr"), b"mntr": closed("mntr")})).address
     report = await members.poll(make_ensemble(), make_pod("zk-1"))
-    assert (report.mode, report.source) == (Mode.UNKNOWN, "srvr")
+    assert (report.mode, report.source) == (ServerMode.UNKNOWN, "srvr")
     assert "not in the whitelist" in report.error
 
 
@@ -135,13 +135,13 @@ async def test_silence_is_a_report_with_its_reason(
     dialer.addresses |= {"zk-0": scripted(_hold).address, "zk-1": gone.address}
     dialer.addresses["zk-2"] = scripted(lambda word, sock: None).address
     reports = [await members.poll(make_ensemble(), make_pod(f"zk-{n}"), timeout=0.3) for n in range(3)]
-    assert [report.mode for report in reports] == [Mode.SILENT] * 3
+    assert [report.mode for report in reports] == [ServerMode.UNREACHABLE] * 3
     assert [report.error for report in reports] == [
         "no answer in 0.3 s",
         "connection refused",
         "the connection was closed without an answer",
     ]
-    assert reports[0].took > 0.29
+    assert reports[0].duration > 0.29
     assert max(seconds for seconds in socket_timeouts if seconds != DIALLING) <= 0.3
 
 
@@ -150,16 +150,16 @@ async def test_what_is_not_the_members_fault_does_not_make_it_silent(
 ) -> None:
     dialer.refuse["zk-0"] = DialError("not permitted: create pods/portforward in default")
     report, reached = await members.look(make_ensemble(), make_pod("zk-0"))
-    assert (report.mode, report.source, reached) == (Mode.UNKNOWN, "", False)
+    assert (report.mode, report.source, reached) == (ServerMode.UNKNOWN, "", False)
     assert report.error == "not permitted: create pods/portforward in default"
     slow = DialError("the API server did not answer")
     slow.__cause__ = TimeoutError()
     dialer.refuse["zk-0"] = slow
     report, reached = await members.look(make_ensemble(), make_pod("zk-0"))
-    assert (report.mode, reached) == (Mode.UNKNOWN, False)
+    assert (report.mode, reached) == (ServerMode.UNKNOWN, False)
     dialer.refuse["zk-0"] = DialError(errno.ECONNREFUSED, "connection refused")
     report, reached = await members.look(make_ensemble(), make_pod("zk-0"))
-    assert (report.mode, reached) == (Mode.SILENT, True)
+    assert (report.mode, reached) == (ServerMode.UNREACHABLE, True)
 
 
 @pytest.mark.parametrize(
@@ -174,11 +174,11 @@ async def test_a_pod_without_a_server_is_not_dialled(
     members: PodMembers, dialer: LoopbackDialer, pod: Pod, why: str
 ) -> None:
     report = await members.poll(make_ensemble(), pod)
-    assert (report.mode, report.error) == (Mode.SILENT, why)
+    assert (report.mode, report.error) == (ServerMode.UNREACHABLE, why)
     config = await members.config(make_ensemble(), [pod])
-    synced = await members.synced_read(make_ensemble(), pod)
-    assert isinstance(config, Unanswered)
-    assert isinstance(synced, Unanswered)
+    synced = await members.check_synced_read(make_ensemble(), pod)
+    assert isinstance(config, NoResponse)
+    assert isinstance(synced, NoResponse)
     assert not config.sent
     assert not synced.sent
     assert dialer.dialled == []
@@ -198,7 +198,7 @@ async def test_many_slow_members_are_polled_concurrently(
     server = scripted(reply_once_all_are_connected)
     dialer.addresses |= {f"zk-{n}": server.address for n in range(12)}
     polls = (members.poll(make_ensemble(), make_pod(f"zk-{n}"), timeout=DEADLINE, detail=False) for n in range(12))
-    assert {report.mode for report in await asyncio.gather(*polls)} == {Mode.LEADER}
+    assert {report.mode for report in await asyncio.gather(*polls)} == {ServerMode.LEADER}
 
 
 async def test_configuration_from_conf_where_no_session_can_be_had(
@@ -209,9 +209,9 @@ async def test_configuration_from_conf_where_no_session_can_be_had(
     dialer.addresses["zk-1"] = scripted(saying({b"conf": own_line})).address
     pods = [make_pod("zk-0"), make_pod("zk-1")]
     reply = await members.config(make_ensemble(), pods)
-    assert isinstance(reply, Answer)
+    assert isinstance(reply, Success)
     assert (reply.value.source, len(reply.value.voters), reply.value.at) == ("conf", 3, reply.at)
-    assert reply.value.server_of(pods[1], pods) == reply.value.servers[0]
+    assert reply.value.find_server(pods[1], pods) == reply.value.servers[0]
     assert reply.value.servers[0].host == "zk-1"
 
 
@@ -228,9 +228,9 @@ async def test_conf_is_enough_when_all_sessions_hang(
 
     dialer.addresses = {"zk-0": scripted(_hold).address, "zk-1": scripted(hang).address, "zk-2": scripted(hang).address}
     reply = await members.config(make_ensemble(), [make_pod(f"zk-{n}") for n in range(3)])
-    assert isinstance(reply, Answer), reply
+    assert isinstance(reply, Success), reply
     assert (reply.value.source, len(reply.value.voters)) == ("conf", 3)
-    counts = reply.value.counts or {}
+    counts = reply.value.voter_views or {}
     assert [len(counts[f"uid-zk-{n}"].voters) for n in range(3)] == [0, 3, 3], "what a silent one counts is not known"
 
 
@@ -240,26 +240,26 @@ async def test_no_configuration_says_why_of_each_member(
     dialer.addresses["zk-0"] = scripted(saying({b"conf": recorded("conf-3.4.14")})).address
     dialer.refuse["zk-1"] = DialError(errno.ECONNREFUSED, "connection refused")
     reply = await members.config(make_ensemble(), [make_pod("zk-0"), make_pod("zk-1")])
-    assert isinstance(reply, Unanswered)
-    assert reply.why == "zk-0: ZooKeeper 3.4.x does not report its voters; zk-1: connection refused"
+    assert isinstance(reply, NoResponse)
+    assert reply.error == "zk-0: ZooKeeper 3.4.x does not report its voters; zk-1: connection refused"
 
 
 async def test_a_synced_read_of_a_member_without_quorum_is_not_answered(
     members: PodMembers, dialer: LoopbackDialer, scripted: Make
 ) -> None:
     dialer.addresses |= {"zk-0": scripted(saying({})).address, "zk-1": scripted(_hold).address}
-    refused = await members.synced_read(make_ensemble(), make_pod("zk-0"))
-    silent = await members.synced_read(make_ensemble(), make_pod("zk-1"), timeout=0.5)
-    assert isinstance(refused, Unanswered)
-    assert isinstance(silent, Unanswered)
-    assert (refused.why, silent.why) == ("it takes no sessions", "no session in 0.5 s")
+    refused = await members.check_synced_read(make_ensemble(), make_pod("zk-0"))
+    silent = await members.check_synced_read(make_ensemble(), make_pod("zk-1"), timeout=0.5)
+    assert isinstance(refused, NoResponse)
+    assert isinstance(silent, NoResponse)
+    assert (refused.error, silent.error) == ("it takes no sessions", "no session in 0.5 s")
 
 
 async def test_after_close_nothing_is_asked_and_nothing_raised(dialer: LoopbackDialer) -> None:
     members = PodMembers(dialer, RealClock())
     members.close()
     members.close()
-    assert (await members.poll(make_ensemble(), make_pod("zk-0"))).mode is Mode.UNKNOWN
-    assert isinstance(await members.config(make_ensemble(), [make_pod("zk-0")]), Unanswered)
-    assert isinstance(await members.synced_read(make_ensemble(), make_pod("zk-0")), Unanswered)
+    assert (await members.poll(make_ensemble(), make_pod("zk-0"))).mode is ServerMode.UNKNOWN
+    assert isinstance(await members.config(make_ensemble(), [make_pod("zk-0")]), NoResponse)
+    assert isinstance(await members.check_synced_read(make_ensemble(), make_pod("zk-0")), NoResponse)
     assert dialer.dialled == []

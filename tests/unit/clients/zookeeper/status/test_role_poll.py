@@ -24,8 +24,8 @@ from tests.unit.clients.zookeeper.servers import (
 )
 from zktui.clients.zookeeper.status.member_client import PodMembers
 from zktui.clients.zookeeper.status.role_poll import FIGURES, Following, Line, read
-from zktui.core.discovery.client_ports import ADMIN_PORT
-from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, Mode
+from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT
+from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, ServerMode
 from zktui.demo.kubelet import zk_distribution
 
 REPLIES = Path(__file__).parents[1] / "replies"
@@ -41,7 +41,7 @@ class Clock:
     def now(self) -> float:
         return time.monotonic() + self.skipped
 
-    def wall(self) -> float:
+    def timestamp(self) -> float:
         return time.time()
 
     async def sleep(self, seconds: float) -> None:
@@ -106,7 +106,7 @@ class Member:
         """Look until it is asked over the connection that stays."""
         async with asyncio.timeout(DEADLINE):
             while not self.admin.asked:
-                assert (await self.look()).mode is Mode.LEADER
+                assert (await self.look()).mode is ServerMode.LEADER
                 await asyncio.sleep(0.01)
 
     def close(self) -> None:
@@ -132,9 +132,9 @@ async def test_a_quiet_member_is_asked_over_one_connection_and_its_report_is_as_
     for _ in range(5):
         asked = member.clock.now()
         report = await member.look()
-        assert (report.mode, report.znodes, report.source) == (Mode.LEADER, 5, "srvr")
+        assert (report.mode, report.znodes, report.source) == (ServerMode.LEADER, 5, "srvr")
         assert report.at >= asked
-        assert report.figures_age == FIGURES, "only its role was asked for"
+        assert report.metrics_age == FIGURES, "only its role was asked for"
     assert member.words == words
     assert len(member.admin.connections) == 1
 
@@ -145,7 +145,7 @@ async def test_its_figures_are_asked_for_by_the_clients_port_from_time_to_time(m
     member.clock.skipped += FIGURES
     member.srvr = member.srvr.replace("Node count: 5", "Node count: 6")
     report = await member.look()
-    assert (report.znodes, report.figures_age) == (6, 0.0)
+    assert (report.znodes, report.metrics_age) == (6, 0.0)
     assert member.words == words + 1
     assert (await member.look()).znodes == 6
     assert member.words == words + 2, "what changes is asked for each time"
@@ -167,7 +167,7 @@ async def test_whatever_else_it_says_it_is_asked_by_srvr_at_once(
     member.admin.says = says
     member.srvr = "This ZooKeeper instance is not currently serving requests\n"
     asked = member.clock.now()
-    assert (await member.look()).mode is Mode.LOOKING
+    assert (await member.look()).mode is ServerMode.LOOKING
     assert member.clock.now() - asked < EVIDENCE_MAX_AGE
 
 
@@ -176,7 +176,7 @@ async def test_another_leader_of_the_same_follower_is_a_doubt(member: Member) ->
     member.admin.says = {"is_leader": False, "leader_id": 2, "error": None}
     async with asyncio.timeout(DEADLINE):
         while member.admin.asked < 2:
-            assert (await member.look()).mode is Mode.FOLLOWER
+            assert (await member.look()).mode is ServerMode.FOLLOWER
             await asyncio.sleep(0.01)
     words = member.words
     member.admin.says = {"is_leader": False, "leader_id": 3, "error": None}
@@ -188,20 +188,20 @@ async def test_a_server_that_ended_is_not_taken_for_one_that_serves(member: Memb
     await member.settled()
     member.admin.close()
     member.server.close()
-    assert (await member.look()).mode is Mode.SILENT
+    assert (await member.look()).mode is ServerMode.UNREACHABLE
 
 
 async def test_who_is_to_be_evicted_is_always_asked_by_srvr(member: Member) -> None:
     await member.settled()
     words, asked = member.words, member.admin.asked
-    assert (await member.members.poll(ENSEMBLE, POD, detail=False)).mode is Mode.LEADER
+    assert (await member.members.poll(ENSEMBLE, POD, detail=False)).mode is ServerMode.LEADER
     assert (member.words, member.admin.asked) == (words + 1, asked)
 
 
 async def test_without_an_adminserver_it_is_asked_by_srvr_and_that_port_is_left_alone(member: Member) -> None:
     del member.dialer.admin["zk-0"]
     for count in range(1, 8):
-        assert (await member.look()).mode is Mode.LEADER
+        assert (await member.look()).mode is ServerMode.LEADER
         assert member.words == count
         await asyncio.sleep(0.02)
     assert len(member.dialer.dialled) <= 7 + 1
@@ -240,16 +240,16 @@ def servers(
 async def test_real_servers_say_whom_they_follow_over_one_connection(servers: ZooKeepers) -> None:
     members = PodMembers(LoopbackDialer(servers.addresses), Clock())
     pods = [make_pod(name) for name in servers.hosts]
-    modes: list[Mode] = []
+    modes: list[ServerMode] = []
     try:
         async with asyncio.timeout(CLUSTER_DEADLINE):
-            while sorted(modes) != [Mode.FOLLOWER, Mode.FOLLOWER, Mode.LEADER]:
+            while sorted(modes) != [ServerMode.FOLLOWER, ServerMode.FOLLOWER, ServerMode.LEADER]:
                 await asyncio.sleep(0.1)
                 modes = [report.mode for report in await asyncio.gather(*(members.poll(ENSEMBLE, p) for p in pods))]
     finally:
         members.close(1.0)
-    leader = modes.index(Mode.LEADER) + 1
+    leader = modes.index(ServerMode.LEADER) + 1
     for host, mode in zip(servers.hosts.values(), modes, strict=True):
-        _, line = await asyncio.get_running_loop().create_connection(Line, host, ADMIN_PORT)
-        assert [await line.ask(10) for _ in range(3)] == [Following(mode is Mode.LEADER, leader)] * 3
+        _, line = await asyncio.get_running_loop().create_connection(Line, host, DEFAULT_ADMIN_PORT)
+        assert [await line.ask(10) for _ in range(3)] == [Following(mode is ServerMode.LEADER, leader)] * 3
         line.close()

@@ -18,10 +18,10 @@ from zktui.clients.zookeeper.admin.zoo_cfg import WrittenMembership
 from zktui.clients.zookeeper.connection.endpoints import Approach
 from zktui.clients.zookeeper.membership.timing import Timings
 from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.core.interfaces import Answer, Executed, Reply, Unanswered
+from zktui.core.interfaces import ExecResult, NoResponse, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
-from zktui.core.zookeeper.processes import Process, processes_in
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Mode
+from zktui.core.zookeeper.processes import Process, parse_processes
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, ServerMode
 from zktui.util.concurrency import cancel_leftover_tasks
 
 LEADER = recorded("srvr-3.9.4-leader")
@@ -35,9 +35,9 @@ async def test_tls_is_detected_after_a_first_attempt_that_showed_nothing(first: 
         with socket.create_server(("127.0.0.1", 0)) as slow:
             if first == "timeout":
                 ports.open["zk-0", 2181] = slow.getsockname()[:2]
-            assert (await members.poll(make_ensemble(), make_pod("zk-0"), 0.1)).mode is Mode.SILENT
+            assert (await members.poll(make_ensemble(), make_pod("zk-0"), 0.1)).mode is ServerMode.UNREACHABLE
         ports.open["zk-0", 2181] = server.address
-        assert (await members.poll(make_ensemble(), make_pod("zk-0"), 1.0)).mode is Mode.LEADER
+        assert (await members.poll(make_ensemble(), make_pod("zk-0"), 1.0)).mode is ServerMode.LEADER
     finally:
         members.close(1.0)
         server.close()
@@ -52,15 +52,15 @@ class SlowExec:
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
-    ) -> Reply[Executed]:
+    ) -> Reply[ExecResult]:
         self.calls += 1
-        return Unanswered("timed out", 0.0) if self.calls <= self.slow else Answer(Executed(LEADER, "", 0), 0.0)
+        return NoResponse("timed out", 0.0) if self.calls <= self.slow else Success(ExecResult(LEADER, "", 0), 0.0)
 
 
 def build_process() -> Process:
-    return processes_in("zk 1 0 0 20:00 ? 00:00:09 java org.apache.zookeeper.server.quorum.QuorumPeerMain /zoo.cfg\n")[
-        0
-    ]
+    return parse_processes(
+        "zk 1 0 0 20:00 ? 00:00:09 java org.apache.zookeeper.server.quorum.QuorumPeerMain /zoo.cfg\n"
+    )[0]
 
 
 @pytest.mark.parametrize(("slow", "answered", "calls"), [(1, True, 5), (100, False, 3)])

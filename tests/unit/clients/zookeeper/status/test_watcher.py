@@ -12,18 +12,18 @@ from msgspec.structs import replace
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
 from zktui.clients.zookeeper.status.member_client import Look
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
-from zktui.core.deltas import Batch, Configured, Kind, Lost, Polled
-from zktui.core.interfaces import Answer, Reply, Unanswered
+from zktui.core.deltas import Batch, ConfigUpdate, PollResult, SourceFailure, SourceKind
+from zktui.core.interfaces import NoResponse, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import (
     EVIDENCE_MAX_AGE,
-    Count,
     Ensemble,
     EnsembleConfig,
     MemberDetail,
     MemberReport,
-    Mode,
     Server,
+    ServerMode,
+    VoterView,
 )
 
 
@@ -37,7 +37,7 @@ class VirtualClock:
     def now(self) -> float:
         return self.time
 
-    def wall(self) -> float:
+    def timestamp(self) -> float:
         return self.time
 
     async def sleep(self, seconds: float) -> None:
@@ -88,19 +88,19 @@ class FakeMembers:
         finally:
             self.at_once[pod.name] -= 1
         if pod.name in self.unreached:
-            return Look(MemberReport(pod.key, asked, Mode.SILENT, error=self.why), reached=False)
-        mode = Mode.LEADER if pod.name == "zk-2" else Mode.FOLLOWER
+            return Look(MemberReport(pod.key, asked, ServerMode.UNREACHABLE, error=self.why), reached=False)
+        mode = ServerMode.LEADER if pod.name == "zk-2" else ServerMode.FOLLOWER
         told = MemberDetail(watches=7) if detail else None
         took = self.clock.now() - asked
-        return Look(MemberReport(pod.key, asked, mode, source="srvr", took=took, detail=told), reached=True)
+        return Look(MemberReport(pod.key, asked, mode, source="srvr", duration=took, detail=told), reached=True)
 
     async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         asked = self.clock.now()
         self.configs.append((asked - 1000.0, tuple(pod.name for pod in pods)))
         await self.clock.sleep(0.01)
         if self.config_reply is None:
-            return Unanswered("no member tells", asked)
-        return Answer(self.config_reply, asked)
+            return NoResponse("no member tells", asked)
+        return Success(self.config_reply, asked)
 
 
 class Watched:
@@ -118,7 +118,9 @@ class Watched:
         async for batch in self.watcher.open():
             self.batches.append((self.clock.now() - 1000.0, batch))
 
-    def of(self, kind: type[Polled | Configured | Lost]) -> list[Polled | Configured | Lost]:
+    def of(
+        self, kind: type[PollResult | ConfigUpdate | SourceFailure]
+    ) -> list[PollResult | ConfigUpdate | SourceFailure]:
         return [delta for _, batch in self.batches for delta in batch if isinstance(delta, kind)]
 
     def times(self, name: str) -> list[float]:
@@ -138,12 +140,12 @@ async def watching() -> AsyncGenerator[Watched]:
 async def test_each_member_is_asked_every_second_and_answers_come_in_one_batch() -> None:
     async with watching() as watched:
         await watched.clock.run(5.5)
-    assert watched.watcher.kinds == (Kind.MEMBERS, Kind.CONFIG)
+    assert watched.watcher.kinds == (SourceKind.MEMBERS, SourceKind.CONFIG)
     for name in ("zk-0", "zk-1", "zk-2"):
         times = watched.times(name)
         assert len(times) in (5, 6)
         assert max(b - a for a, b in pairwise(times)) < EVIDENCE_MAX_AGE * 0.6
-    polled = [delta for delta in watched.of(Polled) if isinstance(delta, Polled)]
+    polled = [delta for delta in watched.of(PollResult) if isinstance(delta, PollResult)]
     assert {len(delta.reports) for delta in polled} == {3}
     assert {delta.ensemble for delta in polled} == {watched.ensemble.key}
 
@@ -172,8 +174,8 @@ async def test_details_are_asked_every_five_seconds_and_carried_along() -> None:
         await watched.clock.run(9.5)
     detailed = [round(at) for at, name, detail in watched.members.asked if name == "zk-0" and detail]
     assert detailed == [0, 5]
-    for delta in watched.of(Polled):
-        assert isinstance(delta, Polled)
+    for delta in watched.of(PollResult):
+        assert isinstance(delta, PollResult)
         assert all(report.detail == MemberDetail(watches=7) for report in delta.reports)
 
 
@@ -182,10 +184,10 @@ async def test_the_configuration_is_read_every_15_seconds_and_when_a_pod_is_rebo
         await watched.clock.run(20.0)
         watched.pods[0] = make_pod("zk-0", uid="reborn")
         await watched.clock.run(5.0)
-        told = watched.of(Configured)
+        told = watched.of(ConfigUpdate)
     assert [round(at) for at, _ in watched.members.configs] == [0, 15, 20]
     assert watched.members.configs[-1][1] == ("zk-1", "zk-2", "zk-0")  # nothing is known of the new one yet
-    assert [delta.config for delta in told if isinstance(delta, Configured)] == [CONFIG] * 3
+    assert [delta.config for delta in told if isinstance(delta, ConfigUpdate)] == [CONFIG] * 3
 
 
 async def test_the_leader_and_the_silent_are_asked_last_for_the_configuration() -> None:
@@ -200,14 +202,14 @@ async def test_a_configuration_that_cannot_be_read_is_told_and_tried_again_soon(
         watched.members.config_reply = None
         await watched.clock.run(7.0)
     assert [round(at) for at, _ in watched.members.configs] == [0, 3, 6]
-    first = watched.of(Configured)[0]
-    assert isinstance(first, Configured)
-    assert (first.config, first.why) == (None, "no member tells")
+    first = watched.of(ConfigUpdate)[0]
+    assert isinstance(first, ConfigUpdate)
+    assert (first.config, first.error) == (None, "no member tells")
 
 
 async def test_what_a_member_has_not_told_yet_is_asked_for_again_soon() -> None:
     async with watching() as watched:
-        watched.members.config_reply = replace(CONFIG, counts={watched.pods[0].uid: Count(pending=True)})
+        watched.members.config_reply = replace(CONFIG, voter_views={watched.pods[0].uid: VoterView(pending=True)})
         await watched.clock.run(4.0)
         watched.members.config_reply = CONFIG
         await watched.clock.run(6.0)
@@ -220,20 +222,20 @@ async def test_no_way_to_any_member_is_lost_once_and_ends_with_the_first_answer(
         watched.members.unreached = {"zk-0", "zk-1", "zk-2"}
         watched.members.takes["zk-2"] = 0.5
         await watched.clock.run(5.0)
-        lost = [delta for delta in watched.of(Lost) if isinstance(delta, Lost)]
-        assert [delta.kind for delta in lost] == [Kind.MEMBERS, Kind.CONFIG]
-        assert {delta.why for delta in lost} == {"the API server is slow"}
+        lost = [delta for delta in watched.of(SourceFailure) if isinstance(delta, SourceFailure)]
+        assert [delta.kind for delta in lost] == [SourceKind.MEMBERS, SourceKind.CONFIG]
+        assert {delta.error for delta in lost} == {"the API server is slow"}
         at, last = watched.batches[-1]
         assert at < 4.2
-        assert isinstance(last[0], Polled)
+        assert isinstance(last[0], PollResult)
         assert [(report.mode, report.error) for report in last[0].reports] == [
-            (Mode.UNKNOWN, "the API server is slow")
+            (ServerMode.UNKNOWN, "the API server is slow")
         ] * 3
-        assert isinstance(last[-1], Lost)
+        assert isinstance(last[-1], SourceFailure)
         watched.members.unreached = set()
         await watched.clock.run(2.0)
     again = [delta for at, batch in watched.batches if at > 7.5 for delta in batch]
-    assert {type(delta) for delta in again} == {Polled, Configured}
+    assert {type(delta) for delta in again} == {PollResult, ConfigUpdate}
 
 
 async def test_the_reason_why_none_is_reached_is_the_present_one() -> None:
@@ -242,7 +244,7 @@ async def test_the_reason_why_none_is_reached_is_the_present_one() -> None:
         await watched.clock.run(4.0)
         watched.members.why = "not permitted"
         await watched.clock.run(6.0)
-    told = [delta.why for delta in watched.of(Lost) if delta.kind is Kind.MEMBERS]
+    told = [delta.error for delta in watched.of(SourceFailure) if delta.kind is SourceKind.MEMBERS]
     assert told == ["the API server is slow", "not permitted"]
 
 
@@ -250,13 +252,13 @@ async def test_one_member_that_is_reached_makes_the_silence_of_the_others_theirs
     async with watching() as watched:
         watched.members.unreached = {"zk-0", "zk-1"}
         await watched.clock.run(4.0)
-    assert watched.of(Lost) == []
+    assert watched.of(SourceFailure) == []
     last = watched.batches[-1][1][0]
-    assert isinstance(last, Polled)
+    assert isinstance(last, PollResult)
     assert {report.pod.name: report.mode for report in last.reports} == {
-        "zk-0": Mode.SILENT,
-        "zk-1": Mode.SILENT,
-        "zk-2": Mode.LEADER,
+        "zk-0": ServerMode.UNREACHABLE,
+        "zk-1": ServerMode.UNREACHABLE,
+        "zk-2": ServerMode.LEADER,
     }
 
 

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from tests.unit.clients.zookeeper.status.test_watcher import watching
-from zktui.core.deltas import Configured, Polled
-from zktui.core.zookeeper.types import Mode
+from zktui.core.deltas import ConfigUpdate, PollResult
+from zktui.core.zookeeper.types import ServerMode
 from zktui.util.concurrency import HANDLED_KEY
 
 WHY = "zktui failed to read it (LookupError)"
@@ -36,10 +36,10 @@ async def test_an_answer_that_cannot_be_read_is_one_members(
 
         monkeypatch.setattr(watched.members, "look", look)
         await watched.clock.run(3.2)
-        reports = [r for delta in watched.of(Polled) if isinstance(delta, Polled) for r in delta.reports]
-    assert {(r.mode, r.error) for r in reports if r.pod.name == "zk-1"} == {(Mode.UNKNOWN, WHY)}
+        reports = [r for delta in watched.of(PollResult) if isinstance(delta, PollResult) for r in delta.reports]
+    assert {(r.mode, r.error) for r in reports if r.pod.name == "zk-1"} == {(ServerMode.UNKNOWN, WHY)}
     assert len([r for r in reports if r.pod.name == "zk-1"]) >= 3, "it is asked again"
-    assert {r.mode for r in reports if r.pod.name == "zk-2"} == {Mode.LEADER}
+    assert {r.mode for r in reports if r.pod.name == "zk-2"} == {ServerMode.LEADER}
     assert all(context[HANDLED_KEY] for context in told)
     assert told
 
@@ -54,7 +54,7 @@ async def test_a_configuration_that_cannot_be_read_is_said_to_be_unknown(
 
         monkeypatch.setattr(watched.members, "config", config)
         await watched.clock.run(1.0)
-        (configured,) = watched.of(Configured)
-    assert isinstance(configured, Configured)
-    assert (configured.config, configured.why) == (None, WHY)
+        (configured,) = watched.of(ConfigUpdate)
+    assert isinstance(configured, ConfigUpdate)
+    assert (configured.config, configured.error) == (None, WHY)
     assert len(told) == 1

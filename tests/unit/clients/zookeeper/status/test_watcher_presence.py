@@ -11,13 +11,13 @@ from msgspec.structs import replace
 from tests.unit.clients.zookeeper.servers import make_pod
 from tests.unit.clients.zookeeper.status.test_watcher import Watched, watching
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
-from zktui.core.deltas import Configured, Polled
+from zktui.core.deltas import ConfigUpdate, PollResult
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.types import Ensemble, MemberReport, Mode
+from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 
 
 def reports(watched: Watched, name: str) -> list[MemberReport]:
-    told = [delta for delta in watched.of(Polled) if isinstance(delta, Polled)]
+    told = [delta for delta in watched.of(PollResult) if isinstance(delta, PollResult)]
     return [report for delta in told for report in delta.reports if report.pod.name == name]
 
 
@@ -56,13 +56,13 @@ async def test_a_pod_that_cannot_be_asked_is_told_once_and_asked_as_soon_as_it_r
         await watched.clock.run(5.0)
         assert watched.times("zk-1") == []
         (told,) = reports(watched, "zk-1")
-        assert (told.mode, told.error) == (Mode.SILENT, "the pod is not scheduled")
+        assert (told.mode, told.error) == (ServerMode.UNREACHABLE, "the pod is not scheduled")
         watched.pods[1] = make_pod("zk-1", phase="Pending")
         await watched.clock.run(3.0)
         assert [report.error for report in reports(watched, "zk-1")] == [told.error, "the pod is pending"]
         watched.pods[1] = make_pod("zk-1")
         await watched.clock.run(0.4)
-        assert reports(watched, "zk-1")[-1].mode is Mode.FOLLOWER
+        assert reports(watched, "zk-1")[-1].mode is ServerMode.FOLLOWER
 
 
 async def test_an_ensemble_of_which_no_pod_runs_costs_nothing_once_that_is_told() -> None:
@@ -70,7 +70,7 @@ async def test_an_ensemble_of_which_no_pod_runs_costs_nothing_once_that_is_told(
         watched.pods = [replace(pod, node="") for pod in watched.pods]
         watched.members.config_reply = None
         await watched.clock.run(1.0)
-        assert watched.of(Configured), "that its configuration can't be read is told, too"
+        assert watched.of(ConfigUpdate), "that its configuration can't be read is told, too"
         batches = len(watched.batches)
         await watched.clock.run(60.0)
         assert len(watched.batches) == batches

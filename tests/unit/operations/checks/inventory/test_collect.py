@@ -8,7 +8,7 @@ from typing import Any
 from tests.unit.core.builders import FakeClock
 from tests.unit.operations.checks.manifests import inventory_of
 from tests.unit.operations.checks.rules.test_fixes import SHAPES, SPACE, by_name, one_set
-from zktui.core.interfaces import Answer, Executed, LogBatch, Refused, Reply, Unanswered, Where
+from zktui.core.interfaces import ApiResource, ExecResult, LogBatch, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport
 from zktui.operations.checks.inventory.collect import Ports, gather
@@ -25,40 +25,42 @@ class Played:
         """Pod and container of each command."""
         self.selectors: list[str] = []
 
-    async def pods(self, namespace: str, selector: str = "", *, waiting: bool = False) -> Reply[tuple[Pod, ...]]:
+    async def list_pods(
+        self, namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
         self.selectors.append(selector)
-        return Answer(self.seen.pods, 0.0)
+        return Success(self.seen.pods, 0.0)
 
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberReport:
         return self.seen.reports[pod.uid]
 
     async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         assert self.seen.config.value is not None
-        return Answer(self.seen.config.value, 0.0)
+        return Success(self.seen.config.value, 0.0)
 
-    async def synced_read(self, ensemble: Ensemble, pod: Pod) -> Reply[bool]:
-        return Answer(True, 0.0)
+    async def check_synced_read(self, ensemble: Ensemble, pod: Pod) -> Reply[bool]:
+        return Success(True, 0.0)
 
-    async def word(self, ensemble: Ensemble, pod: Pod, word: str, timeout: float = 4.0) -> Reply[str]:
-        return Refused(403, "Forbidden", "closed", 0.0)
+    async def send_command(self, ensemble: Ensemble, pod: Pod, send_command: str, timeout: float = 4.0) -> Reply[str]:
+        return Rejection(403, "Forbidden", "closed", 0.0)
 
-    async def read(self, where: Where, namespace: str, name: str) -> Reply[Any]:
-        found = self.seen.makers.get(f"{where.plural.removesuffix('s')}/{name}")
-        return Answer(found.value, 0.0) if found is not None else Refused(404, "NotFound", "not found", 0.0)
+    async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Any]:
+        found = self.seen.makers.get(f"{resource.plural.removesuffix('s')}/{name}")
+        return Success(found.value, 0.0) if found is not None else Rejection(404, "NotFound", "not found", 0.0)
 
-    async def list(self, where: Where, namespace: str = "", selector: str = "") -> Reply[Any]:
+    async def list(self, resource: ApiResource, namespace: str = "", selector: str = "") -> Reply[Any]:
         held = {"pods": tuple(self.seen.pod_documents.values()), "services": self.seen.services.value}
-        return Answer(held.get(where.plural) or (), 0.0)
+        return Success(held.get(resource.plural) or (), 0.0)
 
-    async def run(self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float) -> Reply[Executed]:
+    async def run(self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float) -> Reply[ExecResult]:
         self.asked.add((pod.name, container))
         inside = self.seen.inside[pod.name]
         name = {("hostname",): "hostname", ("hostname", "-f"): "fqdn", ("id",): "id"}.get(tuple(command), "")
         name = {"ps": "processes", "getent": f"resolve {command[-1]}"}.get(command[0], name)
         name = {inside.places.config_file: "config", f"{inside.places.data}/myid": "myid"}.get(command[-1], name)
         found = inside.commands.get(name)
-        missing = Executed("", f"{command[-1]}: No such file or directory", 1)
-        return Answer(found.value or missing if found is not None else missing, 0.0)
+        missing = ExecResult("", f"{command[-1]}: No such file or directory", 1)
+        return Success(found.value or missing if found is not None else missing, 0.0)
 
     async def follow(self, pod: PodKey, container: str, *, tail: int) -> Any:
         yield LogBatch((), None, "ended")
@@ -95,12 +97,12 @@ async def test_an_operators_own_kind_is_not_read() -> None:
 
 
 async def test_a_late_synced_read_is_tried_once_more(monkeypatch) -> None:
-    late, good = Unanswered("no answer in 5 s", 0.0), Answer(True, 0.0)
+    late, good = NoResponse("no answer in 5 s", 0.0), Success(True, 0.0)
     replies = {"zk-0": [good], "zk-1": [late, good], "zk-2": [late, late]}
 
     async def synced_read(self, ensemble, pod):
         return replies[pod.name].pop(0)
 
-    monkeypatch.setattr(Played, "synced_read", synced_read)
+    monkeypatch.setattr(Played, "check_synced_read", synced_read)
     _, found = await gathered(inventory_of(one_set(by_name("zk-0.zk-hs", "zk-1.zk-hs", "zk-2.zk-hs")), SPACE))
     assert {name: read.value for name, read in found.synced.items()} == {"zk-0": True, "zk-1": True, "zk-2": None}

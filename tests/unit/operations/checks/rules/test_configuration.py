@@ -17,7 +17,7 @@ from tests.unit.operations.checks.inventories import (
     results,
     with_command,
 )
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Check, Result
 from zktui.operations.checks.rules.configuration import configuration, drift, settings_in
@@ -256,7 +256,7 @@ def test_servers_that_serve_by_tls_only_are_judged_by_their_files() -> None:
     """No word reaches them: that is no failure to answer."""
     seen = healthy()
     note = "clients are served by TLS only, on port 3181"
-    reports = {pod.uid: replace(report(pod.key, Mode.FOLLOWER), note=note, tls_only=True) for pod in seen.pods}
+    reports = {pod.uid: replace(report(pod.key, ServerMode.FOLLOWER), note=note, tls_only=True) for pod in seen.pods}
     silent = {(pod.name, "conf"): Known[str](None, "conf: no answer in 4 s") for pod in seen.pods}
     inventory = replace(seen, reports=reports, words=silent)
     for name in ("running", "in-effect"):

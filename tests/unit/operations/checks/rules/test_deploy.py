@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from tests.unit.core.builders import config, report
 from tests.unit.operations.checks.inventories import check_of, ensemble, healthy, results
-from zktui.core.zookeeper.types import EnsembleConfig, Member, Mode, Server
+from zktui.core.zookeeper.types import EnsembleConfig, Member, Server, ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Check, Result
 from zktui.operations.checks.rules.deploy import deployed
@@ -34,7 +34,7 @@ HEADLESS, CLIENT = service("zk-hs", "None", 2888), service("zk-cs", "10.96.0.10"
 
 def well(**changes: Any) -> Inventory:
     inventory = healthy()
-    modes = (Mode.LEADER, Mode.FOLLOWER, Mode.FOLLOWER)
+    modes = (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.FOLLOWER)
     fields: dict[str, Any] = {
         "members": tuple(Member(p, report(p.key, m)) for p, m in zip(inventory.pods, modes, strict=True)),
         "services": Known((HEADLESS, CLIENT), ""),
@@ -70,7 +70,7 @@ def test_a_missing_member_fails() -> None:
 
 def test_a_member_that_does_not_serve_fails() -> None:
     inventory = well()
-    silent = Member(inventory.pods[1], replace(report(inventory.pods[1].key, Mode.SILENT), error="refused"))
+    silent = Member(inventory.pods[1], replace(report(inventory.pods[1].key, ServerMode.UNREACHABLE), error="refused"))
     found = of(replace(inventory, members=(inventory.members[0], silent, inventory.members[2])), "members")
     assert results(found)["zk-1"] is Result.FAIL
     assert "silent: refused" in found.evidence[3].text
@@ -79,7 +79,7 @@ def test_a_member_that_does_not_serve_fails() -> None:
 def test_a_member_that_there_is_no_way_to_is_not_known() -> None:
     """Whoever may not forward a port is told of nothing; a member's own silence is a failure."""
     inventory = well()
-    shut = Member(inventory.pods[1], replace(report(inventory.pods[1].key, Mode.UNKNOWN), error="not permitted"))
+    shut = Member(inventory.pods[1], replace(report(inventory.pods[1].key, ServerMode.UNKNOWN), error="not permitted"))
     found = of(replace(inventory, members=(inventory.members[0], shut, inventory.members[2])), "members")
     assert results(found)["zk-1"] is Result.UNKNOWN
     assert found.evidence[3].text == "Running, Ready, unknown: not permitted"

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from tests.unit.core.builders import report
 from tests.unit.operations.checks.inventories import DENIED, LOGBACK, PS, check_of, healthy, ran, results, with_command
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Check, Result
 from zktui.operations.checks.rules.logging import Setup, log4j, logback, logging
@@ -47,7 +47,7 @@ def spoiled(text: str) -> Inventory:
 
 
 def with_version(inventory: Inventory, version: str) -> Inventory:
-    told = {p.uid: replace(report(p.key, Mode.FOLLOWER), version=version) for p in inventory.pods}
+    told = {p.uid: replace(report(p.key, ServerMode.FOLLOWER), version=version) for p in inventory.pods}
     return replace(inventory, reports=told)
 
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.plans import DRAIN, Edit, budgets, planned, pods, same, world
 from tests.unit.maintenance.sim.cluster import World
 from tests.unit.operations.checks.inventories import healthy
-from zktui.core.zookeeper.types import Mode
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import Finding, Gate, GateName, Level, Needs, Options, Plan, Standing
 from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
 from zktui.operations.checks.inventory.drain_preview import OPTIONS, Foresight, foresee
@@ -39,7 +39,7 @@ def judged(table: World, edit: Edit = same, options: Options = DRAIN) -> tuple[C
     return start, order
 
 
-def mode(table: World, name: str, now: Mode) -> Edit:
+def mode(table: World, name: str, now: ServerMode) -> Edit:
     uid = next(p.uid for p in table.members() if p.name == name)
 
     def edit(facts: Facts) -> Facts:
@@ -81,7 +81,7 @@ def test_nowhere_to_land_is_a_warning() -> None:
 
 def test_a_voter_that_is_down_can_be_drained_first() -> None:
     table = world()
-    start, order = judged(table, mode(table, "zk-2", Mode.LOOKING))
+    start, order = judged(table, mode(table, "zk-2", ServerMode.LOOKING))
     assert (start.result, order.result) == (Result.WARN, Result.PASS)
     assert [e.text for e in start.evidence] == ["default/zk: 2 of 3 voters serve (can lose none) → the others serve"]
     assert order.evidence[0].text.startswith("node-3 first")
@@ -90,7 +90,7 @@ def test_a_voter_that_is_down_can_be_drained_first() -> None:
 def test_a_voter_that_is_down_on_another_node_keeps_a_run_waiting() -> None:
     table = world()
     table.named("zk-2").node = "node-4"
-    start, order = judged(table, mode(table, "zk-2", Mode.LOOKING))
+    start, order = judged(table, mode(table, "zk-2", ServerMode.LOOKING))
     assert (start.result, order.result) == (Result.FAIL, Result.WARN)
     assert order.evidence[0].text.startswith("none now; once it could start, ")
     assert "2 of 3 voters serve (can lose none) → the others serve" in start.evidence[0].text
@@ -127,7 +127,7 @@ def test_a_gate_that_a_choice_opens_is_no_fault(choice: str, needs: Needs) -> No
 
 def test_quorum_that_is_lost_and_one_that_is_not_known() -> None:
     table = world()
-    lost = [mode(table, name, Mode.LOOKING) for name in ("zk-0", "zk-1", "zk-2")]
+    lost = [mode(table, name, ServerMode.LOOKING) for name in ("zk-0", "zk-1", "zk-2")]
     start, _ = judged(table, lambda facts: lost[0](lost[1](lost[2](facts))))
     assert start.result is Result.FAIL
     assert "no quorum now" in start.evidence[0].text
@@ -139,8 +139,12 @@ def test_quorum_that_is_lost_and_one_that_is_not_known() -> None:
     ("changes", "result", "words"),
     [
         ((), Result.WARN, "no budget covers it"),
-        (({"desired": 3, "allowed": 0, "max_unavailable": "0"},), Result.FAIL, "its gate budget is closed"),
-        (({"allowed": 0, "current": 2},), Result.WARN, "its gate budget is closed"),
+        (
+            ({"desired_healthy": 3, "disruptions_allowed": 0, "max_unavailable": "0"},),
+            Result.FAIL,
+            "its gate budget is closed",
+        ),
+        (({"disruptions_allowed": 0, "current_healthy": 2},), Result.WARN, "its gate budget is closed"),
     ],
 )
 def test_budgets(changes: tuple[dict[str, Any], ...], result: Result, words: str) -> None:
@@ -239,7 +243,7 @@ class Desk:
         await asyncio.sleep(0)
         self.at_once -= 1
         table = world()
-        edit = mode(table, "zk-1", Mode.SILENT) if len(self.asked) <= 4 * self.away else same
+        edit = mode(table, "zk-1", ServerMode.UNREACHABLE) if len(self.asked) <= 4 * self.away else same
         return planned(table, tuple(nodes), options, edit)
 
 

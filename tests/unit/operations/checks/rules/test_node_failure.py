@@ -10,14 +10,14 @@ from tests.unit.core.builders import config, statefulset
 from tests.unit.operations.checks.inventories import check_of, ensemble, healthy, node, results
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import AffinityTerm, PodSpec, SpreadConstraint, Toleration
-from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Mode, Server
+from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Server, ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Check, Result
 from zktui.operations.checks.rules.node_failure import nodes
 
 HOST = "kubernetes.io/hostname"
-OWN = Selector.of_labels({"app": "zk"})
-OTHER = Selector.of_labels({"app.kubernetes.io/name": "zk"})
+OWN = Selector.from_labels({"app": "zk"})
+OTHER = Selector.from_labels({"app.kubernetes.io/name": "zk"})
 
 
 def of(inventory: Inventory, name: str) -> Check:
@@ -74,15 +74,23 @@ def test_two_of_three_on_one_node() -> None:
 @pytest.mark.parametrize(
     ("mode", "result", "words"),
     [
-        (Mode.LOOKING, Result.FAIL, "1 of 3 voters are left, since zk-2 does not serve now; 2 are needed"),
-        (Mode.SILENT, Result.UNKNOWN, "since zk-2 does not serve now, as far as they can be heard; 2 are needed"),
-        (Mode.UNKNOWN, Result.UNKNOWN, "since zk-2 does not serve now, as far as they can be heard; 2 are needed"),
-        (Mode.FOLLOWER, Result.PASS, "2 of 3 voters are left, 2 are enough"),
+        (ServerMode.LOOKING, Result.FAIL, "1 of 3 voters are left, since zk-2 does not serve now; 2 are needed"),
+        (
+            ServerMode.UNREACHABLE,
+            Result.UNKNOWN,
+            "since zk-2 does not serve now, as far as they can be heard; 2 are needed",
+        ),
+        (
+            ServerMode.UNKNOWN,
+            Result.UNKNOWN,
+            "since zk-2 does not serve now, as far as they can be heard; 2 are needed",
+        ),
+        (ServerMode.FOLLOWER, Result.PASS, "2 of 3 voters are left, 2 are enough"),
     ],
 )
-def test_a_voter_that_does_not_serve_is_no_one_to_count_on(mode: Mode, result: Result, words: str) -> None:
+def test_a_voter_that_does_not_serve_is_no_one_to_count_on(mode: ServerMode, result: Result, words: str) -> None:
     base = healthy()
-    modes = (Mode.LEADER, Mode.FOLLOWER, mode)
+    modes = (ServerMode.LEADER, ServerMode.FOLLOWER, mode)
     members = tuple(Member(p, MemberReport(p.key, 0.0, m)) for p, m in zip(base.pods, modes, strict=True))
     found = of(replace(base, members=members), "single-node")
     assert [e.result for e in found.evidence] == [result, result, Result.PASS]
@@ -184,7 +192,7 @@ def test_zones_by_their_old_label() -> None:
         ([AffinityTerm(HOST, None)], Result.FAIL, "it selects nothing"),
         ([AffinityTerm(HOST, OTHER), AffinityTerm(HOST, OWN)], Result.PASS, "no two members on one node"),
         ([AffinityTerm(HOST, OWN, namespaces=("web",))], Result.WARN, "no rule"),
-        ([AffinityTerm(HOST, OWN, every_namespace=True)], Result.PASS, "no two members on one node"),
+        ([AffinityTerm(HOST, OWN, all_namespaces=True)], Result.PASS, "no two members on one node"),
     ],
 )
 def test_what_a_required_rule_guarantees(terms: list[AffinityTerm], result: Result, words: str) -> None:
@@ -210,7 +218,7 @@ def test_the_patch_selects_the_pods_own_labels() -> None:
     assert command == "kubectl -n default patch statefulset zk"
     affinity = json.loads(patch.strip("'"))["spec"]["template"]["spec"]["affinity"]
     (term,) = affinity["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
-    assert Selector.of_labels(term["labelSelector"]["matchLabels"]).matches(statefulset().template_labels)
+    assert Selector.from_labels(term["labelSelector"]["matchLabels"]).matches(statefulset().template_labels)
     assert term["topologyKey"] == HOST
 
 

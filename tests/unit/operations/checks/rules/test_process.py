@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from tests.unit.core.builders import report
 from tests.unit.operations.checks.inventories import DENIED, NAMES, PS, check_of, healthy, ran, results, with_command
-from zktui.core.zookeeper.types import Member, Mode
+from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Check, Result
 from zktui.operations.checks.rules.process import process
@@ -35,7 +35,7 @@ def statefulset(kind: str = "RollingUpdate", policy: str = "Parallel", **rolling
 def well(leader: str = "zk-2", **changes: Any) -> Inventory:
     inventory = with_command(healthy(), "data-folder", ran(OWN))
     pods = tuple(replace(p, labels={**p.labels, "controller-revision-hash": "zk-new"}) for p in inventory.pods)
-    modes = {p.name: Mode.LEADER if p.name == leader else Mode.FOLLOWER for p in pods}
+    modes = {p.name: ServerMode.LEADER if p.name == leader else ServerMode.FOLLOWER for p in pods}
     fields: dict[str, Any] = {
         "pods": pods,
         "members": tuple(Member(p, report(p.key, modes[p.name])) for p in pods),

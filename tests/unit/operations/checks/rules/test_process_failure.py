@@ -24,7 +24,7 @@ from tests.unit.operations.checks.inventories import (
     service,
     with_command,
 )
-from zktui.core.zookeeper.processes import processes_in
+from zktui.core.zookeeper.processes import parse_processes
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.inventory.probes import Asks, probe_of, script_of
 from zktui.operations.checks.model import Check, Result
@@ -363,6 +363,6 @@ def test_a_container_that_may_not_be_looked_into() -> None:
 
 
 def test_a_shell_whose_line_names_the_class_is_no_server() -> None:
-    first, second = processes_in(SHELL.replace("start-zookeeper", "java x.QuorumPeerMain"))
+    first, second = parse_processes(SHELL.replace("start-zookeeper", "java x.QuorumPeerMain"))
     assert (first.is_server, second.is_server) == (False, True)
     assert {name: of(healthy(), "tree").evidence[n].member for n, name in enumerate(NAMES)} == {n: n for n in NAMES}

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from tests.unit.operations.checks.inventories import NAMES, check_of, healthy, results
 from zktui.core.zookeeper.types import Zxid
-from zktui.core.zookeeper.write_check import Read, Round, Trouble, Write
+from zktui.core.zookeeper.write_check import ReadResult, StepFailure, WriteCheckResult, WriteResult
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Chapter, Check, Result
 from zktui.operations.checks.registry import judge
@@ -15,27 +15,27 @@ ZXIDS = {name: Zxid(0x500000010 + n) for n, name in enumerate(NAMES)}
 ONE_FAILS = {"zk-0": Result.PASS, "zk-1": Result.FAIL, "zk-2": Result.PASS}
 ONE_UNKNOWN = {**ONE_FAILS, "zk-1": Result.UNKNOWN}
 ONE_WARNS = {**ONE_FAILS, "zk-1": Result.WARN}
-CUT = Trouble("the connection was lost")
-SHUT = Trouble("not permitted by its ACL", told=False)
+CUT = StepFailure("the connection was lost")
+SHUT = StepFailure("not permitted by its ACL", member_at_fault=False)
 
 
-def whole() -> Round:
-    writes = tuple(Write(name, f"/zktui-sanity-1-{name}", 0.004, ZXIDS[name]) for name in NAMES)
-    reads = tuple(Read(r, w, 0.003, 0.002, ZXIDS[w], same=True) for r in NAMES for w in NAMES if r != w)
-    return Round(writes, reads, (), 15.0)
+def whole() -> WriteCheckResult:
+    writes = tuple(WriteResult(name, f"/zktui-sanity-1-{name}", 0.004, ZXIDS[name]) for name in NAMES)
+    reads = tuple(ReadResult(r, w, 0.003, 0.002, ZXIDS[w], matches=True) for r in NAMES for w in NAMES if r != w)
+    return WriteCheckResult(writes, reads, (), 15.0)
 
 
-def played(round_: Round) -> Inventory:
+def played(round_: WriteCheckResult) -> Inventory:
     return replace(healthy(), sanity=Known(round_, ""))
 
 
-def with_write(member: str, **changes: object) -> Round:
+def with_write(member: str, **changes: object) -> WriteCheckResult:
     round_ = whole()
     writes = tuple(replace(w, **changes) if w.member == member else w for w in round_.writes)  # pyright: ignore[reportArgumentType]  # fields by name
     return replace(round_, writes=writes)
 
 
-def with_reads(member: str, **changes: object) -> Round:
+def with_reads(member: str, **changes: object) -> WriteCheckResult:
     """What this member has read from zk-0."""
     round_ = whole()
     reads = tuple(
@@ -83,7 +83,7 @@ def test_a_member_that_does_not_run_is_a_failure() -> None:
     inventory = healthy()
     pods = tuple(replace(p, phase="Pending") if p.name == "zk-1" else p for p in inventory.pods)
     found = whole()
-    two = Round(
+    two = WriteCheckResult(
         tuple(w for w in found.writes if w.member != "zk-1"),
         tuple(r for r in found.reads if "zk-1" not in (r.member, r.writer)),
     )
@@ -110,10 +110,10 @@ def test_a_write_that_fails_is_not_permitted_or_is_slow(
 @pytest.mark.parametrize(
     ("changes", "expected"),
     [
-        ({"trouble": Trouble("it is not there after a sync")}, ONE_FAILS),
+        ({"trouble": StepFailure("it is not there after a sync")}, ONE_FAILS),
         ({"trouble": SHUT}, ONE_UNKNOWN),
-        ({"same": False}, ONE_FAILS),
-        ({"synced": 0.9, "seconds": 0.1}, ONE_WARNS),
+        ({"matches": False}, ONE_FAILS),
+        ({"sync_seconds": 0.9, "seconds": 0.1}, ONE_WARNS),
     ],
 )
 def test_a_read_that_finds_nothing_or_something_else_or_is_slow(
@@ -123,8 +123,8 @@ def test_a_read_that_finds_nothing_or_something_else_or_is_slow(
 
 
 def test_a_failure_is_told_before_what_could_not_be_asked() -> None:
-    round_ = with_reads("zk-1", trouble=SHUT)
-    reads = tuple(replace(r, trouble=CUT) if (r.member, r.writer) == ("zk-1", "zk-2") else r for r in round_.reads)
+    round_ = with_reads("zk-1", failure=SHUT)
+    reads = tuple(replace(r, failure=CUT) if (r.member, r.writer) == ("zk-1", "zk-2") else r for r in round_.reads)
     found = of(played(replace(round_, reads=reads)), "read")
     assert (found.evidence[1].result, found.evidence[1].text) == (
         Result.FAIL,
@@ -134,13 +134,13 @@ def test_a_failure_is_told_before_what_could_not_be_asked() -> None:
 
 def test_one_member_alone_has_nobody_to_read_from() -> None:
     inventory = healthy()
-    one = Round((whole().writes[0],))
+    one = WriteCheckResult((whole().writes[0],))
     inventory = replace(inventory, pods=inventory.pods[:1], sanity=Known(one, ""))
     assert results(of(inventory, "read")) == {"zk-0": Result.UNKNOWN}
 
 
 def test_what_is_left_behind_is_named() -> None:
-    found = of(played(replace(whole(), left=("/zktui-sanity-1-zk-2",))), "cleared")
+    found = of(played(replace(whole(), leftover_paths=("/zktui-sanity-1-zk-2",))), "cleared")
     assert found.result is Result.WARN
     assert "/zktui-sanity-1-zk-2" in found.evidence[0].text
     assert "within 15 s" in found.evidence[0].text
