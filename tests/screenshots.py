@@ -23,7 +23,7 @@ from tests.scenarios.cluster import Stage
 from tests.scenarios.znode_client import Znodes
 from tests.ui.pilots import screen_text
 from zktui.cli.bootstrap import open_session
-from zktui.clients.kube.connect import Connection, connect
+from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.config.settings import Settings
 from zktui.core.interfaces import Success
 from zktui.tui.app import ZktuiApp
@@ -145,7 +145,7 @@ async def session(
             assert leaves or engine is None or engine.run.status.ended, "a run was left unfinished"
 
 
-async def browse(shots: Photographer, _: Connection) -> None:
+async def browse(shots: Photographer, _: ClusterConnection) -> None:
     """Ensemble with everything beside it; znodes."""
     await shots.press("3")
     await shots.see("brokers")
@@ -168,12 +168,12 @@ async def browse(shots: Photographer, _: Connection) -> None:
     shots.shoot("checks")
 
 
-async def small(shots: Photographer, _: Connection) -> None:
+async def small(shots: Photographer, _: ClusterConnection) -> None:
     await shots.see("zk-pdb")
     shots.shoot("small")
 
 
-async def maintain(shots: Photographer, connection: Connection, leader: Any) -> None:
+async def maintain(shots: Photographer, connection: ClusterConnection, leader: Any) -> None:
     """The plan of all nodes, and the leader's node on its way."""
     await shots.press("m")
     await shots.see("Which nodes?")
@@ -221,7 +221,7 @@ async def maintain(shots: Photographer, connection: Connection, leader: Any) -> 
     shots.shoot("history")
 
 
-async def held(shots: Photographer, connection: Connection, node: str) -> None:
+async def held(shots: Photographer, connection: ClusterConnection, node: str) -> None:
     """A run that holds a node, with a note."""
     await shots.press("m")
     await shots.see("Which nodes?")
@@ -241,7 +241,7 @@ async def held(shots: Photographer, connection: Connection, node: str) -> None:
     await shots.see("the operator notes")
 
 
-async def found(shots: Photographer, connection: Connection, node: str) -> None:
+async def found(shots: Photographer, connection: ClusterConnection, node: str) -> None:
     """The same run, found by the next program; resumed, and brought to its end."""
     await shots.see("UNATTENDED", node)
     shots.shoot("unfinished")
@@ -253,7 +253,7 @@ async def found(shots: Photographer, connection: Connection, node: str) -> None:
     await shots.see("DONE")
 
 
-async def blocked(shots: Photographer, connection: Connection, ensemble: Any) -> None:
+async def blocked(shots: Photographer, connection: ClusterConnection, ensemble: Any) -> None:
     """Somebody has left two nodes cordoned and a member with nowhere to go."""
     first, second = (m for m in ensemble["members"] if m["role"] == "follower")
     used = {m["node"] for m in ensemble["members"]}
@@ -284,7 +284,7 @@ async def blocked(shots: Photographer, connection: Connection, ensemble: Any) ->
         await set_cordon(connection, name, cordoned=False)
 
 
-async def set_cordon(connection: Connection, name: str, *, cordoned: bool) -> None:
+async def set_cordon(connection: ClusterConnection, name: str, *, cordoned: bool) -> None:
     node = await connection.cluster.get_node(name)
     assert isinstance(node, Success)
     assert isinstance(await connection.cluster.cordon(node.value, cordoned), Success)

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import re
 
-from zktui.clients.kube.rest.endpoint import Access
+from zktui.clients.kube.rest.endpoint import ApiEndpoint
 
 PAGES = "/api/v1/pods?limit=500"
 NEXT = re.compile(rb'"continue":\s*"([^"]+)"')
 
 
 def main() -> None:
-    access = Access.of(None, None, None)
+    access = ApiEndpoint.from_kubeconfig(None, None, None)
     access.prepare()
-    headers = {**dict(access.headers()), "Accept": "application/json"}
+    headers = {**dict(access.build_headers()), "Accept": "application/json"}
     following = ""
     while True:
         url = access.server + PAGES + (f"&continue={following}" if following else "")

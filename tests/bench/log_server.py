@@ -14,7 +14,7 @@ from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
-from zktui.clients.kube.rest.endpoint import Access
+from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.demo.kubelet.container_log import rfc3339_nano
 
 MEMBERS, TICK, LONGEST = 3, 0.05, 120
@@ -41,7 +41,9 @@ class Handler(BaseHTTPRequestHandler):
         if url.path.endswith("/log"):
             code, kind, chunks = 200, "text/plain", self._log(dict(parse_qsl(url.query)))
         else:
-            headers = dict(access.headers()) | {key: self.headers.get(key, "*/*") for key in ("Accept", "Content-Type")}
+            headers = dict(access.build_headers()) | {
+                key: self.headers.get(key, "*/*") for key in ("Accept", "Content-Type")
+            }
             body = self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
             target = access.server + self.path
             reply = access.client.pool_manager.request(
@@ -76,7 +78,7 @@ class Handler(BaseHTTPRequestHandler):
 
 if __name__ == "__main__":
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    server.access = Access.of(sys.argv[1], None, None)
+    server.access = ApiEndpoint.from_kubeconfig(sys.argv[1], None, None)
     server.access.prepare()
     server.past, server.rate = lines(int(sys.argv[2]) // MEMBERS, time.time() - 1800, 1790), int(sys.argv[3])
     threading.Thread(target=server.serve_forever, daemon=True).start()

@@ -18,7 +18,7 @@ from tests.embedded.audit import Audit, Servers
 from tests.scenarios.waits import is_ready
 from zktui.cli import bootstrap
 from zktui.clients.kube import connect as connecting
-from zktui.clients.kube.connect import Connection, connect
+from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.config.settings import Settings
 from zktui.core.interfaces.clock import SystemClock
 from zktui.demo.cluster import DemoCluster
@@ -94,7 +94,7 @@ async def opened(folder: Path) -> AsyncGenerator[Place]:
         yield place
 
 
-def _connected(settings: Settings) -> Connection:
+def _connected(settings: Settings) -> ClusterConnection:
     connection = connect(settings.kubeconfig, settings.context, settings.namespace)
     connection.prepare()
     return connection

@@ -15,10 +15,10 @@ import zktui
 from tests.golden.compare import assert_golden
 from zktui.cli.handlers.check import chapters_of
 from zktui.cli.parser import parser
-from zktui.clients.kube.api.dynamic_client import _Page
+from zktui.clients.kube.api.dynamic_client import _ListPage
 from zktui.clients.kube.api.resources import BUDGETS, CLAIMS, CSI_NODES, LEASES, NODES, PODS, STATEFULSETS, VOLUMES
 from zktui.clients.kube.auth.exec_plugin import _ExecCredential
-from zktui.clients.kube.codec.structs import ApiResources, Event, Page, Review, Status, Version
+from zktui.clients.kube.codec.structs import AccessReview, ApiResourceList, ListPage, Status, VersionInfo, WatchEvent
 from zktui.clients.kube.kubeconfig.schema import _Config
 from zktui.clients.zookeeper.membership.data_dirs import _AdminConfiguration
 from zktui.config.loader import read_config
@@ -131,17 +131,17 @@ def list_decoded_keys(info, path=""):
 def test_fields_of_foreign_formats():
     """These keys are derived from field names, and a renamed field would silently keep its default."""
     resources = (BUDGETS, CLAIMS, CSI_NODES, LEASES, NODES, PODS, STATEFULSETS, VOLUMES)
-    formats = {resource.plural: resource.wire for resource in resources} | {
-        "access review": Review,
+    formats = {resource.plural: resource.wire_type for resource in resources} | {
+        "access review": AccessReview,
         "admin server configuration": _AdminConfiguration,
         "api status": Status,
-        "api version": Version,
-        "discovery": ApiResources,
+        "api version": VersionInfo,
+        "discovery": ApiResourceList,
         "exec credential": _ExecCredential,
         "kubeconfig": _Config,
-        "typed list": Page[int],
-        "untyped list": _Page,
-        "watch event": Event,
+        "typed list": ListPage[int],
+        "untyped list": _ListPage,
+        "watch event": WatchEvent,
     }
     infos = {label: msgspec.inspect.type_info(struct) for label, struct in formats.items()}
     assert_golden("decoded", [f"{label}: {line}" for label, info in infos.items() for line in list_decoded_keys(info)])

@@ -20,7 +20,7 @@ from zktui.cli.commands.maintain import request_of
 from zktui.cli.handlers.maintain import _Attendant, options_of
 from zktui.cli.handlers.plan import document as build_plan_document
 from zktui.cli.handlers.runs import RunsRequest, runs
-from zktui.clients.kube.api.event_recorder import _body
+from zktui.clients.kube.api.event_recorder import _build_event
 from zktui.core.discovery.membership import merge_owner_groups
 from zktui.maintenance.model.errors import CannotBegin
 from zktui.maintenance.model.options import Options
@@ -71,7 +71,7 @@ async def test_maintenance(tmp_path, capsys):
     *events, result = parse_documents(capsys.readouterr().out)
     assert events == json.loads(json.dumps([to_json(event) for event in engine.journal.events]))
     lines |= describe_documents("stream", [result]) | describe_events("journal", engine.journal.events)
-    lines |= describe_documents("event", [_body(notice, 0.0) for notice in bench.board.notices])
+    lines |= describe_documents("event", [_build_event(notice, 0.0) for notice in bench.board.notices])
     assert_golden("maintain", lines)
 
 

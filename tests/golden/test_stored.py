@@ -17,8 +17,8 @@ from tests.unit.maintenance.resume.test_from_journals import STORED as V1_JOURNA
 from tests.unit.znodes.transfer.test_export_file import RELEASED
 from zktui.cli.handlers.runs import RunsRequest, runs
 from zktui.clients.kube.api.resources import LEASES, NODES
-from zktui.clients.kube.codec.decode import lease_body
-from zktui.clients.kube.codec.structs import decoder
+from zktui.clients.kube.codec.decode import encode_lease
+from zktui.clients.kube.codec.structs import get_decoder
 from zktui.config.loader import read_config
 from zktui.core.kube.objects import Node
 from zktui.logs.incident.from_events import from_events
@@ -153,14 +153,14 @@ def test_lease(file):
     (stored,) = load(file)
     del stored["metadata"]["creationTimestamp"]  # The API server owns it.
     stored["spec"].setdefault("holderIdentity", "")
-    lease = LEASES.fact(decoder(LEASES.wire).decode(file.read_bytes()))
-    assert lease_body(lease) == stored
+    lease = LEASES.convert(get_decoder(LEASES.wire_type).decode(file.read_bytes()))
+    assert encode_lease(lease) == stored
     assert_record_is_read(json.loads(lease.annotations[STATE_ANNOTATION]))
     assert work_of(lease.holder) is {"lease-drill": Work.DRILL, "lease-rollout": Work.ROLLOUT}.get(file.stem)
 
 
 def test_cordoned_node():
-    node = NODES.fact(decoder(NODES.wire).decode((RELEASE / "cluster/node-cordoned.json").read_bytes()))
+    node = NODES.convert(get_decoder(NODES.wire_type).decode((RELEASE / "cluster/node-cordoned.json").read_bytes()))
     assert run_of(node) == "20261225-224025-eac9"
     assert on_uncordon(node) == dict.fromkeys(node.annotations)
     assert on_cordon(Node(node.name, node.uid), run_of(node), keep=True) == node.annotations

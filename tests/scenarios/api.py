@@ -13,7 +13,7 @@ import kubernetes.stream as streaming
 
 from tests.deadline import DEADLINE
 from tests.scenarios.cluster import Ended, eventually
-from zktui.clients.kube.rest.endpoint import Access
+from zktui.clients.kube.rest.endpoint import ApiEndpoint
 
 PATCH_TYPES = {
     "merge": "application/merge-patch+json",
@@ -40,7 +40,7 @@ class Api:
     """One client with the credentials of a kubeconfig. Paths start with `/`; bodies and replies are JSON."""
 
     def __init__(self, kubeconfig: Path) -> None:
-        self._access = Access.of(str(kubeconfig), None, None)
+        self._access = ApiEndpoint.from_kubeconfig(str(kubeconfig), None, None)
         self._access.prepare()
         self._kubeconfig = kubeconfig
 
@@ -49,7 +49,7 @@ class Api:
 
     def send(self, method: str, path: str, body: Any = None, kind: str = "application/json") -> Reply:
         """One request, never repeated."""
-        headers = {**dict(self._access.headers()), "Accept": "application/json", "Content-Type": kind}
+        headers = {**dict(self._access.build_headers()), "Accept": "application/json", "Content-Type": kind}
         sent = None if body is None else json.dumps(body).encode()
         answer = self._access.client.pool_manager.request(
             method, self._access.server + path, body=sent, headers=headers, retries=False, timeout=DEADLINE
@@ -74,7 +74,7 @@ class Api:
     def watch(self, path: str, version: str, seconds: int) -> Generator[Any]:
         """Events of a list since a resourceVersion, for so long at most."""
         query = f"{path}?watch=true&resourceVersion={version}&timeoutSeconds={seconds}"
-        headers = {**dict(self._access.headers()), "Accept": "application/json"}
+        headers = {**dict(self._access.build_headers()), "Accept": "application/json"}
         answer = self._access.client.pool_manager.request(
             "GET",
             self._access.server + query,

@@ -20,7 +20,7 @@ from urllib.parse import urlsplit
 import yaml
 
 from tests.status_errors import EXPIRED, REFUSALS
-from zktui.clients.kube.rest.endpoint import Access
+from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.demo.certificates import Certificate
 from zktui.demo.storage.errors import ApiError
 
@@ -72,7 +72,7 @@ class Between:
     def __enter__(self) -> Between:
         own = Certificate.self_signed("127.0.0.1")
         self._tls = own.server_context()
-        self._access = Access.of(str(self.server_kubeconfig), None, None)
+        self._access = ApiEndpoint.from_kubeconfig(str(self.server_kubeconfig), None, None)
         self._access.prepare()
         self._lock = threading.Lock()
         self._open = set[socket.socket]()
@@ -116,7 +116,7 @@ class Between:
             since = self.logins.setdefault(given, time.monotonic())
         if time.monotonic() - since > self.lasting:
             return None
-        return "".join(f"{name}: {value}\r\n" for name, value in self._access.headers())
+        return "".join(f"{name}: {value}\r\n" for name, value in self._access.build_headers())
 
     def came(self, pattern: str) -> list[str]:
         """The requests so far that match."""

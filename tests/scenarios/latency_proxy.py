@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 import yaml
 
 from tests.deadline import DEADLINE
-from zktui.clients.kube.rest.endpoint import Access
+from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.demo.apiserver.listener import TrackingListener
 from zktui.demo.certificates import Certificate
 
@@ -79,7 +79,7 @@ class Distance:
         self._own = Certificate.self_signed("127.0.0.1")
 
     def __enter__(self) -> Distance:
-        self._access = Access.of(str(self._server), None, None)
+        self._access = ApiEndpoint.from_kubeconfig(str(self._server), None, None)
         self._access.prepare()
         self._thread.start()
         port = self._do(self._listen())

@@ -12,7 +12,7 @@ import pytest
 from tests.scenarios.api import Api, Reply
 from tests.scenarios.cluster import CLUSTER, Stage, eventually
 from tests.scenarios.sleeper_pods import LABELS, Sleepers, sleeping
-from zktui.clients.kube.connect import Connection, connect
+from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.core.interfaces import EvictionReceipt, Rejection, Success
 from zktui.core.kube.objects import DisruptionBudget, PodKey
 
@@ -43,7 +43,7 @@ def sleepers(shared: Sleepers) -> Generator[Sleepers]:
     shared.all_ready()
 
 
-def ask(stage: Stage, question: Callable[[Connection], Awaitable[T]]) -> T:
+def ask(stage: Stage, question: Callable[[ClusterConnection], Awaitable[T]]) -> T:
     """Ask by zktui's own adapter, which must understand what the server says."""
     connection = connect(str(stage.kubeconfig))
 
@@ -198,7 +198,7 @@ def test_a_budget_whose_change_was_not_seen_yet(sleepers: Sleepers, stage: Stage
         api.gone(f"{space}/pods/odd")
 
 
-async def budgets_of(connection: Connection, namespace: str) -> tuple[DisruptionBudget, ...]:
+async def budgets_of(connection: ClusterConnection, namespace: str) -> tuple[DisruptionBudget, ...]:
     reply = await connection.cluster.list_budgets(namespace)
     assert isinstance(reply, Success)
     return reply.value

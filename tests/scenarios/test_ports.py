@@ -15,13 +15,13 @@ from tests.deadline import DEADLINE
 from tests.scenarios.cluster import Stage, eventually
 from tests.scenarios.fault_proxy import Between
 from tests.scenarios.waits import needs_kubectl, whole
-from zktui.clients.kube.connect import Connection, connect
+from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.core.interfaces import DialError, Success
 from zktui.core.kube.objects import PodKey
 
 
 @pytest.fixture
-def connection(stage: Stage) -> Generator[Connection]:
+def connection(stage: Stage) -> Generator[ClusterConnection]:
     opened = connect(str(stage.kubeconfig))
     yield opened
     opened.close()
@@ -38,7 +38,7 @@ def ask(sock: socket.socket, word: bytes) -> bytes:
 
 
 @pytest.mark.e2e_smoke
-def test_every_members_port(stage: Stage, connection: Connection) -> None:
+def test_every_members_port(stage: Stage, connection: ClusterConnection) -> None:
     for member in whole(stage)["members"]:
         with connection.dialer.dial(PodKey("default", member["pod"], member["uid"]), 2181, 10.0) as sock:
             assert ask(sock, b"ruok") == b"imok"
@@ -71,7 +71,7 @@ async def test_by_spdy(stage: Stage, folder: Path, refused: int) -> None:
     assert refused == 1 or len(between.came("^POST .*/portforward")) == 2
 
 
-def test_many_at_once(stage: Stage, connection: Connection) -> None:
+def test_many_at_once(stage: Stage, connection: ClusterConnection) -> None:
     member = whole(stage)["members"][0]
     pod = PodKey("default", member["pod"], member["uid"])
     opened = [connection.dialer.dial(pod, 2181, 10.0) for _ in range(8)]
@@ -82,7 +82,7 @@ def test_many_at_once(stage: Stage, connection: Connection) -> None:
             sock.close()
 
 
-def test_a_large_answer(stage: Stage, connection: Connection) -> None:
+def test_a_large_answer(stage: Stage, connection: ClusterConnection) -> None:
     """mntr tells some 17 kB, in several messages of the forwarded stream."""
     member = whole(stage)["members"][0]
     with connection.dialer.dial(PodKey("default", member["pod"], member["uid"]), 2181, 10.0) as sock:
@@ -92,7 +92,7 @@ def test_a_large_answer(stage: Stage, connection: Connection) -> None:
     assert said.endswith("\n")
 
 
-def test_a_port_that_nobody_listens_on(stage: Stage, connection: Connection) -> None:
+def test_a_port_that_nobody_listens_on(stage: Stage, connection: ClusterConnection) -> None:
     """Told as an error, or as an end without a byte: never as an answer."""
     member = whole(stage)["members"][0]
     try:
@@ -103,7 +103,7 @@ def test_a_port_that_nobody_listens_on(stage: Stage, connection: Connection) -> 
     assert said == b""
 
 
-def test_a_pod_that_is_not_there(stage: Stage, connection: Connection) -> None:
+def test_a_pod_that_is_not_there(stage: Stage, connection: ClusterConnection) -> None:
     whole(stage)
     with pytest.raises(DialError, match="zk-7"):
         connection.dialer.dial(PodKey("default", "zk-7", ""), 2181, 10.0)

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from zktui.clients.kube.connect import connect
-from zktui.clients.zookeeper.protocol.session import Session
+from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.core.kube.objects import PodKey
 
 PORT = 2181
@@ -46,9 +46,9 @@ class Znodes:
             return sorted(names)
 
     @contextmanager
-    def _session(self, member: dict[str, Any]) -> Generator[Session]:
+    def _session(self, member: dict[str, Any]) -> Generator[ZooKeeperSession]:
         pod = PodKey("default", str(member["pod"]), str(member["uid"]))
-        session = Session(self._connection.dialer, pod, PORT)
+        session = ZooKeeperSession(self._connection.dialer, pod, PORT)
         session.open(15.0)
         try:
             yield session

@@ -40,7 +40,7 @@ class FakeMembers:
         known = next((m.report for m in view.members if m.pod.uid == pod.uid), None) if view else None
         return replace(known, at=self._world.clock.now()) if known else MemberReport(pod.key, self._world.clock.now())
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         view = self._world.store.get_view().get_ensemble(ensemble.key)
         if view is None or view.config is None:
             return Rejection(404, "NotFound", "no configuration in this world", self._world.clock.now())

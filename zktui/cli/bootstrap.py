@@ -30,9 +30,9 @@ from zktui.util.redact import redact_secrets
 from zktui.util.text import sanitize
 
 if TYPE_CHECKING:
-    from zktui.clients.kube.connect import Connection
+    from zktui.clients.kube.connect import ClusterConnection
     from zktui.clients.zookeeper.client_probe import SessionProbe
-    from zktui.clients.zookeeper.znode_connect import PodLinks
+    from zktui.clients.zookeeper.znode_connect import PodConnector
     from zktui.core.interfaces.znodes import ClientCredentials, ZnodeClient
     from zktui.maintenance.service import Desk
     from zktui.operations.checks.service import Inspector
@@ -68,17 +68,17 @@ def with_servers(
 
     The command gets what opens a session through the member of that name, or through any.
     """
-    from zktui.clients.zookeeper.znode_connect import NotAnAddress, addresses, connect
+    from zktui.clients.zookeeper.znode_connect import InvalidAddressError, connect, parse_connect_string
 
     try:
-        addresses(address)
-    except NotAnAddress as error:
+        parse_connect_string(address)
+    except InvalidAddressError as error:
         raise UsageError(str(error), "--connect takes HOST:PORT,…/chroot.") from None
 
     def way(member: str, access: ClientCredentials) -> ZnodeClient:
         try:
             return connect(address, access, member)
-        except NotAnAddress as error:
+        except InvalidAddressError as error:
             raise UsageError(str(error)) from None
 
     gc_tuning.freeze_startup_objects()
@@ -111,14 +111,14 @@ def run_interactive(settings: Settings, breaker: FaultInjector | None = None) ->
         try:
             connection, settings, shown = _connected(wanted, config), wanted, replace(config, warnings=())
         except ZktuiError as error:
-            if connection.place.contexts:  # the kubeconfig's current one may be another by now
-                settings = replace(settings, context=connection.place.context)
+            if connection.context.contexts:  # the kubeconfig's current one may be another by now
+                settings = replace(settings, context=connection.context.context)
             connection = _connected(settings, config)
             shown = replace(config, warnings=(sanitize(redact_secrets(f"Not switched. {error}")),))
 
 
 def _on_screen(
-    settings: Settings, connection: Connection, config: UserConfig, breaker: FaultInjector | None
+    settings: Settings, connection: ClusterConnection, config: UserConfig, breaker: FaultInjector | None
 ) -> tuple[int, Settings | None]:
     """One screen on one connection: its exit code, and where the user wants to go on."""
     wanted: Settings | None = None
@@ -207,10 +207,10 @@ def _configured(settings: Settings) -> UserConfig:
 def place_of(settings: Settings) -> ClusterContext:
     """Where the settings lead, once that cluster has answered. Raises ZktuiError."""
     with contextlib.closing(_connected(settings, _configured(settings))) as connection:
-        return connection.place
+        return connection.context
 
 
-def _connected(settings: Settings, config: UserConfig) -> Connection:
+def _connected(settings: Settings, config: UserConfig) -> ClusterConnection:
     """Connect before any event loop or screen: a wrong context is told in the terminal, and Ctrl-C ends a long wait."""
     from zktui.clients.kube.connect import connect
 
@@ -226,7 +226,7 @@ def _connected(settings: Settings, config: UserConfig) -> Connection:
 @asynccontextmanager
 async def open_session(
     settings: Settings,
-    connection: Connection,
+    connection: ClusterConnection,
     config: UserConfig = EMPTY_CONFIG,
     *,
     poll: bool = True,
@@ -237,28 +237,28 @@ async def open_session(
     Without `poll` the members are not asked who they are, which each of them would log. What is `later` begins once the
     first screen has all that it shows.
     """
-    from zktui.clients.zookeeper.status.member_client import PodMembers
-    from zktui.clients.zookeeper.status.multi_owner import CrewMembers
+    from zktui.clients.zookeeper.status.member_client import PodMemberClient
+    from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient
     from zktui.clients.zookeeper.status.watcher import MemberWatcher
     from zktui.znodes.tree_client import LinkTrees
 
-    settings = settings.restrict(config.read_only_reason(connection.place.context))
+    settings = settings.restrict(config.read_only_reason(connection.context.context))
     clock = SystemClock()
     store = Store(
         clock, ensemble_filter=lambda e: any(settings.selects_ensemble(e.namespace, name) for name in e.names)
     )
-    asked = PodMembers(connection.dialer, clock, executor=connection.executor, logs=connection.logs)
-    members = CrewMembers(asked)
+    asked = PodMemberClient(connection.dialer, clock, executor=connection.executor, logs=connection.logs)
+    members = MultiOwnerClient(asked)
     watcher = MemberWatcher(
         asked, clock, lambda: store.get_view().owner_groups, changes=store.subscribe, limits=asked.limits
     )
-    namespace = None if settings.all_namespaces else connection.place.namespace
-    feeds = _Feeds(store, clock, (*connection.sources(namespace), *([watcher] if poll else [])), later)
+    namespace = None if settings.all_namespaces else connection.context.namespace
+    feeds = _Feeds(store, clock, (*connection.create_sources(namespace), *([watcher] if poll else [])), later)
 
     def probe(writes: bool) -> SessionProbe:
         from zktui.clients.zookeeper.client_probe import SessionProbe
 
-        return SessionProbe(asked.for_probe, clock, writes=writes, limits=asked.limits)
+        return SessionProbe(asked.probe_dialer, clock, writes=writes, limits=asked.limits)
 
     def desk() -> Desk:
         from zktui.maintenance.service import Desk
@@ -273,7 +273,7 @@ async def open_session(
             read_only=settings.read_only,
             read_only_reason=settings.read_only_reason,
             witness=probe,
-            announcer=connection.announcer,
+            announcer=connection.event_recorder,
             store_changes=store.subscribe,
             executor=connection.executor,
             logs=connection.logs,
@@ -281,11 +281,11 @@ async def open_session(
         )
 
     def inspector() -> Inspector:
-        from zktui.clients.zookeeper.write_check import MemberRounds
+        from zktui.clients.zookeeper.write_check import SessionWriteChecker
         from zktui.operations.checks.inventory.collect import Ports
         from zktui.operations.checks.service import Inspector
 
-        rounds = MemberRounds(asked.for_sessions, clock, asked.limits)
+        rounds = SessionWriteChecker(asked.session_dialer, clock, asked.limits)
         ports = Ports(
             connection.cluster,
             members,
@@ -299,11 +299,11 @@ async def open_session(
         return Inspector(ports, session.maintenance, read_only=settings.read_only)
 
     def drills() -> Drills:
-        from zktui.clients.zookeeper.write_check import MemberRounds
+        from zktui.clients.zookeeper.write_check import SessionWriteChecker
         from zktui.operations.drills.model import DrillPorts
         from zktui.operations.drills.service import Drills
 
-        rounds = MemberRounds(asked.for_sessions, clock, asked.limits)
+        rounds = SessionWriteChecker(asked.session_dialer, clock, asked.limits)
         return Drills(
             DrillPorts(
                 connection.cluster,
@@ -316,19 +316,19 @@ async def open_session(
             ),
             state_folder=settings.state_dir,
             holder=holder(),
-            place=connection.place,
+            place=connection.context,
             read_only=settings.read_only,
             read_only_reason=settings.read_only_reason,
         )
 
-    def links() -> PodLinks:
-        from zktui.clients.zookeeper.znode_connect import PodLinks
+    def links() -> PodConnector:
+        from zktui.clients.zookeeper.znode_connect import PodConnector
 
-        return PodLinks(asked.for_sessions, asked.limiter, connection.place.server, asked.limits)
+        return PodConnector(asked.session_dialer, asked.limiter, connection.context.server, asked.limits)
 
     session = Session(
         settings=settings,
-        context=connection.place,
+        context=connection.context,
         clock=clock,
         store=store,
         cluster=connection.cluster,
@@ -346,7 +346,7 @@ async def open_session(
         start_streams=feeds.start,
     )
     try:
-        with command_hints.use_cluster(connection.reach, connection.place):
+        with command_hints.use_cluster(connection.connection_flags, connection.context):
             yield session
     finally:
         await feeds.stop()

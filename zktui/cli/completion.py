@@ -83,14 +83,14 @@ def _chapters(**_: object) -> Sequence[str]:
 
 def _kubeconfig(given: argparse.Namespace) -> Sequence[tuple[str, str]]:
     """Contexts with their namespaces; a file that can't be read has none."""
-    from zktui.clients.kube.kubeconfig.schema import read  # noqa: PLC0415  # few complete it
+    from zktui.clients.kube.kubeconfig.schema import read_kubeconfig  # noqa: PLC0415  # few complete it
     from zktui.util.errors import ZktuiError  # noqa: PLC0415
 
     paths = getattr(given, "kubeconfig", None) or os.environ.get("KUBECONFIG") or "~/.kube/config"
     found: list[tuple[str, str]] = []
     for path in filter(None, paths.split(os.pathsep)):
         try:
-            contexts = read(Path(path).expanduser()).contexts
+            contexts = read_kubeconfig(Path(path).expanduser()).contexts
         except (OSError, RuntimeError, ZktuiError):
             continue
         found += [(name, context.namespace or "") for name, context in contexts.items()]

@@ -11,7 +11,7 @@ from tests.ui.znodes.test_search_and_edit import shows
 from tests.unit.clients.zookeeper.conftest import distribution  # noqa: F401 - a fixture
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, ZooKeepers
 from tests.unit.clients.zookeeper.test_znode_client_tls import Front, authority, mine  # noqa: F401 - fixtures
-from zktui.clients.zookeeper.znode_connect import PodLinks, connect
+from zktui.clients.zookeeper.znode_connect import PodConnector, connect
 from zktui.core.interfaces.znodes import AclEntry, ClientCredentials, ConnectionLostError, CreateOp
 from zktui.znodes.acl import OPEN
 
@@ -51,7 +51,7 @@ def server(distribution, tmp_path_factory):  # noqa: F811
 )
 @pytest.mark.sample
 async def test_only_its_owner_reads_a_znode(world, session, server, authority, mine, tmp_path, login, connected, read):  # noqa: F811
-    session = replace(session, make_znode_connector=lambda: PodLinks(LoopbackDialer({}), LoopbackDialer({}), ""))
+    session = replace(session, make_znode_connector=lambda: PodConnector(LoopbackDialer({}), LoopbackDialer({}), ""))
     with closing(Front(server, tmp_path, authority)) as front:
         async with desk(world, session, size=(200, 30)) as (at, pilot):
             burst(pilot, "L")

@@ -1,7 +1,7 @@
-"""What a client feels during a maintenance: one session for each member, reading all the while.
+"""Measures the impact of a maintenance on clients, with one continuously reading session per member.
 
-It is light: ten reads a second and member, for which a server logs nothing. A session that is lost is resumed
-through another member, as a client would, with pauses that grow with the outage.
+The load is light: ten reads per second and member, for which a server logs nothing. Like a real client, the probe
+resumes a lost session through another member, with a backoff that grows with the outage.
 """
 
 from __future__ import annotations
@@ -14,17 +14,17 @@ from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from zktui.clients.zookeeper.connection.predial import Ahead
+from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
-from zktui.clients.zookeeper.protocol.session import Session
+from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.types import (
-    Client,
-    NotForUs,
-    Pending,
-    Refusal,
-    SessionExpired,
+    KazooClientProtocol,
+    PendingResult,
+    RequestRejectedError,
+    SessionDeniedError,
+    SessionExpiredError,
     SessionId,
-    SessionLost,
+    SessionLostError,
 )
 from zktui.core.interfaces import Clock, Dialer, ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.kube.objects import Pod, PodKey
@@ -32,42 +32,42 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.util.concurrency import report_handled_error, run_in_daemon_thread
 from zktui.util.text import join_names
 
-PATH = "/zookeeper"
-"""Every server has it."""
-PERIOD = 0.1
-"""Seconds from one read to the next."""
-WRITE_PERIOD = 0.5
-"""Seconds from one write to the next, when writes were asked for."""
-PATIENCE = 1.0
-"""Seconds that a server has for an operation or a new session, beside what the way there takes."""
-FARTHEST = 2.0
-"""Seconds that the way may take, while nothing has come back yet and afterwards."""
-GOODBYE = 0.5
-"""Seconds for a session to be closed by its server in the end."""
-LONGEST_PAUSE = 1.0
-NOTED = 0.3
-"""Seconds without an answer from which a gap is listed."""
-HELD_UP = 0.5
-"""Seconds by which the program may come late to its next operation before that is taken off the gap."""
-KEPT = 200
-"""Gaps that are listed of each session; the newest ones."""
+PROBE_PATH = "/zookeeper"
+"""A znode that exists on every server."""
+READ_INTERVAL = 0.1
+"""Seconds between reads."""
+WRITE_INTERVAL = 0.5
+"""Seconds between writes, if writes are enabled."""
+OPERATION_TIMEOUT = 1.0
+"""Seconds that a server has for an operation or a new session, in addition to the tunnel's latency."""
+MAX_TUNNEL_LATENCY = 2.0
+"""The most seconds that are attributed to the tunnel. This value also applies before the first reply."""
+CLOSE_TIMEOUT = 0.5
+"""Seconds to wait for the server to close a session at shutdown."""
+MAX_BACKOFF = 1.0
+MIN_GAP = 0.3
+"""Seconds without a reply above which a gap is listed."""
+MAX_OVERSLEEP = 0.5
+"""Seconds that zktui may be late for its next operation before the delay is subtracted from the gap."""
+MAX_GAPS = 200
+"""The number of most recent gaps that are listed for each session."""
 
 
 @dataclass(slots=True)
-class _Group:
-    """One ensemble's sessions. `pods` is replaced whole: the sessions' threads look at it without a lock."""
+class _SessionGroup:
+    """One ensemble's sessions. `pods` is replaced and never mutated, because the threads read it without a lock."""
 
     port: int
     pods: dict[str, PodKey] = field(default_factory=dict[str, PodKey])
-    readers: dict[str, _Reader] = field(default_factory=dict[str, "_Reader"])
-    off: dict[str, str] = field(default_factory=dict[str, str])
-    """By pod name, why its connection limit allows no session, or "" if it allows one."""
+    workers: dict[str, _SessionWorker] = field(default_factory=dict[str, "_SessionWorker"])
+    disabled_reasons: dict[str, str] = field(default_factory=dict[str, str])
+    """The reason why each pod's connection limit allows no session, by pod name. It is "" if one is allowed."""
 
 
 class SessionProbe:
-    """core.ports.Probe. Each session starts at its own member and moves on when that is lost.
+    """The implementation of `ClientProbe`. Each session starts on its own member and fails over when that is lost.
 
-    With `writes` each session also has an ephemeral znode of its own in the root, which goes with the session.
+    With `writes`, each session also owns an ephemeral znode under the root, which is deleted with the session.
     """
 
     def __init__(
@@ -75,55 +75,56 @@ class SessionProbe:
     ) -> None:
         """With `limits`, a member gets a session only once its connection limit is known to have room for one."""
         self._limits = limits
-        self.dialer = Ahead(dialer, clock, most=0)
+        self.dialer = PredialPool(dialer, clock, max_spares=0)
         self.clock = clock
         self.writes = writes
-        self.over = threading.Event()
-        self._groups: dict[EnsembleKey, _Group] = {}
-        self._told: ProbeSummary | None = None
+        self.stopped = threading.Event()
+        self._groups: dict[EnsembleKey, _SessionGroup] = {}
+        self._final_summary: ProbeSummary | None = None
 
     def start(self, ensemble: Ensemble, pods: Sequence[Pod]) -> None:
-        """Begin; called again, it shows the pods as they are now (a reborn pod has another UID). Nothing after `stop`.
+        """Start the sessions, or update the pod list on later calls. Does nothing after `stop`.
 
-        Only pods that run and are not terminating are dialled, as clients are led by a service.
+        A recreated pod has a new UID, so the list must be kept current. Only running pods that are not terminating are
+        dialed, just as a Service routes clients.
         """
-        if self.over.is_set():
+        if self.stopped.is_set():
             return
-        group = self._groups.setdefault(ensemble.key, _Group(ensemble.client_port))
+        group = self._groups.setdefault(ensemble.key, _SessionGroup(ensemble.client_port))
         running = [pod for pod in pods if pod.phase == "Running" and not pod.is_terminating]
         for pod in running:
             if (
                 self._limits is not None
                 and (lookup := self._limits.start(ensemble.get_owner_group(pod), pod)) is not None
             ):
-                lookup.add_done_callback(lambda _: self._start_readers(ensemble, group))
+                lookup.add_done_callback(lambda _: self._start_workers(ensemble, group))
         group.pods = {pod.name: pod.key for pod in running}
-        self._start_readers(ensemble, group)
+        self._start_workers(ensemble, group)
 
     def has_room(self, pod: PodKey, port: int) -> bool:
         """Return whether the member's connection limit has room for another session."""
         return self._limits is None or self._limits.limiter.get_slots(pod).has_background_room(port)
 
-    def _start_readers(self, ensemble: Ensemble, group: _Group) -> None:
-        if self.over.is_set():
+    def _start_workers(self, ensemble: Ensemble, group: _SessionGroup) -> None:
+        if self.stopped.is_set():
             return
         for name, pod in group.pods.items():
             if self._limits is not None:
-                group.off[name] = self._limits.limiter.get_slots(pod).limit.reason
-            if name not in group.readers and self.has_room(pod, group.port):
-                reader = _Reader(name, self, group, ensemble.namespace)
+                group.disabled_reasons[name] = self._limits.limiter.get_slots(pod).limit.reason
+            if name not in group.workers and self.has_room(pod, group.port):
+                worker = _SessionWorker(name, self, group, ensemble.namespace)
                 # Without a thread (none to be had) the member has no session, and the summary shows none.
                 with contextlib.suppress(RuntimeError):
-                    reader.thread.start()
-                    group.readers[name] = reader
+                    worker.thread.start()
+                    group.workers[name] = worker
 
     def summarize(self) -> ProbeSummary:
-        """Up to now; after `stop` as it was then: nobody reads any more, and that is no gap."""
-        if self._told is not None:
-            return self._told
-        readers = [each for group in self._groups.values() for _, each in sorted(group.readers.items())]
-        readers = [reader for reader in readers if not reader.unwanted]
-        sessions = sorted((reader.told() for reader in readers), key=lambda s: (s.namespace, s.home))
+        """Return the measurements so far. After `stop` they are frozen, so that the time without reads is not a gap."""
+        if self._final_summary is not None:
+            return self._final_summary
+        workers = [reader for group in self._groups.values() for _, reader in sorted(group.workers.items())]
+        workers = [worker for worker in workers if not worker.rejected]
+        sessions = sorted((worker.summarize() for worker in workers), key=lambda s: (s.namespace, s.home))
         by_member: dict[str, float] = {}
         for session in sessions:
             by_member[session.home] = max(session.longest_gap, by_member.get(session.home, 0.0))
@@ -133,14 +134,14 @@ class SessionProbe:
             longest_gap=max(by_member.values(), default=0.0),
             by_member=by_member,
             sessions=tuple(sessions),
-            gaps=tuple(sorted((gap for reader in readers for gap in reader.gaps()), key=lambda gap: gap.wall)),
-            off=self._describe_off(),
+            gaps=tuple(sorted((gap for worker in workers for gap in worker.list_gaps()), key=lambda gap: gap.wall)),
+            off=self._describe_disabled(),
         )
 
-    def _describe_off(self) -> str:
+    def _describe_disabled(self) -> str:
         names: dict[str, list[str]] = {}
         for group in self._groups.values():
-            for name, reason in sorted(group.off.items()):
+            for name, reason in sorted(group.disabled_reasons.items()):
                 if reason:
                     names.setdefault(reason, []).append(name)
         if not names:
@@ -149,139 +150,139 @@ class SessionProbe:
         return f"The client probe is off {causes}. Its sessions could make liveness probes fail."
 
     async def stop(self) -> ProbeSummary:
-        """End all sessions, in at most a second, and say what was felt up to now."""
-        told = self._told = self.summarize()
-        self.over.set()
-        readers = [reader for group in self._groups.values() for reader in group.readers.values()]
+        """Close all sessions within a second, and return the final summary."""
+        summary = self._final_summary = self.summarize()
+        self.stopped.set()
+        workers = [worker for group in self._groups.values() for worker in group.workers.values()]
 
         def join() -> None:
-            for reader in readers:
-                reader.thread.join()
+            for worker in workers:
+                worker.thread.join()
 
         await run_in_daemon_thread(join, 1.0)
         self.dialer.close()
-        return told
+        return summary
 
 
-class _Reader:
-    """One session's thread. What it counts is written by that thread alone."""
+class _SessionWorker:
+    """The thread of one probe session. Only that thread writes its statistics."""
 
-    def __init__(self, home: str, probe: SessionProbe, group: _Group, namespace: str) -> None:
+    def __init__(self, home: str, probe: SessionProbe, group: _SessionGroup, namespace: str) -> None:
         self.home = home
         self.thread = threading.Thread(target=self._run, name=f"zk-probe-{home}", daemon=True)
         self._namespace = namespace
         self._probe = probe
         self._group = group
         self._clock = probe.clock
-        self._over = probe.over
-        self._at = home
-        self._session: Session | None = None
+        self._stopped = probe.stopped
+        self._current_member = home
+        self._session: ZooKeeperSession | None = None
         self._id: SessionId | None = None
-        self._tally = _Tally(probe.clock, home)
-        self.unwanted = False
-        """No client like us has a session there: what such clients feel can't be measured."""
-        self._writer = _Writer(f"/zktui-probe-{secrets.token_hex(4)}-{home}") if probe.writes else None
+        self._stats = _SessionStats(probe.clock, home)
+        self.rejected = False
+        """Whether the server rejects clients of this kind, so that the impact on them cannot be measured."""
+        self._writer = _ProbeWriter(f"/zktui-probe-{secrets.token_hex(4)}-{home}") if probe.writes else None
 
-    def told(self) -> ProbeSession:
-        tally, writer, session = self._tally, self._writer, self._session
+    def summarize(self) -> ProbeSession:
+        stats, writer, session = self._stats, self._writer, self._session
         return ProbeSession(
             self._namespace,
             self.home,
-            session.pod.name if session is not None and session.alive else "",
-            tally.operations,
-            tally.failures,
-            tally.longest_gap(),
-            tally.expired,
+            session.pod.name if session is not None and session.is_alive else "",
+            stats.operations,
+            stats.failures,
+            stats.get_longest_gap(),
+            stats.expired,
             writer.acknowledged if writer is not None else 0,
             writer.lost if writer is not None else 0,
-            writer.refused if writer is not None else "",
+            writer.rejection_reason if writer is not None else "",
         )
 
-    def gaps(self) -> tuple[ProbeGap, ...]:
-        return self._tally.gaps()
+    def list_gaps(self) -> tuple[ProbeGap, ...]:
+        return self._stats.list_gaps()
 
     def _run(self) -> None:
         try:
-            while not (self._over.is_set() or self.unwanted):
-                began = self._clock.now()
-                if not self._find_room():
+            while not (self._stopped.is_set() or self.rejected):
+                started_at = self._clock.now()
+                if not self._find_member_with_room():
                     # A real client would connect here, so this wait is neither a failure nor a gap.
                     self._id = None
-                    self._over.wait(PERIOD)
-                    self._tally.skip(self._clock.now() - began)
+                    self._stopped.wait(READ_INTERVAL)
+                    self._stats.skip(self._clock.now() - started_at)
                     continue
-                why = self._operate()
+                reason = self._run_operation()
                 now = self._clock.now()
-                self._tally.count(why, self._at, now, now - began)
-                if why:
-                    self._move_on()
-                wake = now + self._tally.pause(now) if why else max(now, began + PERIOD)
-                self._over.wait(wake - now)
-                # The program itself was held up: nobody asked, so nobody was kept waiting.
-                self._tally.overslept(self._clock.now() - wake)
+                self._stats.record(reason, self._current_member, now, now - started_at)
+                if reason:
+                    self._advance_member()
+                wake_at = now + self._stats.get_backoff(now) if reason else max(now, started_at + READ_INTERVAL)
+                self._stopped.wait(wake_at - now)
+                # If zktui itself was stalled, it sent no request, so that time is not a gap.
+                self._stats.record_oversleep(self._clock.now() - wake_at)
         finally:
             if self._session is not None:
-                # Waited for: what is still on its way when the program ends would be cut, and the session with its
-                # znode stay at the server until it expires.
-                self._session.close(GOODBYE)
+                # Wait for the close. A request still in flight at exit would be cut off, and the session and its znode
+                # would remain on the server until they expire.
+                self._session.close(CLOSE_TIMEOUT)
 
-    def _find_room(self) -> bool:
+    def _find_member_with_room(self) -> bool:
         """Move past members whose connection limit has no room, and return whether there is one to try."""
-        if self._session is not None and self._session.alive:
+        if self._session is not None and self._session.is_alive:
             return True
         for _ in range(len(self._group.pods) + 1):
-            pod = self._group.pods.get(self._at)
+            pod = self._group.pods.get(self._current_member)
             if pod is None or self._probe.has_room(pod, self._group.port):
                 return True
-            self._move_on()
+            self._advance_member()
         return False
 
-    def _operate(self) -> str:
-        """One read, and a write when it is due; why it failed, or empty."""
+    def _run_operation(self) -> str:
+        """Run one read, and a write if one is due. Return the reason for a failure, or ""."""
         try:
             session = self._session
-            if session is None or not session.alive:
+            if session is None or not session.is_alive:
                 session = self._connect()
-            with contextlib.suppress(Refusal):  # an answer is an answer
-                session.call(_exists, self._tally.patience)
+            with contextlib.suppress(RequestRejectedError):  # A rejection still shows that the server responds.
+                session.call(_request_exists, self._stats.timeout)
             if self._writer is not None and self._clock.now() >= self._writer.due:
-                self._writer.write(session, self._tally.patience)
-                self._writer.due = self._clock.now() + WRITE_PERIOD
-        except SessionLost as lost:
-            self.unwanted = isinstance(lost, NotForUs)
+                self._writer.write(session, self._stats.timeout)
+                self._writer.due = self._clock.now() + WRITE_INTERVAL
+        except SessionLostError as lost:
+            self.rejected = isinstance(lost, SessionDeniedError)
             return str(lost)
-        except Exception as error:  # noqa: BLE001 - a probe that ended unseen would feel nothing from then on
+        except Exception as error:  # noqa: BLE001 - a thread that died unnoticed would stop measuring
             return report_handled_error(error, "a session of the probe")
         return ""
 
-    def _connect(self) -> Session:
+    def _connect(self) -> ZooKeeperSession:
         if self._session is not None:
-            self._session.close(goodbye=False)
+            self._session.close(graceful=False)
             self._session = None
-        pod = self._group.pods.get(self._at)
+        pod = self._group.pods.get(self._current_member)
         if pod is None:
-            raise SessionLost("its pod does not run")
-        session = Session(self._probe.dialer, pod, self._group.port, keep=True)
+            raise SessionLostError("its pod does not run")
+        session = ZooKeeperSession(self._probe.dialer, pod, self._group.port, resumable=True)
         try:
-            session.open(self._tally.patience, self._id)
-        except SessionExpired:
+            session.open(self._stats.timeout, self._id)
+        except SessionExpiredError:
             self._id = None
-            self._tally.expired += 1
+            self._stats.expired += 1
             raise
         self._id, self._session = session.id, session
         if self._writer is not None:
-            self._writer.check(session, self._tally.patience)
+            self._writer.verify(session, self._stats.timeout)
         return session
 
-    def _move_on(self) -> None:
-        """To the next member by name."""
+    def _advance_member(self) -> None:
+        """Switch to the next member in name order."""
         names = sorted(self._group.pods)
-        later = [name for name in names if name > self._at]
-        self._at = (later or names or [self.home])[0]
+        later = [name for name in names if name > self._current_member]
+        self._current_member = (later or names or [self.home])[0]
 
 
-class _Tally:
-    """What a session has felt."""
+class _SessionStats:
+    """The operations, failures and gaps of one session."""
 
     def __init__(self, clock: Clock, home: str) -> None:
         self.operations = 0
@@ -289,113 +290,120 @@ class _Tally:
         self.expired = 0
         self._home = home
         self._clock = clock
-        self._longest = 0.0
-        self._way = math.inf
-        """Seconds for the fastest answer up to now: what the way takes, and no client beside the servers feels."""
-        self._since = clock.now()
-        """The last success, or the start."""
-        self._wall = clock.timestamp()
-        self._last = ""
-        """The member that answered last; empty before the first answer."""
-        self._why = ""
+        self._longest_gap = 0.0
+        self._min_latency = math.inf
+        """The fastest reply so far, in seconds. This is the tunnel's latency, which in-cluster clients do not have."""
+        self._last_success_at = clock.now()
+        """The time of the last success, or of the start."""
+        self._last_success_timestamp = clock.timestamp()
+        self._last_member = ""
+        """The member that replied last, or "" before the first reply."""
+        self._first_error = ""
         """The first failure after the last success."""
-        self._gaps: deque[ProbeGap] = deque(maxlen=KEPT)
+        self._gaps: deque[ProbeGap] = deque(maxlen=MAX_GAPS)
 
     @property
-    def _delay(self) -> float:
-        return min(self._way, FARTHEST)
+    def _tunnel_latency(self) -> float:
+        return min(self._min_latency, MAX_TUNNEL_LATENCY)
 
     @property
-    def patience(self) -> float:
-        """Seconds after which an operation has failed."""
-        return PATIENCE + self._delay
+    def timeout(self) -> float:
+        """The seconds after which an operation counts as failed."""
+        return OPERATION_TIMEOUT + self._tunnel_latency
 
-    def count(self, why: str, through: str, now: float, took: float) -> None:
+    def record(self, reason: str, member: str, now: float, latency: float) -> None:
         self.operations += 1
-        if why:
+        if reason:
             self.failures += 1
-            self._why = self._why or why
+            self._first_error = self._first_error or reason
             return
-        self._way = min(self._way, took)
-        seconds = now - self._since - self._delay
-        if self._last:  # the time to the first success is that of connecting, no gap
-            self._longest = max(self._longest, seconds)
-            if seconds > NOTED:
-                self._gaps.append(self._gap(seconds, through))
-        self._last, self._why = through, ""
-        self._since, self._wall = now, self._clock.timestamp()
+        self._min_latency = min(self._min_latency, latency)
+        seconds = now - self._last_success_at - self._tunnel_latency
+        if self._last_member:  # The time until the first success is spent connecting, and is not a gap.
+            self._longest_gap = max(self._longest_gap, seconds)
+            if seconds > MIN_GAP:
+                self._gaps.append(self._build_gap(seconds, member))
+        self._last_member, self._first_error = member, ""
+        self._last_success_at, self._last_success_timestamp = now, self._clock.timestamp()
 
-    def pause(self, now: float) -> float:
-        """Before the next try: a quarter of the outage up to now, so that a long one is not made worse."""
-        return min(LONGEST_PAUSE, max(PERIOD, (now - self._since) / 4))
+    def get_backoff(self, now: float) -> float:
+        """Return the delay before the next attempt: a quarter of the outage so far, so as not to worsen a long one."""
+        return min(MAX_BACKOFF, max(READ_INTERVAL, (now - self._last_success_at) / 4))
 
-    def overslept(self, seconds: float) -> None:
-        if seconds > HELD_UP:
-            self._since += seconds
+    def record_oversleep(self, seconds: float) -> None:
+        if seconds > MAX_OVERSLEEP:
+            self._last_success_at += seconds
 
     def skip(self, seconds: float) -> None:
-        """Take time in which nothing was measured off the gap."""
-        self._since += seconds
+        """Subtract time in which nothing was measured from the current gap."""
+        self._last_success_at += seconds
 
-    def longest_gap(self) -> float:
-        """In seconds, with the one that lasts until now."""
-        return max(self._longest, self._clock.now() - self._since - self._delay)
+    def get_longest_gap(self) -> float:
+        """Return the longest gap in seconds, including one that is still open."""
+        return max(self._longest_gap, self._clock.now() - self._last_success_at - self._tunnel_latency)
 
-    def gaps(self) -> tuple[ProbeGap, ...]:
-        lasts = self._clock.now() - self._since - self._delay
-        return (*self._gaps.copy(), self._gap(lasts, "")) if lasts > NOTED else tuple(self._gaps.copy())
+    def list_gaps(self) -> tuple[ProbeGap, ...]:
+        ongoing = self._clock.now() - self._last_success_at - self._tunnel_latency
+        return (*self._gaps.copy(), self._build_gap(ongoing, "")) if ongoing > MIN_GAP else tuple(self._gaps.copy())
 
-    def _gap(self, seconds: float, found: str) -> ProbeGap:
-        return ProbeGap(self._wall, seconds, self._home, self._last, found, self._why or "it was slow")
+    def _build_gap(self, seconds: float, next_member: str) -> ProbeGap:
+        return ProbeGap(
+            self._last_success_timestamp,
+            seconds,
+            self._home,
+            self._last_member,
+            next_member,
+            self._first_error or "it was slow",
+        )
 
 
-class _Writer:
-    """A session's own znode, which holds the number of its newest write."""
+class _ProbeWriter:
+    """Writes a sequence number to a session's own znode, and counts acknowledged writes that were lost."""
 
     def __init__(self, path: str) -> None:
         self.due = float("-inf")
         self.acknowledged = 0
         self.lost = 0
-        self.refused = ""
+        self.rejection_reason = ""
         self._path = path
-        self._made = False
-        self._number = 0
-        self._safe = 0
-        """The newest number that was acknowledged."""
+        self._created = False
+        self._sequence = 0
+        self._acked_sequence = 0
+        """The highest sequence number that was acknowledged."""
 
-    def write(self, session: Session, patience: float) -> None:
-        """Raises SessionLost; then nobody knows whether it was done."""
-        if self.refused:
+    def write(self, session: ZooKeeperSession, timeout: float) -> None:
+        """Write the next number. Raises `SessionLostError`, after which the write's outcome is unknown."""
+        if self.rejection_reason:
             return
-        self._number += 1
-        data = str(self._number).encode()
+        self._sequence += 1
+        data = str(self._sequence).encode()
         try:
-            if self._made:
-                session.call(lambda client: client.set_async(self._path, data), patience)
+            if self._created:
+                session.call(lambda client: client.set_async(self._path, data), timeout)
             else:
-                session.call(lambda client: client.create_async(self._path, data, ephemeral=True), patience)
-        except Refusal as refusal:
-            if refusal.closed:
-                self.refused = str(refusal)
-            else:  # it went with its session, or is there by a write whose answer was lost
-                self._made = not self._made
+                session.call(lambda client: client.create_async(self._path, data, ephemeral=True), timeout)
+        except RequestRejectedError as error:
+            if error.no_auth:
+                self.rejection_reason = str(error)
+            else:  # The znode expired with its session, or was created by a write whose reply was lost.
+                self._created = not self._created
             return
-        self._made, self._safe = True, self._number
+        self._created, self._acked_sequence = True, self._sequence
         self.acknowledged += 1
 
-    def check(self, session: Session, patience: float) -> None:
-        """After a reconnect: is the newest write that was acknowledged still there? Raises SessionLost."""
-        if not self._made or self.refused:
+    def verify(self, session: ZooKeeperSession, timeout: float) -> None:
+        """Check after a reconnect that the last acknowledged write is still there. Raises `SessionLostError`."""
+        if not self._created or self.rejection_reason:
             return
         try:
-            session.call(lambda client: client.sync_async(self._path), patience)
-            data, _ = session.call(lambda client: client.get_async(self._path), patience)
-        except Refusal:
-            self._made = False  # it went with a session that has expired: there is nothing to compare
+            session.call(lambda client: client.sync_async(self._path), timeout)
+            data, _ = session.call(lambda client: client.get_async(self._path), timeout)
+        except RequestRejectedError:
+            self._created = False  # The znode expired with its session, so there is nothing to compare.
             return
         if data.isdigit():
-            self.lost += max(0, self._safe - int(data))
+            self.lost += max(0, self._acked_sequence - int(data))
 
 
-def _exists(client: Client) -> Pending[object]:
-    return client.exists_async(PATH)
+def _request_exists(client: KazooClientProtocol) -> PendingResult[object]:
+    return client.exists_async(PROBE_PATH)

@@ -8,28 +8,28 @@ import time
 from collections.abc import Callable, Generator
 from contextlib import contextmanager, suppress
 
-from zktui.clients.zookeeper.admin.four_letter import RETRY_PAUSE
-from zktui.clients.zookeeper.connection.slots import Purpose, Slot
+from zktui.clients.zookeeper.admin.four_letter import RETRY_DELAY
+from zktui.clients.zookeeper.connection.slots import Slot, SlotPurpose
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
-from zktui.clients.zookeeper.protocol.session import Session
-from zktui.clients.zookeeper.protocol.types import SessionLost
+from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
+from zktui.clients.zookeeper.protocol.types import SessionLostError
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble
 
-IDLE = 0.1
+IDLE_TIMEOUT = 0.1
 """Seconds without a request after which a session that holds zktui's only connection is closed."""
-BURST = 0.5
+MAX_BURST_SECONDS = 0.5
 """Seconds after which a busy session gives up a server's only connection."""
-REST_FACTOR = 4
+COOLDOWN_FACTOR = 4
 """A server's only connection is then left to its probes for this many times as long as it was held."""
-_LONGEST_REST = 5.0
-_LOOKUP_AFTER = 1.0
+_MAX_COOLDOWN = 5.0
+_LOOKUP_DELAY = 1.0
 """Seconds of use after which the limit is looked up. A shorter command does not pay for that."""
 _LOOKUP_TIMEOUT = 10.0
 
 
 class UserDialer:
-    """The Dialer of one UserSession."""
+    """The `Dialer` of one `UserSession`."""
 
     def __init__(self, limits: LimitLookup, ensemble: Ensemble, pod: Pod) -> None:
         self.slots = limits.track(ensemble, pod)
@@ -38,9 +38,9 @@ class UserDialer:
         self._slot: Slot | None = None
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        slot = self._slot = Slot(port, Purpose.USER)
+        slot = self._slot = Slot(port, SlotPurpose.USER)
         slot.evict = lambda: self.on_evict() if self._slot is slot else None
-        return self._limits.limiter.dial_in(slot, pod, timeout)
+        return self._limits.limiter.dial_in_slot(slot, pod, timeout)
 
     def wait_for_limit(self) -> None:
         self._limits.wait_for(self._ensemble, self._pod, _LOOKUP_TIMEOUT)
@@ -49,25 +49,28 @@ class UserDialer:
         return self._slot is not None and self.slots.make_lasting(self._slot)
 
 
-class PinRefused(Exception):
+class PinRefusedError(Exception):
     """The member's limit has no room for a session that stays open. The message is the reason."""
 
 
 class UserSession:
-    """Thread-safe. A request in progress is never interrupted, and a session that was lost is not reopened."""
+    """A session that yields its connection when others need it. Thread-safe.
 
-    def __init__(self, open_session: Callable[[], Session], dialer: UserDialer | None = None) -> None:
+    A request in progress is never interrupted, and a session that was lost is not reopened.
+    """
+
+    def __init__(self, open_session: Callable[[], ZooKeeperSession], dialer: UserDialer | None = None) -> None:
         """Open the session, and raise what `open_session` raises. Without `dialer` no limit applies."""
-        self._open = open_session
+        self._open_session = open_session
         self._dialer = dialer
         self._changed = threading.Condition()
-        self._opening = threading.Lock()
-        self._users = 0
+        self._open_lock = threading.Lock()
+        self._active_requests = 0
         self._parked = False
-        """The session was closed to free its connection."""
+        """Whether the session was closed to free its connection."""
         self._yielding = self._pinned = self._closed = False
         self._timer: threading.Timer | None = None
-        self._rest_until = 0.0
+        self._cooldown_until = 0.0
         self.current = self._open_with_retry()
         """The session that was opened last."""
         self._created_at = self._opened_at = self._used_at = time.monotonic()
@@ -75,29 +78,34 @@ class UserSession:
             dialer.on_evict = self._evict
 
     @property
-    def alive(self) -> bool:
+    def is_alive(self) -> bool:
         with self._changed:
-            return not self._closed and (self._parked or self.current.alive)
+            return not self._closed and (self._parked or self.current.is_alive)
 
     @contextmanager
-    def use(self) -> Generator[Session]:
+    def use(self) -> Generator[ZooKeeperSession]:
         """Keep the session open for one request. Raises what `open_session` raises."""
         with self._changed:
             self._changed.wait_for(lambda: not self._yielding or self._closed)
-            self._users += 1
+            self._active_requests += 1
         try:
             yield self._reopen_if_parked()
         finally:
             self._finish_request()
 
     def pin(self) -> None:
-        """Keep this very session from now on, for a watch or an ephemeral znode. Raises PinRefused, and as `use`."""
+        """Keep this session open from now on, for a watch or an ephemeral znode.
+
+        Raises `PinRefusedError`, and the same errors as `use`.
+        """
         if self._dialer is None or self._pinned:
             return
         self._dialer.wait_for_limit()
         with self.use():
             if not self._dialer.make_lasting():
-                raise PinRefused(self._dialer.slots.limit.reason or "maxClientCnxns has no room for another session")
+                raise PinRefusedError(
+                    self._dialer.slots.limit.reason or "maxClientCnxns has no room for another session"
+                )
             with self._changed:
                 self._pinned, self._yielding = True, False
                 self._changed.notify_all()
@@ -116,29 +124,29 @@ class UserSession:
             self._changed.notify_all()
         self.current.close(timeout)
 
-    def _open_with_retry(self) -> Session:
+    def _open_with_retry(self) -> ZooKeeperSession:
         """Try once more if the server was at a low limit, which a probe fills for a moment."""
         started = time.monotonic()
         try:
-            return self._open()
-        except SessionLost:
+            return self._open_session()
+        except SessionLostError:
             slots = self._dialer.slots if self._dialer is not None else None
             if slots is None or not slots.limit.reason or slots.rejected_at < started:
                 raise
-        time.sleep(RETRY_PAUSE)
-        return self._open()
+        time.sleep(RETRY_DELAY)
+        return self._open_session()
 
-    def _reopen_if_parked(self) -> Session:
-        with self._opening:
+    def _reopen_if_parked(self) -> ZooKeeperSession:
+        with self._open_lock:
             with self._changed:
                 if not self._parked or self._changed.wait_for(
-                    lambda: self._closed, self._rest_until - time.monotonic()
+                    lambda: self._closed, self._cooldown_until - time.monotonic()
                 ):
                     return self.current
             try:
                 session = self._open_with_retry()
             except BaseException:
-                self._parked = False  # It is lost now, so that its holder moves on to another member.
+                self._parked = False  # The session counts as lost, so its owner moves to another member.
                 raise
             with self._changed:
                 self.current, self._parked, self._opened_at = session, False, time.monotonic()
@@ -148,23 +156,23 @@ class UserSession:
 
     def _finish_request(self) -> None:
         with self._changed:
-            self._users -= 1
+            self._active_requests -= 1
             now = self._used_at = time.monotonic()
             if self._dialer is None or self._pinned:
                 return
             slots = self._dialer.slots
-            self._yielding |= slots.limit.value == 1 and now - self._opened_at >= BURST
-            if self._yielding and not self._users:
+            self._yielding |= slots.limit.value == 1 and now - self._opened_at >= MAX_BURST_SECONDS
+            if self._yielding and not self._active_requests:
                 self._park()
             elif slots.limit.capacity == 1 and self._timer is None:
                 self._start_timer()
-        if now - self._created_at >= _LOOKUP_AFTER:
+        if now - self._created_at >= _LOOKUP_DELAY:
             slots.request_lookup()
 
     def _start_timer(self) -> None:
         if self._closed:
             return
-        timer = threading.Timer(IDLE, self._park_if_idle)
+        timer = threading.Timer(IDLE_TIMEOUT, self._park_if_idle)
         timer.daemon = True
         with suppress(RuntimeError):  # Without a thread, the session still yields when it is asked to.
             timer.start()
@@ -173,9 +181,9 @@ class UserSession:
     def _park_if_idle(self) -> None:
         with self._changed:
             self._timer = None
-            if self._users or self._pinned:
+            if self._active_requests or self._pinned:
                 return
-            if time.monotonic() - self._used_at >= IDLE:
+            if time.monotonic() - self._used_at >= IDLE_TIMEOUT:
                 self._park()
             else:
                 self._start_timer()
@@ -184,17 +192,17 @@ class UserSession:
         with self._changed:
             if self._pinned:
                 self.current.close()
-            elif self._users:
+            elif self._active_requests:
                 self._yielding = True
             else:
                 self._park()
 
     def _park(self) -> None:
-        if not self._parked and self.current.alive:
+        if not self._parked and self.current.is_alive:
             self._parked = True
             self.current.close()
             if self._dialer is not None and self._dialer.slots.limit.value == 1:
                 now = time.monotonic()
-                self._rest_until = now + min(_LONGEST_REST, REST_FACTOR * (now - self._opened_at))
+                self._cooldown_until = now + min(_MAX_COOLDOWN, COOLDOWN_FACTOR * (now - self._opened_at))
         self._yielding = False
         self._changed.notify_all()

@@ -1,4 +1,4 @@
-"""Rounds through an ensemble: one session at each member, a write through each, and reads of it through all others."""
+"""The write check: a session on each member, a write through each, and reads of that write through all the others."""
 
 from __future__ import annotations
 
@@ -12,28 +12,28 @@ from functools import partial
 from typing import Any, TypeVar
 
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
-from zktui.clients.zookeeper.protocol.session import SESSION_TIMEOUT, Session
-from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
+from zktui.clients.zookeeper.protocol.session import SESSION_TIMEOUT, ZooKeeperSession
+from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionLostError
 from zktui.core.interfaces import Clock, Dialer, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, Zxid
 from zktui.core.zookeeper.write_check import ReadResult, StepFailure, SyncedZnode, WriteCheckResult, WriteResult
 from zktui.util.concurrency import DaemonThreadPool, await_despite_cancellation
 
-PREFIX = "/zktui-sanity-"
-DATA = b"zktui check: written and deleted by its sanity round"
-GOODBYE = 1.0
-"""Seconds for a session to close: what it has left behind is gone with it."""
+ZNODE_PREFIX = "/zktui-sanity-"
+ZNODE_DATA = b"zktui check: written and deleted by its sanity round"
+CLOSE_TIMEOUT = 1.0
+"""Seconds for a session to close. Closing also deletes any ephemeral znode that it left."""
 LIMITED_TIMEOUT = 2.0
-"""Seconds for each step of a round that holds zktui's only connection to a member while it waits for the others."""
-# Failures of a dial by which the pod was reached; after any other one can't know.
-_THEIRS = frozenset({errno.ECONNREFUSED, errno.ECONNRESET, errno.ETIMEDOUT})
+"""Seconds for each step if the check holds zktui's only connection to a member while it waits for the others."""
+# Dial errors that prove that the pod was reached. After any other error, that is unknown.
+_POD_SIDE_ERRNOS = frozenset({errno.ECONNREFUSED, errno.ECONNRESET, errno.ETIMEDOUT})
 
 T = TypeVar("T")
 
 
-class MemberRounds:
-    """core.ports.Rounds over a Dialer, with threads of its own that exist only while there is work."""
+class SessionWriteChecker:
+    """The implementation of `WriteChecker` over a `Dialer`. Its threads exist only during a check."""
 
     def __init__(self, dialer: Dialer, clock: Clock, limits: LimitLookup | None = None) -> None:
         self._limits = limits
@@ -48,98 +48,102 @@ class MemberRounds:
             if any(limits.track(ensemble, pod).limit.reason for pod in pods):
                 timeout = min(timeout, LIMITED_TIMEOUT)
         threads = DaemonThreadPool("zk-round", len(pods))
-        name = f"{PREFIX}{secrets.token_hex(4)}"
-        members = [_Member(self._dialer, pod.key, ensemble.client_port, f"{name}-{pod.name}") for pod in pods]
-        ended: dict[str, bool] = {}
+        name = f"{ZNODE_PREFIX}{secrets.token_hex(4)}"
+        members = [_MemberSession(self._dialer, pod.key, ensemble.client_port, f"{name}-{pod.name}") for pod in pods]
+        deleted: dict[str, bool] = {}
         try:
-            writes = await _all(threads, [partial(member.write, timeout) for member in members])
+            writes = await _run_all(threads, [partial(member.write, timeout) for member in members])
             written = {w.member: w for w in writes if w.failure is None}
-            looks = await _all(threads, [partial(member.look, written, timeout) for member in members])
+            reads_by_member = await _run_all(
+                threads, [partial(member.read_others, written, timeout) for member in members]
+            )
         finally:
-            # Its own threads: those of the round may still wait for an answer when it is cancelled.
-            ending = asyncio.ensure_future(_end(members))
-            ended = await await_despite_cancellation(ending)
+            # Cleanup has its own threads, because those of a cancelled check may still be waiting for a reply.
+            cleanup = asyncio.ensure_future(_clean_up_all(members))
+            deleted = await await_despite_cancellation(cleanup)
             threads.close()
-        left = tuple(member.path for member in members if not ended[member.path])
-        return WriteCheckResult(tuple(writes), tuple(read for look in looks for read in look), left, SESSION_TIMEOUT)
+        leftover = tuple(member.path for member in members if not deleted[member.path])
+        return WriteCheckResult(
+            tuple(writes), tuple(read for reads in reads_by_member for read in reads), leftover, SESSION_TIMEOUT
+        )
 
     async def create(
         self, ensemble: Ensemble, pod: Pod, path: str, data: bytes, timeout: float = 10.0
     ) -> Reply[SyncedZnode]:
-        def work(session: Session, left: Callable[[], float]) -> SyncedZnode:
-            made = session.send(lambda client: client.create_async(path, data, ephemeral=False))
-            there = session.send(lambda client: client.get_async(path))
-            session.answer(made, left())
-            found, stat = session.answer(there, left())
-            return SyncedZnode(found, Zxid(stat.czxid))
+        def work(session: ZooKeeperSession, get_remaining: Callable[[], float]) -> SyncedZnode:
+            pending_create = session.send(lambda client: client.create_async(path, data, ephemeral=False))
+            pending_get = session.send(lambda client: client.get_async(path))
+            session.get_result(pending_create, get_remaining())
+            stored, stat = session.get_result(pending_get, get_remaining())
+            return SyncedZnode(stored, Zxid(stat.czxid))
 
-        return await self._through(ensemble, pod, timeout, work)
+        return await self._run_in_session(ensemble, pod, timeout, work)
 
     async def read(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[SyncedZnode]:
-        def work(session: Session, left: Callable[[], float]) -> SyncedZnode:
-            synced = session.send(lambda client: client.sync_async(path))
-            there = session.send(lambda client: client.get_async(path))
-            session.answer(synced, left())
-            found, stat = session.answer(there, left())
-            return SyncedZnode(found, Zxid(stat.czxid))
+        def work(session: ZooKeeperSession, get_remaining: Callable[[], float]) -> SyncedZnode:
+            pending_sync = session.send(lambda client: client.sync_async(path))
+            pending_get = session.send(lambda client: client.get_async(path))
+            session.get_result(pending_sync, get_remaining())
+            stored, stat = session.get_result(pending_get, get_remaining())
+            return SyncedZnode(stored, Zxid(stat.czxid))
 
-        return await self._through(ensemble, pod, timeout, work)
+        return await self._run_in_session(ensemble, pod, timeout, work)
 
     async def delete(self, ensemble: Ensemble, pod: Pod, path: str, timeout: float = 10.0) -> Reply[bool]:
-        def work(session: Session, left: Callable[[], float]) -> bool:
+        def work(session: ZooKeeperSession, get_remaining: Callable[[], float]) -> bool:
             try:
-                session.answer(session.send(lambda client: client.delete_async(path)), left())
-            except Refusal as refusal:
-                if not refusal.gone:
+                session.get_result(session.send(lambda client: client.delete_async(path)), get_remaining())
+            except RequestRejectedError as rejection:
+                if not rejection.no_node:
                     raise
                 return False
             return True
 
-        return await self._through(ensemble, pod, timeout, work)
+        return await self._run_in_session(ensemble, pod, timeout, work)
 
-    async def _through(
-        self, ensemble: Ensemble, pod: Pod, timeout: float, work: Callable[[Session, Callable[[], float]], T]
+    async def _run_in_session(
+        self, ensemble: Ensemble, pod: Pod, timeout: float, work: Callable[[ZooKeeperSession, Callable[[], float]], T]
     ) -> Reply[T]:
-        """In a session of its own through this pod."""
-        asked = self._clock.now()
+        """Run `work` in a worker thread, in a new session through this pod."""
+        sent_at = self._clock.now()
         threads = DaemonThreadPool("zk-round", 1)
         try:
-            return await threads.run(partial(self._session, ensemble, pod.key, timeout, work, asked))
+            return await threads.run(partial(self._run_blocking, ensemble, pod.key, timeout, work, sent_at))
         finally:
             threads.close()
 
-    def _session(
+    def _run_blocking(
         self,
         ensemble: Ensemble,
         pod: PodKey,
         timeout: float,
-        work: Callable[[Session, Callable[[], float]], T],
-        asked: float,
+        work: Callable[[ZooKeeperSession, Callable[[], float]], T],
+        sent_at: float,
     ) -> Reply[T]:
         deadline = time.monotonic() + timeout
-        session = Session(self._dialer, pod, ensemble.client_port)
+        session = ZooKeeperSession(self._dialer, pod, ensemble.client_port)
 
-        def left() -> float:
+        def get_remaining() -> float:
             return max(0.0, deadline - time.monotonic())
 
         try:
             try:
                 session.open(timeout)
-            except SessionLost as lost:
-                return NoResponse(str(lost), asked, sent=False)
+            except SessionLostError as error:
+                return NoResponse(str(error), sent_at, sent=False)
             try:
-                return Success(work(session, left), asked)
-            except SessionLost as lost:
-                return NoResponse(str(lost), asked)
-            except Refusal as refusal:
-                code = 404 if refusal.gone else 403 if refusal.closed else 409
-                return Rejection(code, "", str(refusal), asked)
+                return Success(work(session, get_remaining), sent_at)
+            except SessionLostError as error:
+                return NoResponse(str(error), sent_at)
+            except RequestRejectedError as rejection:
+                code = 404 if rejection.no_node else 403 if rejection.no_auth else 409
+                return Rejection(code, "", str(rejection), sent_at)
         finally:
-            session.close(GOODBYE)
+            session.close(CLOSE_TIMEOUT)
 
 
-class _Noting:
-    """A Dialer that remembers whether the pod itself was reached."""
+class _ReachabilityDialer:
+    """A `Dialer` wrapper that records whether the pod itself was reached."""
 
     def __init__(self, dialer: Dialer) -> None:
         self._dialer = dialer
@@ -149,102 +153,106 @@ class _Noting:
         try:
             return self._dialer.dial(pod, port, timeout)
         except OSError as error:
-            self.reached = error.errno in _THEIRS or isinstance(error.__cause__, TimeoutError)
+            self.reached = error.errno in _POD_SIDE_ERRNOS or isinstance(error.__cause__, TimeoutError)
             raise
 
 
-class _Member:
-    """One member's session in a round. All of it blocks; `end` may come from another thread at any moment."""
+class _MemberSession:
+    """One member's session in a write check. The methods block. Another thread may call `clean_up` at any time."""
 
     def __init__(self, dialer: Dialer, pod: PodKey, port: int, path: str) -> None:
-        self._dialer = _Noting(dialer)
-        self._session = Session(self._dialer, pod, port)
+        self._dialer = _ReachabilityDialer(dialer)
+        self._session = ZooKeeperSession(self._dialer, pod, port)
         self._name = pod.name
         self._lock = threading.Lock()
-        self._over = False
-        self._made = False
-        self._lost: StepFailure | None = None
+        self._aborted = False
+        self._created = False
+        self._failure: StepFailure | None = None
         self.path = path
 
     def write(self, timeout: float) -> WriteResult:
         """Open the session, and create the znode through it."""
         try:
             self._session.open(timeout)
-        except SessionLost as lost:
-            self._lost = StepFailure(f"no session: {lost}", self._dialer.reached)
-            return WriteResult(self._name, self.path, failure=self._lost)
-        began = time.monotonic()
+        except SessionLostError as error:
+            self._failure = StepFailure(f"no session: {error}", self._dialer.reached)
+            return WriteResult(self._name, self.path, failure=self._failure)
+        started_at = time.monotonic()
         try:
             with self._lock:
-                if self._over:
-                    self._session.close()  # it was opened behind the back of `end`
-                    raise SessionLost("the round was broken off")
-                made = self._session.send(lambda client: client.create_async(self.path, DATA, ephemeral=True))
-                self._made = True
+                if self._aborted:
+                    self._session.close()  # It was opened after `clean_up` had run.
+                    raise SessionLostError("the round was broken off")
+                pending_create = self._session.send(
+                    lambda client: client.create_async(self.path, ZNODE_DATA, ephemeral=True)
+                )
+                self._created = True
             try:
-                self._session.answer(made, timeout)
-            except Refusal:
-                self._made = False
+                self._session.get_result(pending_create, timeout)
+            except RequestRejectedError:
+                self._created = False
                 raise
-            took = time.monotonic() - began
+            elapsed = time.monotonic() - started_at
             stat = self._session.call(lambda client: client.exists_async(self.path), timeout)
-        except SessionLost as lost:
-            self._lost = StepFailure(str(lost))
-            return WriteResult(self._name, self.path, failure=self._lost)
-        except Refusal as refusal:
+        except SessionLostError as error:
+            self._failure = StepFailure(str(error))
+            return WriteResult(self._name, self.path, failure=self._failure)
+        except RequestRejectedError as rejection:
             return WriteResult(
-                self._name, self.path, failure=StepFailure(str(refusal), member_at_fault=not refusal.closed)
+                self._name, self.path, failure=StepFailure(str(rejection), member_at_fault=not rejection.no_auth)
             )
-        return WriteResult(self._name, self.path, took, Zxid(stat.czxid) if stat is not None else None)
+        return WriteResult(self._name, self.path, elapsed, Zxid(stat.czxid) if stat is not None else None)
 
-    def look(self, written: Mapping[str, WriteResult], timeout: float) -> list[ReadResult]:
-        """Read what was written through the others, one after another."""
+    def read_others(self, written: Mapping[str, WriteResult], timeout: float) -> list[ReadResult]:
+        """Read the znodes that were written through the other members, one after another."""
         return [self._read(write, timeout) for write in written.values() if write.member != self._name]
 
     def _read(self, write: WriteResult, timeout: float) -> ReadResult:
-        if self._lost is not None:
-            return ReadResult(self._name, write.member, failure=self._lost)
-        began = time.monotonic()
+        if self._failure is not None:
+            return ReadResult(self._name, write.member, failure=self._failure)
+        started_at = time.monotonic()
         try:
             self._session.call(lambda client: client.sync_async(write.path), timeout)
-            synced = time.monotonic()
+            synced_at = time.monotonic()
             data, stat = self._session.call(lambda client: client.get_async(write.path), timeout)
-        except SessionLost as lost:
-            self._lost = StepFailure(str(lost))
-            return ReadResult(self._name, write.member, failure=self._lost)
-        except Refusal as refusal:
-            why = "it is not there after a sync" if refusal.gone else str(refusal)
-            return ReadResult(self._name, write.member, failure=StepFailure(why, member_at_fault=not refusal.closed))
-        same = data == DATA and stat.czxid == write.zxid
-        took = (synced - began, time.monotonic() - synced)
-        return ReadResult(self._name, write.member, *took, Zxid(stat.czxid), same)
+        except SessionLostError as error:
+            self._failure = StepFailure(str(error))
+            return ReadResult(self._name, write.member, failure=self._failure)
+        except RequestRejectedError as rejection:
+            reason = "it is not there after a sync" if rejection.no_node else str(rejection)
+            return ReadResult(
+                self._name, write.member, failure=StepFailure(reason, member_at_fault=not rejection.no_auth)
+            )
+        matches = data == ZNODE_DATA and stat.czxid == write.zxid
+        durations = (synced_at - started_at, time.monotonic() - synced_at)
+        return ReadResult(self._name, write.member, *durations, Zxid(stat.czxid), matches)
 
-    def end(self, timeout: float) -> bool:
-        """Delete what was made, and close the session. Whether it is known to be gone."""
+    def clean_up(self, timeout: float) -> bool:
+        """Delete the znode and close the session. Return whether the znode is known not to exist."""
         with self._lock:
-            self._over = True
-            made = self._made
-        gone = not made
-        if made and self._session.alive:
+            self._aborted = True
+            created = self._created
+        deleted = not created
+        if created and self._session.is_alive:
             try:
                 self._session.call(lambda client: client.delete_async(self.path), timeout)
-                gone = True
-            except Refusal as refusal:
-                gone = refusal.gone
-            except SessionLost:
-                gone = False
-        self._session.close(GOODBYE)
-        return gone
+                deleted = True
+            except RequestRejectedError as rejection:
+                deleted = rejection.no_node
+            except SessionLostError:
+                deleted = False
+        self._session.close(CLOSE_TIMEOUT)
+        return deleted
 
 
-async def _all(threads: DaemonThreadPool, work: Sequence[Callable[[], T]]) -> list[T]:
-    return list(await asyncio.gather(*(threads.run(item) for item in work)))
+async def _run_all(threads: DaemonThreadPool, jobs: Sequence[Callable[[], T]]) -> list[T]:
+    return list(await asyncio.gather(*(threads.run(job) for job in jobs)))
 
 
-async def _end(members: Sequence[_Member]) -> dict[str, bool]:
+async def _clean_up_all(members: Sequence[_MemberSession]) -> dict[str, bool]:
     threads = DaemonThreadPool("zk-round-end", len(members))
     try:
-        ended = await _all(threads, [partial(member.end, GOODBYE) for member in members])
+        results = await _run_all(threads, [partial(member.clean_up, CLOSE_TIMEOUT) for member in members])
     finally:
         threads.close()
-    return {member.path: gone for member, gone in zip(members, ended, strict=True)}
+    return {member.path: deleted for member, deleted in zip(members, results, strict=True)}

@@ -1,4 +1,4 @@
-"""Implements `Link` and `WritableLink` over one kazoo session, with batched reads and transactions."""
+"""Implements `ZnodeClient` and `WritableZnodeClient` over one kazoo session, with batched reads and transactions."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple, TypeVar, cast
 
 from zktui.clients.zookeeper.protocol import requests
-from zktui.clients.zookeeper.protocol.pipeline import MOST, Many, Record, Refused
-from zktui.clients.zookeeper.protocol.sasl import Impostor
-from zktui.clients.zookeeper.protocol.session import Session
-from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
-from zktui.clients.zookeeper.user_session import PinRefused, UserDialer, UserSession
+from zktui.clients.zookeeper.protocol.pipeline import MAX_BATCH_SIZE, Batch, ErrorCode, RequestRecord
+from zktui.clients.zookeeper.protocol.sasl import SaslError
+from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
+from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionLostError
+from zktui.clients.zookeeper.user_session import PinRefusedError, UserDialer, UserSession
 from zktui.core.interfaces.znodes import (
     AclEntry,
     ClientCredentials,
@@ -33,10 +33,10 @@ from zktui.core.zookeeper.types import Stat
 
 DEFAULT_TIMEOUT = 120.0
 """Seconds to wait for one reply. The heartbeat detects a dead connection much sooner."""
-MAX_READ_REQUEST = 500_000
-"""Bytes in one multiRead request. By default a server accepts 1,048,575."""
+MAX_READ_REQUEST_BYTES = 500_000
+"""The size limit of one multiRead request. By default a server accepts 1,048,575 bytes."""
 _CLOSE_TIMEOUT = 0.8
-_REASONS = {
+_REASONS_BY_CODE = {
     -6: ZnodeErrorReason.UNIMPLEMENTED,
     -8: ZnodeErrorReason.BAD_ARGUMENTS,
     -101: ZnodeErrorReason.NO_NODE,
@@ -52,25 +52,25 @@ _REASONS = {
 T = TypeVar("T")
 
 
-class LinkSetup(NamedTuple):
-    """What a link needs to reach one member."""
+class ClientSetup(NamedTuple):
+    """The settings with which a client reaches one member."""
 
-    open_session: Callable[[], Session]
-    access: ClientCredentials
-    place: str
+    open_session: Callable[[], ZooKeeperSession]
+    credentials: ClientCredentials
+    location: str
     chroot: str
     list_clients: Callable[[], Mapping[str, str]]
     user_dialer: UserDialer | None = None
     """The dialer beneath `open_session`, if the member's connection limit applies."""
 
 
-class SessionLink:
-    """A link that can only read. The constructor opens the session, and raises what `open_session` raises."""
+class SessionClient:
+    """A read-only znode client. The constructor opens the session, and raises what `open_session` raises."""
 
-    def __init__(self, setup: LinkSetup) -> None:
+    def __init__(self, setup: ClientSetup) -> None:
         self._setup = setup
         self._session = UserSession(setup.open_session, setup.user_dialer)
-        self._multi_read: bool | None = None
+        self._supports_multi_read: bool | None = None
 
     @property
     def member_name(self) -> str:
@@ -78,7 +78,7 @@ class SessionLink:
 
     @property
     def ensemble_id(self) -> str:
-        return self._setup.place
+        return self._setup.location
 
     @property
     def chroot(self) -> str:
@@ -86,7 +86,7 @@ class SessionLink:
 
     @property
     def is_read_only(self) -> bool:
-        return self._session.current.past
+        return self._session.current.is_read_only
 
     @property
     def session_id(self) -> int:
@@ -95,14 +95,14 @@ class SessionLink:
 
     @property
     def is_alive(self) -> bool:
-        return self._session.alive
+        return self._session.is_alive
 
     def who_am_i(self) -> list[tuple[str, str]]:
-        return self._request(requests.WhoAmI())
+        return self._request(requests.WhoAmIRequest())
 
     def get_acl_ids(self) -> list[tuple[str, str]]:
-        login, tls = self._setup.access.login, self._setup.access.tls
-        ids: list[tuple[str, str]] | None = self._try_request(requests.WhoAmI())
+        login, tls = self._setup.credentials.login, self._setup.credentials.tls
+        ids: list[tuple[str, str]] | None = self._try_request(requests.WhoAmIRequest())
         if ids is None:
             ids = [("ip", ""), *([("x509", "")] if tls is not None and tls.cert else [])]
         ids = [(scheme, name) for scheme, name in ids if scheme != "digest"]  # whoAmI leaves out the password hash
@@ -123,75 +123,83 @@ class SessionLink:
         self, data_paths: Sequence[str], parent_paths: Sequence[str] = (), *, timeout: float | None = None
     ) -> tuple[list[ZnodeValue | ZnodeError], list[list[str] | ZnodeError]]:
         paths = (*data_paths, *parent_paths)
-        value_paths, list_paths = [*map(self._server_path, data_paths)], [*map(self._server_path, parent_paths)]
+        value_paths, list_paths = [*map(self._to_server_path, data_paths)], [*map(self._to_server_path, parent_paths)]
         if len(paths) > 1 and self._has_multi_read():
             replies: list[Any] = []
             for request in _split_reads(value_paths, list_paths):
                 replies += self._request(request, timeout=timeout)
             replies = _with_errors(replies, paths)
         else:
-            replies = self._pipeline([*map(requests.Get, value_paths), *map(requests.List, list_paths)], paths, timeout)
+            replies = self._pipeline(
+                [*map(requests.GetDataRequest, value_paths), *map(requests.GetChildrenRequest, list_paths)],
+                paths,
+                timeout,
+            )
         return replies[: len(data_paths)], replies[len(data_paths) :]
 
     def get_stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
-        return self._pipeline([requests.Exists(self._server_path(path)) for path in paths], paths, timeout)
+        return self._pipeline([requests.ExistsRequest(self._to_server_path(path)) for path in paths], paths, timeout)
 
     def get_acls(self, paths: Sequence[str], *, timeout: float | None = None) -> list[ZnodeAcl | ZnodeError]:
-        return self._pipeline([requests.GetAcl(self._server_path(path)) for path in paths], paths, timeout)
+        return self._pipeline([requests.GetAclRequest(self._to_server_path(path)) for path in paths], paths, timeout)
 
     def sync(self, path: str = "/") -> None:
-        with self._send(lambda client: client.sync_async(self._server_path(path))) as pending:
+        with self._send(lambda client: client.sync_async(self._to_server_path(path))) as pending:
             self._wait(pending, path)
 
     def watch(self, path: str, listener: WatchListener) -> None:
         def forward(event: WatchEventType, server_path: str) -> None:
-            listener(event, self._client_path(server_path) if server_path else path)
+            listener(event, self._to_client_path(server_path) if server_path else path)
 
         self._pin(path, "a watch")
-        with self._reporting_loss():
+        with self._translate_errors():
             self._session.current.listen(forward)
-        self._request(requests.AddWatch(self._server_path(path)), path)
+        self._request(requests.AddWatchRequest(self._to_server_path(path)), path)
 
-    def _pin(self, path: str, need: str) -> None:
-        """Keep this very session open from now on. Raises ZnodeError if the connection limit has no room."""
+    def _pin(self, path: str, feature: str) -> None:
+        """Keep this session open from now on. Raises `ZnodeError` if the connection limit has no room."""
         try:
-            with self._reporting_loss():
+            with self._translate_errors():
                 self._session.pin()
-        except PinRefused as refusal:
-            cause = f"{need} would take a connection that probes or safety reads need; on {self.member_name}, {refusal}"
+        except PinRefusedError as error:
+            cause = (
+                f"{feature} would take a connection that probes or safety reads need; on {self.member_name}, {error}"
+            )
             raise ZnodeError(
                 path, ZnodeErrorReason.CONNECTION_LIMIT, f"{cause}; raise maxClientCnxns or use --connect"
             ) from None
 
-    def _server_path(self, path: str) -> str:
+    def _to_server_path(self, path: str) -> str:
         chroot = self._setup.chroot
         return chroot if chroot and path == "/" else chroot + path
 
-    def _client_path(self, server_path: str) -> str:
+    def _to_client_path(self, server_path: str) -> str:
         return server_path[len(self.chroot) :] or "/"
 
     def _has_multi_read(self) -> bool:
         """Return whether the server is ZooKeeper 3.6 or later."""
-        if self._multi_read is None:
-            self._multi_read = self._try_request(requests.Reads([self._server_path("/")], ())) is not None
-        return self._multi_read
+        if self._supports_multi_read is None:
+            self._supports_multi_read = (
+                self._try_request(requests.MultiReadRequest([self._to_server_path("/")], ())) is not None
+            )
+        return self._supports_multi_read
 
     def _try_request(self, request: object) -> Any:
-        """Return the reply, or None if the server does not know the request.
+        """Return the reply, or None if the server does not support the request.
 
         An older server closes the connection on an unknown request, so the session is replaced in that case.
         """
         with self._send(lambda client: client.request(request)) as pending, suppress(ConnectionLostError, ZnodeError):
             return self._wait(pending, "/")
         self._session.discard()
-        with self._reporting_loss(), self._session.use():
+        with self._translate_errors(), self._session.use():
             return None
 
-    def _pipeline(self, records: Sequence[Record], paths: Sequence[str], timeout: float | None) -> list[Any]:
-        """Send one request for each record, up to MOST at a time, and return the replies."""
+    def _pipeline(self, records: Sequence[RequestRecord], paths: Sequence[str], timeout: float | None) -> list[Any]:
+        """Send one request for each record, up to `MAX_BATCH_SIZE` at a time, and return the replies."""
         replies: list[Any] = []
-        for start in range(0, len(records), MOST):
-            replies += self._request(Many(records[start : start + MOST]), timeout=timeout)
+        for start in range(0, len(records), MAX_BATCH_SIZE):
+            replies += self._request(Batch(records[start : start + MAX_BATCH_SIZE]), timeout=timeout)
         return _with_errors(replies, paths)
 
     def _request(self, request: object, path: str = "/", timeout: float | None = None) -> Any:
@@ -201,56 +209,58 @@ class SessionLink:
     @contextmanager
     def _send(self, request: Callable[[Any], Any]) -> Generator[Any]:
         """Send a request, and keep the session open while its reply is awaited."""
-        with self._reporting_loss(), self._session.use() as session:
+        with self._translate_errors(), self._session.use() as session:
             yield session.send(request)
 
     @contextmanager
-    def _reporting_loss(self) -> Generator[None]:
+    def _translate_errors(self) -> Generator[None]:
         try:
             yield
-        except (SessionLost, Refusal, Impostor) as error:
+        except (SessionLostError, RequestRejectedError, SaslError) as error:
             raise ConnectionLostError(f"{self.member_name}: {error}") from None
 
     def _wait(self, pending: Any, path: str, timeout: float | None = None) -> Any:
-        """Return the reply. Raises ZnodeError if the server refused the request, and LinkLost."""
+        """Return the reply. Raises `ZnodeError` if the server rejected the request, and `ConnectionLostError`."""
         try:
-            return self._session.current.answer(pending, timeout or DEFAULT_TIMEOUT)
-        except Refusal as refusal:
-            raise _error(path, refusal.code) from None
-        except SessionLost as lost:
-            raise ConnectionLostError(f"{self.member_name}: {lost}") from None
+            return self._session.current.get_result(pending, timeout or DEFAULT_TIMEOUT)
+        except RequestRejectedError as rejection:
+            raise _build_error(path, rejection.code) from None
+        except SessionLostError as error:
+            raise ConnectionLostError(f"{self.member_name}: {error}") from None
 
 
-class WritableSessionLink(SessionLink):
-    """A link that can also change data."""
+class WritableSessionClient(SessionClient):
+    """A znode client that can also change data."""
 
     def commit(self, ops: Sequence[ZnodeOp]) -> list[OpResult]:
-        plain, first = not self._has_multi_read(), ops[0]
+        legacy, first = not self._has_multi_read(), ops[0]
         for change in ops:
             if isinstance(change, CreateOp) and change.mode.is_ephemeral:
                 self._pin(change.path, "an ephemeral znode")
         if len(ops) == 1 and isinstance(first, CreateOp | SetDataOp):
-            request = Many([requests.SingleChange(first, self._change_path(first), plain=plain)])
+            request = Batch([requests.SingleChangeRequest(first, self._get_change_path(first), legacy=legacy)])
         else:
-            request = requests.Changes(ops, self._change_path, plain=plain)
+            request = requests.TransactionRequest(ops, self._get_change_path, legacy=legacy)
         replies = self._request_change(request, first.path)
-        if (refusal := requests.culprit(replies)) is not None:
-            index, code = refusal
-            raise _change_error(ops[index], code)
+        if (failed_op := requests.find_failed_op(replies)) is not None:
+            index, code = failed_op
+            raise _build_change_error(ops[index], code)
         pairs = zip(ops, cast("list[tuple[str, Stat | None]]", replies), strict=True)
-        results = [OpResult(self._client_path(path) if path else change.path, stat) for change, (path, stat) in pairs]
-        with suppress(ConnectionLostError):  # the changes were made, with or without their stats
+        results = [
+            OpResult(self._to_client_path(path) if path else change.path, stat) for change, (path, stat) in pairs
+        ]
+        with suppress(ConnectionLostError):  # The changes are committed, with or without their stats.
             self._add_missing_stats(ops, results)
         return results
 
     def set_acl(self, path: str, acl: Sequence[AclEntry], version: int) -> Stat:
-        return self._request_change(requests.SetAcl(self._server_path(path), acl, version), path)
+        return self._request_change(requests.SetAclRequest(self._to_server_path(path), acl, version), path)
 
-    def _change_path(self, change: ZnodeOp) -> str:
+    def _get_change_path(self, change: ZnodeOp) -> str:
         """Return the server path. A sequential `/` keeps its slash, or the znode would land outside the chroot."""
         if isinstance(change, CreateOp) and change.mode.is_sequential:
             return self.chroot + change.path
-        return self._server_path(change.path)
+        return self._to_server_path(change.path)
 
     def _add_missing_stats(self, changes: Sequence[ZnodeOp], results: list[OpResult]) -> None:
         """Look up created znodes: before 3.7.2 and 3.8.2, a transaction returns no stat for them (ZOOKEEPER-4026)."""
@@ -263,38 +273,42 @@ class WritableSessionLink(SessionLink):
         with self._send(lambda client: client.request(request)) as pending:
             try:
                 return self._wait(pending, path)
-            except ConnectionLostError as lost:
-                raise ConnectionLostError(lost.reason, sent=True) from None
+            except ConnectionLostError as error:
+                raise ConnectionLostError(error.reason, sent=True) from None
 
 
-def _error(path: str, code: int) -> ZnodeError:
-    reason = _REASONS.get(code, ZnodeErrorReason.OTHER)
+def _build_error(path: str, code: int) -> ZnodeError:
+    reason = _REASONS_BY_CODE.get(code, ZnodeErrorReason.OTHER)
     return ZnodeError(path, reason, f"code {code}" if reason is ZnodeErrorReason.OTHER else "")
 
 
-def _change_error(change: ZnodeOp, code: int) -> ZnodeError:
-    if isinstance(change, CreateOp) and change.mode.has_ttl and _REASONS.get(code) is ZnodeErrorReason.UNIMPLEMENTED:
+def _build_change_error(change: ZnodeOp, code: int) -> ZnodeError:
+    if (
+        isinstance(change, CreateOp)
+        and change.mode.has_ttl
+        and _REASONS_BY_CODE.get(code) is ZnodeErrorReason.UNIMPLEMENTED
+    ):
         return ZnodeError(
             change.path,
             ZnodeErrorReason.UNIMPLEMENTED,
             "a TTL needs zookeeper.extendedTypesEnabled=true on the servers",
         )
-    return _error(change.path, code)
+    return _build_error(change.path, code)
 
 
-def _with_errors(replies: Sequence[T | Refused], paths: Sequence[str]) -> list[T | ZnodeError]:
+def _with_errors(replies: Sequence[T | ErrorCode], paths: Sequence[str]) -> list[T | ZnodeError]:
     pairs = zip(replies, paths, strict=True)
-    return [_error(path, reply) if isinstance(reply, Refused) else reply for reply, path in pairs]
+    return [_build_error(path, reply) if isinstance(reply, ErrorCode) else reply for reply, path in pairs]
 
 
-def _split_reads(values: Sequence[str], lists: Sequence[str]) -> Iterator[requests.Reads]:
-    """Yield as many requests as it takes to keep each below MAX_READ_REQUEST."""
-    longest = 3 * max(map(len, (*values, *lists))) + 16
-    if longest * (len(values) + len(lists)) <= MAX_READ_REQUEST:
-        yield requests.Reads(values, lists)
+def _split_reads(values: Sequence[str], lists: Sequence[str]) -> Iterator[requests.MultiReadRequest]:
+    """Yield as many requests as it takes to keep each below `MAX_READ_REQUEST_BYTES`."""
+    max_entry_bytes = 3 * max(map(len, (*values, *lists))) + 16
+    if max_entry_bytes * (len(values) + len(lists)) <= MAX_READ_REQUEST_BYTES:
+        yield requests.MultiReadRequest(values, lists)
         return
-    per_request = max(1, MAX_READ_REQUEST // longest)
+    per_request = max(1, MAX_READ_REQUEST_BYTES // max_entry_bytes)
     for start in range(0, len(values), per_request):
-        yield requests.Reads(values[start : start + per_request], ())
+        yield requests.MultiReadRequest(values[start : start + per_request], ())
     for start in range(0, len(lists), per_request):
-        yield requests.Reads((), lists[start : start + per_request])
+        yield requests.MultiReadRequest((), lists[start : start + per_request])

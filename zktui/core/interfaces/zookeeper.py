@@ -40,7 +40,7 @@ class MemberClient(Protocol):
         """
         ...
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         """Return the running configuration from the first pod that reports it."""
         ...
 

@@ -109,7 +109,7 @@ async def _joined(
 async def _ask(cluster: KubeClient, members: MemberClient, crew: Ensemble) -> OwnerGroup:
     listed = await pods_of(cluster, crew)
     pods: Pods = tuple(pod for pod in listed.value or () if crew.owns(pod))
-    reply = await members.config(crew, [pod for pod in pods if pod.phase == "Running" and not pod.is_terminating])
+    reply = await members.read_config(crew, [pod for pod in pods if pod.phase == "Running" and not pod.is_terminating])
     return OwnerGroup(crew, pods, reply.value if isinstance(reply, Success) else None)
 
 

@@ -133,4 +133,4 @@ async def read_config(
         return Reading(facts.at, None, f"{what} can't be read: {unresponsive[running[0].uid].error}")
     # The one that led last, then the ready ones: the first that answers decides.
     responsive.sort(key=lambda pod: (pod.uid not in scope.leaders, not pod.ready))
-    return await await_reading(members.config(ensemble, responsive), what)
+    return await await_reading(members.read_config(ensemble, responsive), what)

@@ -8,14 +8,18 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ApiServer, always
-from zktui.clients.kube.api.heartbeat import Beat
-from zktui.clients.kube.api.watch import Rhythm
-from zktui.clients.kube.connect import Connection, connect
+from zktui.clients.kube.api.heartbeat import HeartbeatIntervals
+from zktui.clients.kube.api.watch import WatchIntervals
+from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.demo.certificates import Certificate
 
-QUICK = Rhythm(
-    beat=Beat(0.05, DEADLINE), silence=10 * DEADLINE, first_pause=0.01, longest_pause=0.05, denied_pause=0.05
+QUICK = WatchIntervals(
+    heartbeat=HeartbeatIntervals(0.05, DEADLINE),
+    idle_timeout=10 * DEADLINE,
+    initial_backoff=0.01,
+    max_backoff=0.05,
+    denied_backoff=0.05,
 )
 
 
@@ -34,12 +38,12 @@ def server(request: pytest.FixtureRequest) -> Iterator[ApiServer]:
 
 
 @pytest.fixture
-def open_to(server: ApiServer, tmp_path: Path) -> Iterator[Callable[..., Connection]]:
+def open_to(server: ApiServer, tmp_path: Path) -> Iterator[Callable[..., ClusterConnection]]:
     """A connection to the server, with quick retries and generous timeouts, which a test can replace."""
-    made: list[Connection] = []
+    made: list[ClusterConnection] = []
 
-    def make(**changes: Any) -> Connection:
-        arguments: dict[str, Any] = {"timeouts": Timeouts(DEADLINE, DEADLINE, DEADLINE), "rhythm": QUICK, **changes}
+    def make(**changes: Any) -> ClusterConnection:
+        arguments: dict[str, Any] = {"timeouts": Timeouts(DEADLINE, DEADLINE, DEADLINE), "intervals": QUICK, **changes}
         connection = connect(server.kubeconfig(tmp_path), **arguments)
         made.append(connection)
         return connection

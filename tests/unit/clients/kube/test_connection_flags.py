@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from zktui.clients.kube.kubeconfig.loader import choose
+from zktui.clients.kube.kubeconfig.loader import load_context
 from zktui.core.command_hints import ConnectionFlags
 
 CONFIG = """\
@@ -34,13 +34,15 @@ def config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_the_current_context_needs_nothing(config: Path) -> None:
-    assert choose(None, None, None).reach == ConnectionFlags()
-    assert choose(None, "staging", "apps").reach == ConnectionFlags()
-    assert choose(str(config), None, None).reach == ConnectionFlags(), "it is the one that a shell takes by itself"
+    assert load_context(None, None, None).connection_flags == ConnectionFlags()
+    assert load_context(None, "staging", "apps").connection_flags == ConnectionFlags()
+    assert load_context(str(config), None, None).connection_flags == ConnectionFlags(), (
+        "it is the one that a shell takes by itself"
+    )
 
 
 def test_another_context_is_named(config: Path) -> None:
-    assert choose(None, "prod", None).reach == ConnectionFlags("prod", namespace="zoo")
+    assert load_context(None, "prod", None).connection_flags == ConnectionFlags("prod", namespace="zoo")
 
 
 def test_another_file_is_named_from_wherever_the_line_is_typed(
@@ -49,18 +51,23 @@ def test_another_file_is_named_from_wherever_the_line_is_typed(
     other = tmp_path / "other"
     other.write_text(CONFIG)
     monkeypatch.chdir(tmp_path)
-    assert choose("other", "prod", None).reach == ConnectionFlags("prod", str(other), "zoo")
+    assert load_context("other", "prod", None).connection_flags == ConnectionFlags("prod", str(other), "zoo")
     several = os.pathsep.join([str(config), str(other)])
-    assert choose(several, None, None).reach == ConnectionFlags(kubeconfig=several)
+    assert load_context(several, None, None).connection_flags == ConnectionFlags(kubeconfig=several)
     colon = tmp_path / "12:00"
     colon.write_text(CONFIG)
-    assert choose("12:00", None, None).reach.format_kubectl("get", "nodes") == f"kubectl --kubeconfig {colon} get nodes"
+    assert (
+        load_context("12:00", None, None).connection_flags.format_kubectl("get", "nodes")
+        == f"kubectl --kubeconfig {colon} get nodes"
+    )
     monkeypatch.setenv("KUBECONFIG", several)
-    assert choose(None, None, None).reach == ConnectionFlags(), "the shell has it in its environment too"
+    assert load_context(None, None, None).connection_flags == ConnectionFlags(), (
+        "the shell has it in its environment too"
+    )
 
 
 def test_within_a_pod_a_bare_line_leads_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("KUBECONFIG", raising=False)
     monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "10.0.0.1")
-    assert choose(None, None, None).reach.format_kubectl("get", "nodes") == "kubectl get nodes"
+    assert load_context(None, None, None).connection_flags.format_kubectl("get", "nodes") == "kubectl get nodes"

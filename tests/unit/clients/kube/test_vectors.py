@@ -18,13 +18,13 @@ from tests.unit.clients.kube.apiserver import ApiServer, Handler, by_query, in_t
 from tests.unit.clients.kube.conftest import QUICK
 from tests.vectors import catalogue
 from zktui.clients.kube.api.resources import BUDGETS, CLAIMS, LEASES, NODES, PODS, STATEFULSETS, Resource
-from zktui.clients.kube.api.watch import Events
-from zktui.clients.kube.connect import Connection
+from zktui.clients.kube.api.watch import WatchEventDecoder
+from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.deltas import Batch, Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
 from zktui.core.interfaces import DialError, EvictionReceipt, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.objects import Lease, Node, PodKey
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 POD = PodKey("zoo", "zk-0", "uid-0")
 EVICTION = "/api/v1/namespaces/zoo/pods/zk-0/eviction"
 LEASE = Lease("zoo", "zktui", "uid", "1", "a", 30, 0.0, 0.0, 0)
@@ -151,8 +151,8 @@ async def test_an_old_continue_token_starts_the_list_anew(server: ApiServer, ope
     assert [request.query.get("continue") for request in server.seen] == [None, "token", None, "token"]
 
 
-async def deltas(connection: Connection, done: Callable[[list[Delta]], bool]) -> list[Delta]:
-    source = next(source for source in connection.sources(None) if source.kinds == (SourceKind.PODS,))
+async def deltas(connection: ClusterConnection, done: Callable[[list[Delta]], bool]) -> list[Delta]:
+    source = next(source for source in connection.create_sources(None) if source.kinds == (SourceKind.PODS,))
     found: list[Delta] = []
     async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
         async for batch in batches:
@@ -175,14 +175,14 @@ async def test_a_watch_from_too_long_ago_lists_anew_and_loses_nothing(
 ) -> None:
     listed = recorded("reading-pages", "the rest")
     server.on("GET", "/api/v1/pods", by_query("watch", streamed("reading-gone", exchange), listed))
-    found = await deltas(open_to(rhythm=QUICK), resets(2))
+    found = await deltas(open_to(intervals=QUICK), resets(2))
     assert [type(delta) for delta in found] == [Reset, Reset]
 
 
 async def test_a_version_that_is_gone_before_the_watch_begins_lists_anew(server: ApiServer, open_to: Open) -> None:
     listed, gone = recorded("reading-pages", "the rest"), recorded("reading-gone", "of a moment long ago")
     server.on("GET", "/api/v1/pods", by_query("watch", gone, listed))
-    found = await deltas(open_to(rhythm=QUICK), resets(2))
+    found = await deltas(open_to(intervals=QUICK), resets(2))
     assert not any(isinstance(delta, SourceFailure) for delta in found)
 
 
@@ -212,7 +212,7 @@ def watches() -> list[tuple[str, str, str]]:
 def test_every_recorded_watch_can_be_read(case: str, exchange: str, plural: str) -> None:
     kind, resource = WATCHED[plural]
     said = catalogue.reply(case, exchange)["events"]
-    events = Events(kind, resource, "1")
+    events = WatchEventDecoder(kind, resource, "1")
     found = events.feed(lines(said), 0.0)
     wanted = {"ADDED": Upsert, "MODIFIED": Upsert, "DELETED": Remove, "BOOKMARK": SourceHeartbeat}
     assert [type(delta) for delta in found] == [wanted[event["type"]] for event in said if event["type"] != "ERROR"]
@@ -226,7 +226,7 @@ def test_every_recorded_watch_can_be_read(case: str, exchange: str, plural: str)
 async def test_a_pod_s_end_is_seen_in_steps(server: ApiServer, open_to: Open) -> None:
     events = streamed("watch-graceful", "a deletion with grace")
     server.on("GET", "/api/v1/pods", by_query("watch", events, recorded("reading-pages", "the rest")))
-    found = await deltas(open_to(rhythm=QUICK), lambda all_: any(isinstance(delta, Remove) for delta in all_))
+    found = await deltas(open_to(intervals=QUICK), lambda all_: any(isinstance(delta, Remove) for delta in all_))
     going = [delta.item for delta in found if isinstance(delta, Upsert)]
     assert len(going) == 2
     assert all(cast("Any", pod).deleting_since is not None for pod in going)
@@ -241,7 +241,7 @@ def told(reply: Reply[Any]) -> tuple[int, str]:
 
 
 async def test_a_lease_is_lost_to_whoever_was_first(server: ApiServer, open_to: Open) -> None:
-    path = LEASES.path("zoo")
+    path = LEASES.build_path("zoo")
     cluster = open_to().cluster
     server.on("POST", path, recorded("leases", "created"))
     made = await cluster.create_lease(LEASE)
@@ -263,7 +263,7 @@ async def test_a_lease_is_lost_to_whoever_was_first(server: ApiServer, open_to: 
 
 
 async def test_a_cordon_is_refused_for_another_node_or_another_state_of_it(server: ApiServer, open_to: Open) -> None:
-    cluster, path = open_to().cluster, NODES.path(name="cordon-node")
+    cluster, path = open_to().cluster, NODES.build_path(name="cordon-node")
     server.on("PATCH", path, recorded("cordons", "cordoned"))
     done = await cluster.cordon(NODE, True)
     assert isinstance(done, Success)
@@ -320,7 +320,7 @@ async def test_warnings(server: ApiServer, open_to: Open, exchange: str) -> None
 
 
 async def test_a_namespace_that_is_going(server: ApiServer, open_to: Open) -> None:
-    server.on("POST", LEASES.path("zoo"), recorded("terminating-namespace", "a pod in it"))
+    server.on("POST", LEASES.build_path("zoo"), recorded("terminating-namespace", "a pod in it"))
     reply = await open_to().cluster.create_lease(LEASE)
     assert isinstance(reply, Rejection)
     assert reply.has_cause("NamespaceTerminating")
@@ -339,7 +339,7 @@ async def test_a_closed_port(server: ApiServer, open_to: Open) -> None:
             assert message.type is aiohttp.WSMsgType.BINARY
         return socket
 
-    server.on("GET", f"{PODS.path('zoo', 'zk-0')}/portforward", forward)
+    server.on("GET", f"{PODS.build_path('zoo', 'zk-0')}/portforward", forward)
     connection = open_to()
 
     def read() -> bytes:

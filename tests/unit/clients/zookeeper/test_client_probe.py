@@ -18,8 +18,8 @@ from msgspec.structs import replace
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
 from zktui.clients.zookeeper.client_probe import SessionProbe
-from zktui.clients.zookeeper.protocol.session import Session
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import ServerMode
@@ -51,7 +51,7 @@ class Bench:
 
     async def leader(self) -> str:
         """The leader's name once all three serve."""
-        members = PodMembers(LoopbackDialer(self.servers.addresses), RealClock())
+        members = PodMemberClient(LoopbackDialer(self.servers.addresses), RealClock())
         deadline = time.monotonic() + CLUSTER_DEADLINE
         try:
             while True:
@@ -282,7 +282,7 @@ async def test_an_unexpected_error_is_a_failure_and_does_not_end_the_probe(
         raise IndexError("broken for this test")
 
     with monkeypatch.context() as broken:
-        broken.setattr(Session, "call", call)
+        broken.setattr(ZooKeeperSession, "call", call)
         await until("failures", lambda: all(s.failures for s in probe.summarize().sessions))
     await calm(probe, 5)
     assert IndexError in told

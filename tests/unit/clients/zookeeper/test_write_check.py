@@ -14,7 +14,7 @@ from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl  # pyright: ignore[r
 
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
 from zktui.clients.zookeeper import write_check
-from zktui.clients.zookeeper.write_check import MemberRounds
+from zktui.clients.zookeeper.write_check import SessionWriteChecker
 from zktui.core.interfaces import DialError, NoResponse, Rejection, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.write_check import StepFailure
@@ -50,7 +50,7 @@ def ours(client: Any) -> list[str]:
 
 
 async def test_a_round(zookeepers: ZooKeepers, written: Any, pods: list[Any]) -> None:
-    found = await MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock()).run_check(ENSEMBLE, pods)
+    found = await SessionWriteChecker(LoopbackDialer(zookeepers.addresses), RealClock()).run_check(ENSEMBLE, pods)
     assert [(w.member, w.failure) for w in found.writes] == [(name, None) for name in zookeepers.hosts]
     zxids = {w.member: w.zxid for w in found.writes}
     assert len(set(zxids.values())) == 3
@@ -73,7 +73,7 @@ async def test_a_member_that_is_away_and_one_that_can_not_be_dialled(
         "zk-1": DialError(errno.ECONNREFUSED, "connection refused"),
         "zk-2": DialError(errno.EACCES, "pods/portforward is forbidden"),
     }
-    found = await MemberRounds(dialer, RealClock()).run_check(ENSEMBLE, pods)
+    found = await SessionWriteChecker(dialer, RealClock()).run_check(ENSEMBLE, pods)
     assert [w.failure for w in found.writes] == [
         None,
         StepFailure("no session: connection refused"),
@@ -90,7 +90,7 @@ async def test_a_root_that_may_not_be_written(zookeepers: ZooKeepers, written: A
     written.add_auth("digest", "u:p")
     written.set_acls("/", [make_digest_acl("u", "p", all=True)])
     try:
-        found = await MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock()).run_check(ENSEMBLE, pods)
+        found = await SessionWriteChecker(LoopbackDialer(zookeepers.addresses), RealClock()).run_check(ENSEMBLE, pods)
     finally:
         written.set_acls("/", OPEN_ACL_UNSAFE)
     assert {w.failure for w in found.writes} == {StepFailure("not permitted by its ACL", member_at_fault=False)}
@@ -107,11 +107,11 @@ async def test_a_round_that_is_cancelled_leaves_nothing(
     def held(*_: object) -> Any:
         loop.call_soon_threadsafe(reading.set)
         time.sleep(0.2)
-        raise write_check.SessionLost("held")
+        raise write_check.SessionLostError("held")
 
     monkeypatch.setattr(write_check, "ReadResult", held)
     playing = asyncio.ensure_future(
-        MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock()).run_check(ENSEMBLE, pods)
+        SessionWriteChecker(LoopbackDialer(zookeepers.addresses), RealClock()).run_check(ENSEMBLE, pods)
     )
     await reading.wait()
     playing.cancel()
@@ -134,7 +134,7 @@ async def test_a_round_that_is_cancelled_before_its_sessions_stand(
         return dial(pod, port, timeout)
 
     dialer.dial = slowly
-    playing = asyncio.ensure_future(MemberRounds(dialer, RealClock()).run_check(ENSEMBLE, pods))
+    playing = asyncio.ensure_future(SessionWriteChecker(dialer, RealClock()).run_check(ENSEMBLE, pods))
     await dialling.wait()
     playing.cancel()
     with pytest.raises(asyncio.CancelledError):
@@ -143,7 +143,7 @@ async def test_a_round_that_is_cancelled_before_its_sessions_stand(
 
 
 async def test_a_lasting_znode(zookeepers: ZooKeepers, written: Any, pods: list[Any]) -> None:
-    port = MemberRounds(LoopbackDialer(zookeepers.addresses), RealClock())
+    port = SessionWriteChecker(LoopbackDialer(zookeepers.addresses), RealClock())
     path = "/zktui-drill-test"
     made = await port.create(ENSEMBLE, pods[0], path, b"world")
     assert isinstance(made, Success)
@@ -167,6 +167,6 @@ async def test_a_lasting_znode(zookeepers: ZooKeepers, written: Any, pods: list[
 async def test_a_member_that_can_not_be_reached_was_sent_nothing(zookeepers: ZooKeepers, pods: list[Any]) -> None:
     dialer = LoopbackDialer(zookeepers.addresses)
     dialer.refuse = {"zk-0": DialError(errno.ECONNREFUSED, "connection refused")}
-    reply = await MemberRounds(dialer, RealClock()).create(ENSEMBLE, pods[0], "/zktui-drill-test", b"")
+    reply = await SessionWriteChecker(dialer, RealClock()).create(ENSEMBLE, pods[0], "/zktui-drill-test", b"")
     assert isinstance(reply, NoResponse)
     assert not reply.sent

@@ -13,7 +13,7 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, Scripted, ZooKeepers, make_ensemble, make_pod
-from zktui.clients.zookeeper.znode_connect import NotAnAddress, PodLinks, addresses, connect
+from zktui.clients.zookeeper.znode_connect import InvalidAddressError, PodConnector, connect, parse_connect_string
 from zktui.core.interfaces import DialError
 from zktui.core.interfaces.znodes import (
     AclEntry,
@@ -128,7 +128,7 @@ def test_a_watch_tells_of_everything_below_and_of_the_end(place: str, link: Znod
 def test_the_next_pod_is_asked_where_one_is_down(zookeepers: ZooKeepers, place: str) -> None:
     dialer = LoopbackDialer(zookeepers.addresses)
     dialer.refuse["zk-0"] = DialError(111, "connection refused")
-    links = PodLinks(dialer, dialer, "https://here")
+    links = PodConnector(dialer, dialer, "https://here")
     link = links.open(make_ensemble(), [make_pod("zk-0"), make_pod("zk-1")])
     assert (link.member_name, link.ensemble_id, link.is_read_only) == ("zk-1", "default/zk at https://here", False)
     link.close()
@@ -186,10 +186,10 @@ def test_a_server_that_knows_no_multi_read_is_asked_one_by_one(zookeepers: ZooKe
 
 
 def test_connect_strings_are_those_of_every_client() -> None:
-    assert addresses("a:1,b,[::1]:3/x/y/") == ([("a", 1), ("b", 2181), ("[::1]", 3)], "/x/y")
+    assert parse_connect_string("a:1,b,[::1]:3/x/y/") == ([("a", 1), ("b", 2181), ("[::1]", 3)], "/x/y")
     for wrong in ("", "a:1,", "a:99999", "http://a"):
-        with pytest.raises(NotAnAddress):
-            addresses(wrong)
+        with pytest.raises(InvalidAddressError):
+            parse_connect_string(wrong)
 
 
 def test_what_is_no_zookeeper_is_said_to_take_no_sessions() -> None:

@@ -14,8 +14,8 @@ import pytest
 
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, ZooKeepers, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.test_znode_client import place  # noqa: F401 - a fixture
-from zktui.clients.zookeeper.protocol.sasl import DigestMd5, Impostor, fields
-from zktui.clients.zookeeper.znode_connect import PodLinks, connect
+from zktui.clients.zookeeper.protocol.sasl import DigestMd5, SaslError, parse_fields
+from zktui.clients.zookeeper.znode_connect import PodConnector, connect
 from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, CreateOp, TlsFiles
 from zktui.demo.certificates import Authority
 from zktui.znodes.acl import OPEN
@@ -110,7 +110,7 @@ def test_whom_nobody_vouches_for_is_refused(front: Front, mine: TlsFiles, tmp_pa
 def test_a_forwarded_port_ends_in_the_pod_that_was_meant(front: Front, mine: TlsFiles) -> None:
     """Its certificate need not name it."""
     dialer = LoopbackDialer({"zk-0": ("127.0.0.1", front.port)})
-    link = PodLinks(LoopbackDialer({}), dialer, "").open(
+    link = PodConnector(LoopbackDialer({}), dialer, "").open(
         make_ensemble(), [make_pod("zk-0")], ClientCredentials(tls=mine)
     )
     assert link.member_name == "zk-0"
@@ -120,12 +120,12 @@ def test_a_forwarded_port_ends_in_the_pod_that_was_meant(front: Front, mine: Tls
 def test_digest_md5_answers_as_the_rfc_has_it(monkeypatch: pytest.MonkeyPatch) -> None:
     """The example of RFC 2831, with ZooKeeper's own name in the place of the mail server's."""
     monkeypatch.setattr("secrets.token_hex", lambda _: "OA6MHXh6VqTrRk")
-    monkeypatch.setattr("zktui.clients.zookeeper.protocol.sasl._URI", "imap/elwood.innosoft.com")
+    monkeypatch.setattr("zktui.clients.zookeeper.protocol.sasl._DIGEST_URI", "imap/elwood.innosoft.com")
     exchange = DigestMd5("chris", "secret")
     challenge = b'realm="elwood.innosoft.com",nonce="OA6MG9tEQGm2hh",qop="auth",algorithm=md5-sess,charset=utf-8'
-    answer = exchange.answer(challenge)
+    answer = exchange.respond(challenge)
     assert answer is not None
-    assert fields(answer)["response"] == "d388dad90d4bbd760a152321f2143af7"
-    assert exchange.answer(b"rspauth=ea40f60335c427b5527b84dbabcdfffd") is None
-    with pytest.raises(Impostor):
-        exchange.answer(b"rspauth=00000000000000000000000000000000")
+    assert parse_fields(answer)["response"] == "d388dad90d4bbd760a152321f2143af7"
+    assert exchange.respond(b"rspauth=ea40f60335c427b5527b84dbabcdfffd") is None
+    with pytest.raises(SaslError):
+        exchange.respond(b"rspauth=00000000000000000000000000000000")

@@ -310,7 +310,7 @@ async def test_members_that_have_not_told_yet_whom_they_count_stop_no_plan(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     table = bench(tmp_path)
-    config, asked = table.members.config, 0
+    config, asked = table.members.read_config, 0
 
     async def late(ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         nonlocal asked
@@ -321,7 +321,7 @@ async def test_members_that_have_not_told_yet_whom_they_count_stop_no_plan(
             else await config(ensemble, pods)
         )
 
-    monkeypatch.setattr(table.members, "config", late)
+    monkeypatch.setattr(table.members, "read_config", late)
     assert (await table.finish(table.desk.review(("node-1",), QUICK))).go
     assert asked == 2
 

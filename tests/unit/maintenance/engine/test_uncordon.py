@@ -38,9 +38,9 @@ OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS,
 class Wordless(FakeMembers):
     """As real ones: a session without a quorum takes all the time that it gets, and is not had."""
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         if self.world.quorum():
-            return await super().config(ensemble, pods)
+            return await super().read_config(ensemble, pods)
         at = self.clock.now()
         await self.clock.sleep(5.0)
         return NoResponse("no configuration in 5 s", at)

@@ -206,7 +206,7 @@ class FakeMembers:
         await self.clock.sleep(0.01)
         return MemberReport(pod.key, at, report.mode, report.zxid, source="srvr")
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         at = self.clock.now()
         await self.clock.sleep(0.01)
         # Servers beside the world's own tell their membership to nobody: that leaves them in no known ensemble.

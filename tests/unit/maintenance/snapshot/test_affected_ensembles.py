@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.unit.core.builders import pod, report, statefulset
 from tests.unit.core.discovery.test_membership import ZOOS, deployed, told
-from zktui.clients.zookeeper.status.multi_owner import CrewMembers, Servers
+from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient, ServerClient
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import KubeClient, MemberClient, NoResponse, Reply, Success
 from zktui.core.kube.objects import Pod, StatefulSet
@@ -34,7 +34,7 @@ class Told:
     ) -> Reply[tuple[Pod, ...]]:
         return Success(tuple(each for each in self.pods_ if each.namespace == namespace), 1.0)
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         self.asked.append(tuple(each.name for each in pods))
         found = next((self.lines[each.name] for each in pods if each.name in self.lines), None)
         return Success(found, 1.0) if found is not None else NoResponse("it tells nobody", 1.0)
@@ -104,12 +104,12 @@ async def test_what_is_on_the_screen_comes_first() -> None:
 async def test_crews_are_asked_each_by_itself_and_tell_together() -> None:
     (zoo,) = await find_ensembles_of(ZOOS)
     servers = Told(ZOOS, {each.name: LINES for each in ZOOS[:2]})
-    reply = await CrewMembers(cast(Servers, servers)).config(zoo, ZOOS)
+    reply = await MultiOwnerClient(cast(ServerClient, servers)).read_config(zoo, ZOOS)
     assert isinstance(reply, Success)
     assert servers.asked == [(each.name,) for each in ZOOS]
     assert [server.host for server in reply.value.servers] == ["zoo1", "zoo2", "zoo3"]
     silent = Told(ZOOS)
-    assert isinstance(await CrewMembers(cast(Servers, silent)).config(zoo, ZOOS), NoResponse)
+    assert isinstance(await MultiOwnerClient(cast(ServerClient, silent)).read_config(zoo, ZOOS), NoResponse)
 
 
 async def find_ensembles_of(pods: Sequence[Pod]) -> tuple[Ensemble, ...]:

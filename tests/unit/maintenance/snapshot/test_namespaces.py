@@ -33,7 +33,7 @@ class Namespaces:
     ) -> Reply[tuple[Pod, ...]]:
         return Success(self.parts[namespace].pods, NOW)
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         config = self.parts[ensemble.namespace].config
         return Success(config, NOW) if config is not None else NoResponse("no answer", NOW)
 

@@ -31,8 +31,8 @@ class WaitingMembers(FakeMembers):
         await self.clock.sleep(4.0)
         return MemberReport(pod.key, asked, ServerMode.UNKNOWN, error="the port-forward timed out", duration=4.0)
 
-    async def config(self, ensemble, pods):
-        reply = await super().config(ensemble, pods)
+    async def read_config(self, ensemble, pods):
+        reply = await super().read_config(ensemble, pods)
         if any(map(self.is_down, pods)):
             await self.clock.sleep(2.2)
         return reply

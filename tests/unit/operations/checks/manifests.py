@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from tests.unit.core.builders import report
 from tests.unit.operations.checks.inventories import DF, node, ran
 from zktui.clients.kube.codec import decode, structs
-from zktui.clients.zookeeper.admin.parsers import named, parse_config
+from zktui.clients.zookeeper.admin.parsers import parse_config, with_own_host
 from zktui.core.discovery.membership import OwnerGroup, merge_owner_groups
 from zktui.core.discovery.owner_groups import group_pods_by_owner
 from zktui.core.discovery.workloads import detect_ensemble
@@ -79,13 +79,13 @@ def inventory_of(objects: Sequence[Object], namespace: str = "default", ip: str 
         document["status"] = {"phase": "Running", "podIP": ip.format(number), "conditions": conditions}
         running = [{"name": c["name"], "state": {"running": {}}} for c in document["spec"]["containers"]]
         document["status"]["containerStatuses"] = running
-        pods.append(decode.pod(decoded(document, structs.Pod)))
+        pods.append(decode.decode_pod(decoded(document, structs.Pod)))
     ids = {pod.uid: _id(document, pod) for document, pod in zip(documents, pods, strict=True)}
     files = {pod.uid: _zoo_cfg(document, pod, ids[pod.uid]) for document, pod in zip(documents, pods, strict=True)}
     sets = [one for one in workloads if one["kind"] == "StatefulSet"]
     for one in sets:
         one["metadata"] = {**one["metadata"], "namespace": namespace, "uid": f"uid-{one['metadata']['name']}"}
-    found = [detect_ensemble(decode.statefulset(decoded(one, structs.StatefulSet))) for one in sets]
+    found = [detect_ensemble(decode.decode_statefulset(decoded(one, structs.StatefulSet))) for one in sets]
     crews = [(crew, tuple(p for p in pods if crew.owns(p))) for crew in found if crew is not None]
     told = [OwnerGroup(crew, mine, _config(mine, files, ids)) for crew, mine in (*crews, *group_pods_by_owner(pods))]
     (joined,) = merge_owner_groups(told)
@@ -136,7 +136,7 @@ def _zoo_cfg(document: Object, pod: Pod, myid: int) -> str:
 
 def _config(pods: Sequence[Pod], files: Mapping[str, str], ids: Mapping[str, int]) -> EnsembleConfig:
     """As the first of them tells it."""
-    told = named(parse_config(files[pods[0].uid]), pods[0])
+    told = with_own_host(parse_config(files[pods[0].uid]), pods[0])
     return replace(told, source="conf", server_ids={pod.uid: ids[pod.uid] for pod in pods})
 
 

@@ -286,7 +286,7 @@ class _Members:
         mntr = MemberDetail(synced_followers=world.synced_followers)
         return MemberReport(one.key, world.time, mode, Zxid(world.epoch << 32 | world.counter), detail=mntr)
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         if self.world.replicas == 1:
             return NoResponse("a standalone server has no membership", self.world.time)
         return Success(config(self.world.replicas), self.world.time)

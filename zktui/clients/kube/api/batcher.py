@@ -1,4 +1,4 @@
-"""From a thread to the event loop in batches: one wake-up for each flush, not for each item."""
+"""Hands items from a thread to the event loop in batches, with one wake-up per batch instead of one per item."""
 
 from __future__ import annotations
 
@@ -11,46 +11,46 @@ from typing import Generic, TypeVar
 T = TypeVar("T")
 
 
-class Outbox(Generic[T]):
-    """What one thread has for one reader on a loop. Bounded: a writer waits while `limit` items wait to be taken."""
+class BatchQueue(Generic[T]):
+    """A queue from one thread to one reader on an event loop. A writer blocks while `limit` items are pending."""
 
     def __init__(self, limit: int = 0) -> None:
-        """For the running loop. A `limit` of 0 is none."""
+        """Create the queue on the running event loop. A `limit` of 0 means unbounded."""
         self._loop = asyncio.get_running_loop()
-        self._filled = asyncio.Event()
-        self._room = threading.Condition()
+        self._not_empty = asyncio.Event()
+        self._not_full = threading.Condition()
         self._limit = limit
         self._items: list[T] = []
         self._signalled = False
         self._closed = False
 
     def put(self, items: Iterable[T]) -> bool:
-        """Add items, from any thread. False when the reader has gone, and nothing more is wanted."""
-        with self._room:
-            self._room.wait_for(lambda: self._closed or not self._limit or len(self._items) < self._limit)
+        """Add items from any thread. Return False if the reader has closed the queue."""
+        with self._not_full:
+            self._not_full.wait_for(lambda: self._closed or not self._limit or len(self._items) < self._limit)
             if self._closed:
                 return False
             self._items.extend(items)
-            wake = not self._signalled
+            should_wake = not self._signalled
             self._signalled = True
-        if wake:
-            # A loop that has been closed reads no more; the reader's own end closes this box.
+        if should_wake:
+            # A closed loop has no reader to wake. The reader closes this queue when it ends.
             with contextlib.suppress(RuntimeError):
-                self._loop.call_soon_threadsafe(self._filled.set)
+                self._loop.call_soon_threadsafe(self._not_empty.set)
         return True
 
     async def take(self) -> list[T]:
-        """Everything that waits, at least one item."""
-        await self._filled.wait()
-        self._filled.clear()
-        with self._room:
+        """Wait for at least one item, and return all pending items."""
+        await self._not_empty.wait()
+        self._not_empty.clear()
+        with self._not_full:
             items, self._items = self._items, []
             self._signalled = False
-            self._room.notify_all()
+            self._not_full.notify_all()
         return items
 
     def close(self) -> None:
-        """Let a waiting writer go."""
-        with self._room:
+        """Close the queue and release any blocked writer."""
+        with self._not_full:
             self._closed = True
-            self._room.notify_all()
+            self._not_full.notify_all()

@@ -1,73 +1,81 @@
-"""Events, as `kubectl describe` shows them: core/v1, which every server and every kubectl knows."""
+"""Records the Events that `kubectl describe` shows.
+
+It uses core/v1, which every API server and kubectl supports.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import secrets
 
-from zktui.clients.kube.api.resources import CORE
+from zktui.clients.kube.api.resources import CORE_API
 from zktui.clients.kube.codec import structs
-from zktui.clients.kube.rest.transport import Transport, path_of
+from zktui.clients.kube.rest.transport import Transport, join_path
 from zktui.core.interfaces import EventSpec, Reply
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.text import format_rfc3339
 
 COMPONENT = "zktui"
-HOME = "default"
-"""Namespace of the Events about objects that have none, as the kubelet and the node controller use it; the API server
-takes them nowhere else."""
-MESSAGE = 1024
-NAME = 200
-"""Characters of the object's name that go into the Event's, which may have 253."""
+DEFAULT_NAMESPACE = "default"
+"""The namespace for Events about cluster-scoped objects.
 
-_DECODE = structs.decoder(structs.Object).decode
+The kubelet and the node controller use it too. The API server accepts such Events nowhere else.
+"""
+MAX_MESSAGE_LENGTH = 1024
+MAX_NAME_PREFIX = 200
+"""How many characters of the object's name go into the Event's name, which is limited to 253."""
+
+_decode_object = structs.get_decoder(structs.KubeObject).decode
 
 
-class EventWriter:
-    """Fulfils `core.interfaces.Announcer`: one request at a time, apart from those that a run depends on."""
+class HttpEventRecorder:
+    """The implementation of `EventRecorder`.
+
+    It sends one request at a time, on a thread separate from the requests that a run depends on.
+    """
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._workers = DaemonThreadPool("zktui-events", 1)
 
     async def record(self, event: EventSpec) -> Reply[str]:
-        body = _body(event, self._transport.clock.timestamp())
-        path = CORE + path_of("namespaces", event.namespace or HOME, "events")
-        call = self._workers.submit(
-            lambda: self._transport.change("POST", path, body, _name_of, retry_unauthorized=True)
+        body = _build_event(event, self._transport.clock.timestamp())
+        path = CORE_API + join_path("namespaces", event.namespace or DEFAULT_NAMESPACE, "events")
+        future = self._workers.submit(
+            lambda: self._transport.write("POST", path, body, _decode_name, retry_unauthorized=True)
         )
-        return await asyncio.shield(call)
+        return await asyncio.shield(future)
 
     def close(self) -> None:
         self._workers.close()
 
 
-def _name_of(data: bytes) -> str:
-    return _DECODE(data).metadata.name
+def _decode_name(data: bytes) -> str:
+    return _decode_object(data).metadata.name
 
 
-def _body(notice: EventSpec, wall: float) -> dict[str, object]:
-    """By the object's UID, so that a later object of the same name does not inherit it."""
-    namespace = notice.namespace or HOME
-    about = {
-        "apiVersion": notice.api_version,
-        "kind": notice.kind,
-        "name": notice.name,
-        "namespace": notice.namespace,
-        "uid": notice.uid,
+def _build_event(spec: EventSpec, timestamp: float) -> dict[str, object]:
+    """Build the Event body. It refers to the object by UID, so a later object of the same name does not inherit it."""
+    namespace = spec.namespace or DEFAULT_NAMESPACE
+    involved_object = {
+        "apiVersion": spec.api_version,
+        "kind": spec.kind,
+        "name": spec.name,
+        "namespace": spec.namespace,
+        "uid": spec.uid,
     }
-    at = format_rfc3339(wall)
+    event_time = format_rfc3339(timestamp)
     return {
         "apiVersion": "v1",
         "kind": "Event",
-        "metadata": {"namespace": namespace, "name": f"{notice.name[:NAME]}.{secrets.token_hex(8)}"},
-        "involvedObject": {key: value for key, value in about.items() if value},
-        "reason": notice.reason,
-        "message": notice.message[:MESSAGE],
-        "type": "Warning" if notice.warning else "Normal",
+        "metadata": {"namespace": namespace, "name": f"{spec.name[:MAX_NAME_PREFIX]}.{secrets.token_hex(8)}"},
+        "involvedObject": {key: value for key, value in involved_object.items() if value},
+        "reason": spec.reason,
+        "message": spec.message[:MAX_MESSAGE_LENGTH],
+        "type": "Warning" if spec.warning else "Normal",
         "source": {"component": COMPONENT},
         "reportingComponent": COMPONENT,
-        "firstTimestamp": at,
-        "lastTimestamp": at,
+        "firstTimestamp": event_time,
+        "lastTimestamp": event_time,
         "count": 1,
     }

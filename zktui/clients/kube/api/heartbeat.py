@@ -1,9 +1,9 @@
-"""One question every few seconds on behalf of all watches: a connection that is half open says nothing by itself.
+"""A periodic health probe, shared by all watches, that detects half-open connections.
 
-A watch may be quiet for a minute (bookmarks come about that often), and TCP keepalive proves only the first hop's
-kernel. So one cheap request is asked of the server, shared by all streams: the network, the proxies on the way and the
-server's own health (`/livez`, which includes its storage) are proven at each beat. So is the login: a watch outlives
-the one that opened it, and would say nothing of its end for minutes.
+A watch can be quiet for a minute (the usual bookmark interval), and TCP keepalive only tests the first hop's kernel.
+One cheap request therefore tests the network, any proxies and the API server's own health (`/livez`, which includes its
+storage). It also tests the credentials: a watch outlives the credentials that opened it, and would not reveal their
+expiry for minutes.
 """
 
 from __future__ import annotations
@@ -17,31 +17,31 @@ from zktui.clients.kube.rest import errors
 from zktui.clients.kube.rest.transport import Transport
 from zktui.core.interfaces import Rejection
 
-Listener = Callable[[float, str], None]
-"""Called from the heartbeat's thread with when it was asked (monotonic seconds), and why it failed, or ""."""
+HeartbeatListener = Callable[[float, str], None]
+"""Called on the heartbeat thread with the probe's monotonic send time and its error, or "" on success."""
 
 
-class Beat(Struct, frozen=True):
-    """Seconds between questions, and seconds for an answer. Silence is noticed after interval + 2 x timeout at most."""
+class HeartbeatIntervals(Struct, frozen=True):
+    """The probe interval and timeout, in seconds. An outage is detected within `interval + 2 * timeout`."""
 
     interval: float = 2.0
     timeout: float = 2.0
 
 
 class Heartbeat:
-    """Beats while anybody listens."""
+    """Probes the API server periodically while at least one listener is registered."""
 
-    PATH = "/livez"
+    PROBE_PATH = "/livez"
 
-    def __init__(self, transport: Transport, beat: Beat) -> None:
+    def __init__(self, transport: Transport, intervals: HeartbeatIntervals) -> None:
         self._transport = transport
-        self._beat = beat
+        self._intervals = intervals
         self._lock = threading.Lock()
-        self._listeners: tuple[Listener, ...] = ()
+        self._listeners: tuple[HeartbeatListener, ...] = ()
         self._stop = threading.Event()
         self._thread: threading.Thread | None = None
 
-    def join(self, listener: Listener) -> None:
+    def add_listener(self, listener: HeartbeatListener) -> None:
         with self._lock:
             self._listeners = (*self._listeners, listener)
             if self._thread is None:
@@ -51,38 +51,45 @@ class Heartbeat:
                 )
                 self._thread.start()
 
-    def leave(self, listener: Listener) -> None:
+    def remove_listener(self, listener: HeartbeatListener) -> None:
         with self._lock:
-            self._listeners = tuple(item for item in self._listeners if item != listener)
+            self._listeners = tuple(other for other in self._listeners if other != listener)
             if not self._listeners:
-                self._end()
+                self._stop_thread()
 
     def close(self) -> None:
         with self._lock:
             self._listeners = ()
-            self._end()
+            self._stop_thread()
 
-    def _end(self) -> None:
+    def _stop_thread(self) -> None:
         self._stop.set()
         self._thread = None
 
     def _run(self, stop: threading.Event) -> None:
-        while not stop.wait(self._beat.interval):
-            at = self._transport.clock.now()
-            # A single slow answer is not an outage: two in a row are.
-            why = self._ask() and self._ask()
+        while not stop.wait(self._intervals.interval):
+            sent_at = self._transport.clock.now()
+            # One slow response is not an outage, but two in a row are.
+            error = self._probe() and self._probe()
             for listener in self._listeners:
-                listener(at, why)
+                listener(sent_at, error)
 
-    def _ask(self) -> str:
-        failed = self._transport.probe(self.PATH, self._beat.timeout)
-        if failed is None:
+    def _probe(self) -> str:
+        """Probe the API server once. Return the error, or "" if it is healthy."""
+        failure = self._transport.probe(self.PROBE_PATH, self._intervals.timeout)
+        if failure is None:
             return ""
-        if isinstance(failed, Rejection) and failed.code == 401:
-            # It is the login only if a path that took it at the start refuses it too.
-            again = self._transport.probe("/version", self._beat.timeout)
-            return errors.unauthorized(again.message) if isinstance(again, Rejection) and again.code == 401 else ""
-        if isinstance(failed, Rejection):
-            # Any reply but a failure proves the server: it may hide /livez, or not know it.
-            return f"the API server is not well (HTTP {failed.code} on {self.PATH})" if failed.code >= 500 else ""
-        return failed.error
+        if isinstance(failure, Rejection) and failure.code == 401:
+            # The credentials are at fault only if a path that accepted them at startup rejects them too.
+            version_failure = self._transport.probe("/version", self._intervals.timeout)
+            return (
+                errors.describe_unauthorized(version_failure.message)
+                if isinstance(version_failure, Rejection) and version_failure.code == 401
+                else ""
+            )
+        if isinstance(failure, Rejection):
+            # Any status below 500 shows that the server is up. It may forbid /livez or not serve it.
+            return (
+                f"the API server is not well (HTTP {failure.code} on {self.PROBE_PATH})" if failure.code >= 500 else ""
+            )
+        return failure.error

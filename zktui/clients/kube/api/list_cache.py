@@ -1,7 +1,7 @@
-"""Lists that are asked for again and again, as by a run: listed once, then watched.
+"""A cache for lists that are requested repeatedly, as during a run. Each is listed once and then watched.
 
-No server is asked for them several times a second so. API servers up to 1.30 even read every pod of the cluster for a
-list of one node's; for a watch of them none does.
+This spares the API server several list requests per second. Up to Kubernetes 1.30, listing one node's pods even reads
+every pod in the cluster. Watching them does not.
 """
 
 from __future__ import annotations
@@ -16,67 +16,76 @@ from zktui.core.interfaces import Clock, DeltaSource
 from zktui.core.kube.objects import Node, Pod
 from zktui.util.concurrency import spawn_task
 
-IDLE = 60.0
-"""Seconds after which a list that nobody asks for is not watched any more."""
-MOST = 32
-"""Lists watched at once: each takes a connection and a thread."""
-YOUNG = 2.0
-"""Seconds for which a list can begin a watch. After that, the watch might have much to catch up on."""
-LAG = 0.3
-"""Seconds for a watch to tell what has been read beside it."""
+IDLE_TIMEOUT = 60.0
+"""Seconds without a request after which a list is no longer watched."""
+MAX_WATCHES = 32
+"""The most lists that are watched at once. Each watch takes a connection and a thread."""
+MAX_LIST_AGE = 2.0
+"""Seconds for which a list can seed a watch. A watch from an older list might have a long backlog."""
+CATCH_UP_TIMEOUT = 0.3
+"""Seconds that a watch gets to catch up with objects that were read directly."""
 
 
-class Listed(NamedTuple):
+class ListResult(NamedTuple):
     items: tuple[WatchedObject, ...]
     version: str
     at: float
 
 
-class KeptLists:
-    """One event loop at a time. Watches end with it, or by `close`."""
+class ListCache:
+    """The watched lists, keyed by path.
+
+    Use it from one event loop at a time. Watches end with the loop or on `close`.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._asked = set[str]()
-        self._listed: dict[str, Listed] = {}
-        self._kept: dict[str, tuple[KeptList, asyncio.Task[None]]] = {}
-        self._shared: dict[str, KeptList] = {}
+        self._requested = set[str]()
+        self._recent_lists: dict[str, ListResult] = {}
+        self._watches: dict[str, tuple[WatchedList, asyncio.Task[None]]] = {}
+        self._shared: dict[str, WatchedList] = {}
 
     def share(self, path: str, source: DeltaSource) -> DeltaSource:
-        """The same source. While it is open, `shared` has what it delivers."""
-        return _Shared(source, path, self._shared, self._clock)
+        """Wrap a source so that `get_shared` returns its contents while it is open."""
+        return _SharedSource(source, path, self._shared, self._clock)
 
-    def shared(self, path: str) -> KeptList | None:
+    def get_shared(self, path: str) -> WatchedList | None:
         return self._shared.get(path)
 
-    def note(self, path: str, listed: Listed) -> None:
-        """A watch that begins soon continues from this list."""
+    def record_list(self, path: str, result: ListResult) -> None:
+        """Remember a list, so that a watch that starts soon can continue from it."""
         now = self._clock.now()
-        self._listed = {known: each for known, each in self._listed.items() if now - each.at <= YOUNG}
-        self._listed[path] = listed
+        self._recent_lists = {
+            key: recent for key, recent in self._recent_lists.items() if now - recent.at <= MAX_LIST_AGE
+        }
+        self._recent_lists[path] = result
 
-    def watch(self, path: str, source: Callable[[str], DeltaSource]) -> KeptList | None:
-        """None at the first time: who asks only once gets a list. `source` takes the version to begin at, or ""."""
-        if path not in self._kept:
-            listed = self._listed.pop(path, None)
-            if listed is not None and self._clock.now() - listed.at > YOUNG:
-                listed = None
-            if (listed is None and path not in self._asked) or len(self._kept) >= MOST:
-                self._asked.add(path)
+    def ensure_watch(self, path: str, make_source: Callable[[str], DeltaSource]) -> WatchedList | None:
+        """Return the watched list for the path, starting a watch if needed.
+
+        Return None on the first request, so that a one-time caller gets a plain list, and when `MAX_WATCHES` is
+        reached. `make_source` takes the resourceVersion to start from, or "".
+        """
+        if path not in self._watches:
+            result = self._recent_lists.pop(path, None)
+            if result is not None and self._clock.now() - result.at > MAX_LIST_AGE:
+                result = None
+            if (result is None and path not in self._requested) or len(self._watches) >= MAX_WATCHES:
+                self._requested.add(path)
                 return None
-            kept = KeptList(self._clock, listed)
-            task = spawn_task(kept.follow(source(listed.version if listed else "")), "a list that is watched")
-            task.add_done_callback(lambda _: self._kept.pop(path, None))
-            self._kept[path] = kept, task
-        return self._kept[path][0]
+            watched = WatchedList(self._clock, result)
+            task = spawn_task(watched.follow(make_source(result.version if result else "")), "a list that is watched")
+            task.add_done_callback(lambda _: self._watches.pop(path, None))
+            self._watches[path] = watched, task
+        return self._watches[path][0]
 
     def close(self) -> None:
-        for _, task in self._kept.values():
+        for _, task in self._watches.values():
             task.cancel()
 
 
-class _Shared:
-    def __init__(self, source: DeltaSource, path: str, shared: dict[str, KeptList], clock: Clock) -> None:
+class _SharedSource:
+    def __init__(self, source: DeltaSource, path: str, shared: dict[str, WatchedList], clock: Clock) -> None:
         self.kinds = source.kinds
         self._source = source
         self._path = path
@@ -84,55 +93,63 @@ class _Shared:
         self._clock = clock
 
     async def open(self) -> AsyncGenerator[Batch]:
-        kept = self._shared[self._path] = KeptList(self._clock)
+        watched = self._shared[self._path] = WatchedList(self._clock)
         try:
-            async with aclosing(kept.batches(self._source)) as batches:
+            async with aclosing(watched.apply_batches(self._source)) as batches:
                 async for batch in batches:
                     yield batch
         finally:
             self._shared.pop(self._path, None)
 
 
-class KeptList:
-    def __init__(self, clock: Clock, listed: Listed | None = None) -> None:
+class WatchedList:
+    """The current items of one list, kept up to date by a watch."""
+
+    def __init__(self, clock: Clock, result: ListResult | None = None) -> None:
         self._clock = clock
-        self._asked = clock.now()
-        self._items = {item.uid: item for item in listed.items} if listed else {}
-        self._gone = set[str]()
-        self._listed = listed.at if listed else 0.0
+        self._requested_at = clock.now()
+        self._items = {item.uid: item for item in result.items} if result else {}
+        self._deleted_uids = set[str]()
+        self._listed_at = result.at if result else 0.0
         self._live = False
-        self._spoken = False
+        self._started = False
         self._changed = asyncio.Condition()
 
-    async def spoken(self) -> None:
-        self._asked = self._clock.now()
+    async def wait_started(self) -> None:
+        """Wait until the watch has delivered its first delta or has ended. This also resets the idle timer."""
+        self._requested_at = self._clock.now()
         async with self._changed:
-            await self._changed.wait_for(lambda: self._spoken)
+            await self._changed.wait_for(lambda: self._started)
 
-    async def tell(self, read: Callable[[float], Iterable[Pod | Node]]) -> tuple[WatchedObject, ...] | None:
-        """At least as new as what has been `read` since it was listed. None where the watch is cut, behind or not
-        permitted."""
+    async def get_items(self, read_since: Callable[[float], Iterable[Pod | Node]]) -> tuple[WatchedObject, ...] | None:
+        """Return the items once they are at least as new as the objects that were read directly since the list.
+
+        `read_since` takes the time of the list and returns those objects. Return None if the watch is disconnected,
+        behind or forbidden.
+        """
         async with self._changed:
             try:
-                async with asyncio.timeout(LAG):
-                    await self._changed.wait_for(lambda: not self._live or all(map(self._knows, read(self._listed))))
+                async with asyncio.timeout(CATCH_UP_TIMEOUT):
+                    await self._changed.wait_for(
+                        lambda: not self._live or all(map(self._has_seen, read_since(self._listed_at)))
+                    )
             except TimeoutError:
                 return None
             return tuple(self._items.values()) if self._live else None
 
-    def _knows(self, item: Pod | Node) -> bool:
-        known = self._items.get(item.uid)
-        return item.uid in self._gone if known is None else _version(known) >= _version(item)
+    def _has_seen(self, item: Pod | Node) -> bool:
+        cached = self._items.get(item.uid)
+        return item.uid in self._deleted_uids if cached is None else _parse_version(cached) >= _parse_version(item)
 
     async def follow(self, source: DeltaSource) -> None:
-        """Until nobody asks any more."""
-        async with aclosing(self.batches(source)) as batches:
+        """Apply the source's batches until the list has not been requested for `IDLE_TIMEOUT`."""
+        async with aclosing(self.apply_batches(source)) as batches:
             async for _ in batches:
-                if self._clock.now() - self._asked > IDLE:
+                if self._clock.now() - self._requested_at > IDLE_TIMEOUT:
                     return
 
-    async def batches(self, source: DeltaSource) -> AsyncGenerator[Batch]:
-        """Those of the source, each after it was applied here."""
+    async def apply_batches(self, source: DeltaSource) -> AsyncGenerator[Batch]:
+        """Apply each of the source's batches to this list, and then yield it."""
         try:
             async with aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
                 async for batch in batches:
@@ -143,27 +160,30 @@ class KeptList:
                     yield batch
         finally:
             async with self._changed:
-                self._spoken, self._live = True, False
+                self._started, self._live = True, False
                 self._changed.notify_all()
 
     def _apply(self, delta: Delta) -> None:
         match delta:
             case Reset(_, items):
-                self._listed = delta.seen_at
-                self._gone |= self._items.keys() - {item.uid for item in items}
+                self._listed_at = delta.seen_at
+                self._deleted_uids |= self._items.keys() - {item.uid for item in items}
                 self._items = {item.uid: item for item in items}
             case Upsert(_, item):
                 self._items[item.uid] = item
             case Remove(_, uid):
                 if isinstance(self._items.pop(uid, None), (Pod, Node)):
-                    self._gone.add(uid)
+                    self._deleted_uids.add(uid)
             case _:
                 pass
-        self._spoken = True
+        self._started = True
         self._live = not isinstance(delta, SourceFailure)
 
 
-def _version(item: WatchedObject) -> int:
-    """Kubernetes compares them so, too. Claims and volumes are not read beside their list."""
+def _parse_version(item: WatchedObject) -> int:
+    """Return the resourceVersion as an integer, which is how Kubernetes compares them too.
+
+    Only pods and nodes have one here, because PVCs and PVs are never read outside their list.
+    """
     version = item.resource_version if isinstance(item, (Pod, Node)) else ""
     return int(version) if version.isdecimal() else 0

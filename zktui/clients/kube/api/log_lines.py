@@ -1,7 +1,7 @@
-"""A followed log's bytes as lines, and how far they have been read.
+"""Splits a log stream into lines, and tracks how far it has been read.
 
-Each line begins with the kubelet's time (`timestamps=true`), RFC 3339 with nanoseconds. A resumed log is asked for from
-the cursor's second on, since sinceTime knows whole seconds only, and what had been seen is dropped here.
+Each line starts with the kubelet's timestamp (`timestamps=true`), in RFC 3339 with nanoseconds. `sinceTime` only takes
+whole seconds, so a log is resumed from the start of the cursor's second, and the repeated lines are dropped here.
 """
 
 from __future__ import annotations
@@ -13,30 +13,30 @@ from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.util.fast_tuple import make_tuple
 from zktui.util.text import parse_timestamp
 
-_KUBELET_ERROR = re.compile(
+_KUBELET_ERROR_PATTERN = re.compile(
     r"unable to retrieve container logs|failed to (?:try resolving symlinks|\w+ log file|create fsnotify|watch dir)",
     re.IGNORECASE,
 )
 
 
-class LogBlocks:
-    """Turns a log's bytes into lines, in blocks, and keeps the cursor."""
+class LogLineDecoder:
+    """Decodes chunks of a log into lines, and maintains the cursor."""
 
     def __init__(self, pod: PodKey, cursor: LogCursor | None) -> None:
         self.cursor = cursor
-        self._pod = pod.name
+        self._pod_name = pod.name
         self._uid = pod.uid
         self._tail: list[bytes] = []
-        self._after = cursor
-        self._skip = cursor.skip if cursor is not None else 0
+        self._resume_cursor = cursor
+        self._lines_to_skip = cursor.skip if cursor is not None else 0
         self._skipped_any = False
         self._error = ""
 
     def resume(self) -> None:
-        """A new stream begins, which may repeat lines up to the cursor. An unfinished line is told again whole."""
+        """Prepare for a new stream, which may repeat lines up to the cursor. A partial line is resent in full."""
         self._tail.clear()
-        self._after = self.cursor
-        self._skip = self.cursor.skip if self.cursor is not None else 0
+        self._resume_cursor = self.cursor
+        self._lines_to_skip = self.cursor.skip if self.cursor is not None else 0
         self._skipped_any = False
         self._error = ""
 
@@ -56,75 +56,75 @@ class LogBlocks:
             return ()
         block = b"".join((*self._tail, data[:end]))
         self._tail = [data[end + 1 :]]
-        return self._lines(block)
+        return self._decode_lines(block)
 
     def finish(self) -> tuple[LogLine, ...]:
-        """The last line, when the log ended without a newline."""
+        """Return the last line if the log ended without a newline."""
         block = b"".join(self._tail)
         self._tail.clear()
-        return self._lines(block) if block else ()
+        return self._decode_lines(block) if block else ()
 
-    def _lines(self, block: bytes) -> tuple[LogLine, ...]:
-        pod, uid = self._pod, self._uid
+    def _decode_lines(self, block: bytes) -> tuple[LogLine, ...]:
+        pod_name, uid = self._pod_name, self._uid
         lines: list[LogLine] = []
         for raw in block.decode("utf-8", "replace").split("\n"):
             stamp, _, text = raw.partition(" ")
-            # A complaint of the kubelet's own comes without a time.
+            # The kubelet's own error messages have no timestamp.
             if stamp[10:11] != "T":
                 stamp, text = "", raw
-            lines.append(make_tuple(LogLine, (pod, uid, stamp, text, False)))
+            lines.append(make_tuple(LogLine, (pod_name, uid, stamp, text, False)))
         last = lines[-1]
-        self._error = last.text if not last.stamp and _KUBELET_ERROR.match(last.text) else ""
-        if self._after is not None:
-            lines = self._unseen(lines, self._after)
-        self._advance(lines)
+        self._error = last.text if not last.stamp and _KUBELET_ERROR_PATTERN.match(last.text) else ""
+        if self._resume_cursor is not None:
+            lines = self._drop_seen(lines, self._resume_cursor)
+        self._advance_cursor(lines)
         return tuple(lines)
 
-    def _unseen(self, lines: list[LogLine], after: LogCursor) -> list[LogLine]:
-        """Without the lines before the cursor, and without as many at its very stamp as had been seen.
+    def _drop_seen(self, lines: list[LogLine], cursor: LogCursor) -> list[LogLine]:
+        """Drop the lines before the cursor, and as many lines at its exact timestamp as were already seen.
 
         A line without a timestamp is dropped only if it continues a dropped line.
         """
-        limit = _instant(after.stamp)
+        cursor_time = _parse_instant(cursor.stamp)
         leading: list[LogLine] = []
-        for number, line in enumerate(lines):
-            here = _instant(line.stamp)
-            if here is None:
+        for index, line in enumerate(lines):
+            line_time = _parse_instant(line.stamp)
+            if line_time is None:
                 if not self._skipped_any:
                     leading.append(line)
                 continue
-            if here == limit and self._skip > 0:
-                self._skip -= 1
-            elif limit is not None and here >= limit:
-                self._after = None
-                return leading + lines[number:]
+            if line_time == cursor_time and self._lines_to_skip > 0:
+                self._lines_to_skip -= 1
+            elif cursor_time is not None and line_time >= cursor_time:
+                self._resume_cursor = None
+                return leading + lines[index:]
             self._skipped_any = True
         return leading
 
-    def _advance(self, lines: list[LogLine]) -> None:
-        last = next((line.stamp for line in reversed(lines) if line.stamp), None)
-        if last is None:
+    def _advance_cursor(self, lines: list[LogLine]) -> None:
+        last_stamp = next((line.stamp for line in reversed(lines) if line.stamp), None)
+        if last_stamp is None:
             return
-        seen = 0
+        same_stamp_count = 0
         for line in reversed(lines):
-            if line.stamp and line.stamp != last:
+            if line.stamp and line.stamp != last_stamp:
                 break
-            seen += line.stamp == last
+            same_stamp_count += line.stamp == last_stamp
         else:
-            if self.cursor is not None and self.cursor.stamp == last:
-                seen += self.cursor.skip
-        self.cursor = LogCursor(last, seen)
+            if self.cursor is not None and self.cursor.stamp == last_stamp:
+                same_stamp_count += self.cursor.skip
+        self.cursor = LogCursor(last_stamp, same_stamp_count)
 
 
-def since_time(stamp: str) -> str:
-    """A stamp as sinceTime takes it: without its fraction of a second."""
+def to_since_time(stamp: str) -> str:
+    """Return the timestamp without its fractional seconds, as `sinceTime` requires."""
     head, dot, fraction = stamp.partition(".")
     return head + fraction.lstrip("0123456789") if dot else head
 
 
-def _instant(stamp: str) -> tuple[float, int] | None:
-    """Whole seconds and nanoseconds: one float can't hold both."""
-    seconds = parse_timestamp(since_time(stamp))
+def _parse_instant(stamp: str) -> tuple[float, int] | None:
+    """Parse a timestamp into whole seconds and nanoseconds, because one float cannot hold both."""
+    seconds = parse_timestamp(to_since_time(stamp))
     _, _, fraction = stamp.partition(".")
     digits = fraction[: len(fraction) - len(fraction.lstrip("0123456789"))]
     return None if seconds is None else (seconds, int(digits.ljust(9, "0")[:9]))

@@ -10,7 +10,7 @@ import re
 
 from msgspec import Struct
 
-from zktui.clients.kube.api.log_lines import since_time
+from zktui.clients.kube.api.log_lines import to_since_time
 from zktui.clients.kube.codec import structs
 from zktui.util.text import parse_timestamp
 
@@ -18,12 +18,14 @@ HEAD_BYTES = 16_384
 """How much of a log's beginning is read for the check."""
 START_GRACE = 5.0
 """Seconds that a container may take to write its first line."""
-_SERVER_STARTUP = re.compile(r"ZooKeeper JMX enabled|Using config: |Reading configuration from: ")
-_NOT_SERVED = "Kubernetes does not serve rotated log files; look in /var/log/pods on the node or in your log store"
+_SERVER_STARTUP_PATTERN = re.compile(r"ZooKeeper JMX enabled|Using config: |Reading configuration from: ")
+_ROTATED_LOGS_HINT = (
+    "Kubernetes does not serve rotated log files; look in /var/log/pods on the node or in your log store"
+)
 
 
-class Lifetime(Struct, frozen=True):
-    """When a container started and exited, in seconds since the epoch. For a running one, `ended` is now."""
+class ContainerLifetime(Struct, frozen=True):
+    """When a container started and exited, in seconds since the epoch. For a running container, `ended` is now."""
 
     started: float
     ended: float
@@ -33,7 +35,7 @@ class Lifetime(Struct, frozen=True):
         return (parse_timestamp(first_stamp) or self.ended) > max(since, self.started + START_GRACE)
 
 
-def find_lifetime(status: structs.ContainerStatus | None, now: float, *, previous: bool) -> Lifetime | None:
+def find_lifetime(status: structs.ContainerStatus | None, now: float, *, previous: bool) -> ContainerLifetime | None:
     """Return the lifetime of the container whose log the kubelet serves, or None if the status does not have it.
 
     While a container waits to be restarted, the kubelet serves the log of the last one that exited.
@@ -49,17 +51,19 @@ def find_lifetime(status: structs.ContainerStatus | None, now: float, *, previou
         started, finished = state.terminated.started_at, state.terminated.finished_at
     else:
         return None
-    at = parse_timestamp(started)
-    return Lifetime(at, parse_timestamp(finished) or now) if at else None
+    started_at = parse_timestamp(started)
+    return ContainerLifetime(started_at, parse_timestamp(finished) or now) if started_at else None
 
 
-def describe_rotation(head: str, lifetime: Lifetime, since: float) -> str:
+def describe_rotation(head: str, lifetime: ContainerLifetime, since: float) -> str:
     """Return why a log that begins with `head` lacks lines after `since`, or "" if it lacks none."""
     if not head:
-        return f"it is empty, and may just have been rotated. {_NOT_SERVED}"
+        return f"it is empty, and may just have been rotated. {_ROTATED_LOGS_HINT}"
     stamps = (line.partition(" ")[0] for line in head.split("\n"))
     first = next((stamp for stamp in stamps if stamp[10:11] == "T"), "")
     # A server that was slow to start has a late first line too.
-    if not first or not lifetime.may_lack_lines(since, first) or _SERVER_STARTUP.search(head):
+    if not first or not lifetime.may_lack_lines(since, first) or _SERVER_STARTUP_PATTERN.search(head):
         return ""
-    return f"it begins at {since_time(first)}, after the requested time and the container's start. {_NOT_SERVED}"
+    return (
+        f"it begins at {to_since_time(first)}, after the requested time and the container's start. {_ROTATED_LOGS_HINT}"
+    )

@@ -1,7 +1,7 @@
-"""Containers' logs, followed through cuts without losing or repeating a line.
+"""Follows container logs across disconnects without losing or repeating a line.
 
-One daemon thread for each. Whether a stream's end is the log's end is for the pod to say: it is read again after each.
-A waiting container is waited for; a cut is repaired without a word, as long as that does not take minutes.
+Each log has its own daemon thread. After a stream ends, the pod is read again to decide whether the log has ended too.
+A container that has not started is waited for. A broken stream is resumed silently, unless that takes minutes.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from itertools import chain
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.clients.kube.api.batcher import Outbox
-from zktui.clients.kube.api.log_lines import LogBlocks, since_time
+from zktui.clients.kube.api.batcher import BatchQueue
+from zktui.clients.kube.api.log_lines import LogLineDecoder, to_since_time
 from zktui.clients.kube.api.log_rotation import HEAD_BYTES, describe_rotation, find_lifetime
 from zktui.clients.kube.api.resources import PODS
 from zktui.clients.kube.codec import structs
-from zktui.clients.kube.rest.transport import Query, Stream, StreamBroken, Transport
+from zktui.clients.kube.rest.transport import Query, ResponseStream, StreamBrokenError, Transport
 from zktui.core.interfaces import LogBatch, LogRange, NoResponse, Rejection
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
@@ -28,151 +28,161 @@ from zktui.util.concurrency import report_handled_error
 from zktui.util.text import parse_timestamp
 
 READ_SIZE = 262_144
-BATCHES = 8
-"""Blocks that may wait for a slow reader; then the stream is left unread, and TCP holds the server back."""
+MAX_PENDING_BATCHES = 8
+"""How many batches may queue up for a slow reader. Beyond that, reading stops and TCP applies backpressure."""
 
 
-class LogRhythm(Struct, frozen=True):
-    """Seconds."""
+class LogIntervals(Struct, frozen=True):
+    """Timeouts and backoff limits for log streams, in seconds."""
 
-    silence: float = 60.0
-    """A stream that has been quiet for this long is resumed: it may be half open."""
-    first_pause: float = 0.25
-    longest_pause: float = 5.0
-    patience: float = 120.0
-    """Failures for this long in a row end it."""
+    idle_timeout: float = 60.0
+    """A stream that is quiet for this long is reopened, because its connection may be half-open."""
+    initial_backoff: float = 0.25
+    max_backoff: float = 5.0
+    retry_timeout: float = 120.0
+    """The follower gives up after failing continuously for this long."""
 
 
-class PodLogs:
-    """Fulfils `core.interfaces.LogSource`."""
+class PodLogSource:
+    """The implementation of `LogSource`."""
 
-    def __init__(self, transport: Transport, rhythm: LogRhythm | None = None) -> None:
+    def __init__(self, transport: Transport, intervals: LogIntervals | None = None) -> None:
         self._transport = transport
-        self._rhythm = rhythm or LogRhythm()
+        self._intervals = intervals or LogIntervals()
 
     async def follow(
         self, pod: PodKey, container: str, *, cursor: LogCursor | None = None, tail: int = 500
     ) -> AsyncGenerator[LogBatch]:
-        """Closing it (`aclose`) ends the thread and its connection within milliseconds."""
+        """Follow a container's log.
+
+        Closing the generator (`aclose`) ends the thread and connection within milliseconds.
+        """
         query: Query = {"container": container, "follow": True, "timestamps": True, "tailLines": tail}
-        async with aclosing(self._batches(_Follower, pod, query, cursor)) as batches:
+        async with aclosing(self._stream_batches(_LogFollower, pod, query, cursor)) as batches:
             async for batch in batches:
                 yield batch
 
     async def read(self, pod: PodKey, container: str, log_range: LogRange) -> AsyncGenerator[LogBatch]:
-        """As `follow`, but for its end."""
+        """Read a range of a container's log. Unlike `follow`, this stops at the current end of the log."""
         query: Query = {"container": container, "timestamps": True, "previous": log_range.previous}
         if log_range.tail is not None:
             query = {**query, "tailLines": log_range.tail}
         cursor = LogCursor(log_range.since, 0) if log_range.since else None
-        async with aclosing(self._batches(_Reader, pod, query, cursor)) as batches:
+        async with aclosing(self._stream_batches(_LogRangeReader, pod, query, cursor)) as batches:
             async for batch in batches:
                 yield batch
 
-    async def _batches(
-        self, kind: type[_Follower], pod: PodKey, query: Query, cursor: LogCursor | None
+    async def _stream_batches(
+        self, follower_type: type[_LogFollower], pod: PodKey, query: Query, cursor: LogCursor | None
     ) -> AsyncGenerator[LogBatch]:
-        outbox: Outbox[LogBatch] = Outbox(BATCHES)
-        follower = kind(self._transport, self._rhythm, outbox, pod, query, cursor)
+        queue: BatchQueue[LogBatch] = BatchQueue(MAX_PENDING_BATCHES)
+        follower = follower_type(self._transport, self._intervals, queue, pod, query, cursor)
         threading.Thread(target=follower.run, name=f"zktui-log-{pod.name}", daemon=True).start()
         try:
-            ended = ""
-            while not ended:
-                batches = await outbox.take()
-                ended = batches[-1].end_reason
-                yield _merged(batches)
+            end_reason = ""
+            while not end_reason:
+                batches = await queue.take()
+                end_reason = batches[-1].end_reason
+                yield _merge_batches(batches)
         finally:
             follower.close()
-            outbox.close()
+            queue.close()
 
 
-def _merged(batches: list[LogBatch]) -> LogBatch:
+def _merge_batches(batches: list[LogBatch]) -> LogBatch:
     if len(batches) == 1:
         return batches[0]
     lines = tuple(chain.from_iterable(batch.lines for batch in batches))
     return replace(batches[-1], lines=lines, truncation_reason="".join(batch.truncation_reason for batch in batches))
 
 
-class _Over(Exception):
-    """There will be no more lines; the message says why."""
+class _LogEndedError(Exception):
+    """The log has no more lines. The message gives the reason."""
 
 
-class _Complete(_Over):
-    """All that there was has been read."""
+class _LogCompleteError(_LogEndedError):
+    """The whole requested range has been read."""
 
 
-class _Denied(_Over):
-    """This user may not read it."""
+class _LogDeniedError(_LogEndedError):
+    """The user is not permitted to read the log."""
 
 
-class _Trouble(Exception):
-    """Something that may pass; the message says what."""
+class _TransientError(Exception):
+    """A failure that a retry may fix."""
 
 
-class _Follower:
-    """The thread's side of one followed log."""
+class _LogFollower:
+    """The background thread that follows one log."""
 
     def __init__(
         self,
         transport: Transport,
-        rhythm: LogRhythm,
-        outbox: Outbox[LogBatch],
+        intervals: LogIntervals,
+        queue: BatchQueue[LogBatch],
         pod: PodKey,
         query: Query,
         cursor: LogCursor | None,
     ) -> None:
         self._transport = transport
-        self._rhythm = rhythm
-        self._outbox = outbox
+        self._intervals = intervals
+        self._queue = queue
         self._pod = pod
-        self._path = PODS.path(pod.namespace, pod.name)
+        self._path = PODS.build_path(pod.namespace, pod.name)
         self._query = query
         self._container = str(query["container"])
-        self._blocks = LogBlocks(pod, cursor)
+        self._lines = LogLineDecoder(pod, cursor)
         self._status: structs.ContainerStatus | None = None
-        self._decode = structs.decoder(structs.Pod).decode
+        self._decode_pod = structs.get_decoder(structs.Pod).decode
         self._closed = threading.Event()
         self._lock = threading.Lock()
-        self._stream: Stream | None = None
-        self._pause = rhythm.first_pause
-        self._well_at = transport.clock.now()
+        self._stream: ResponseStream | None = None
+        self._backoff = intervals.initial_backoff
+        self._last_success_at = transport.clock.now()
 
     def close(self) -> None:
-        """End the thread, from any other."""
+        """Stop the thread. This can be called from any other thread."""
         self._closed.set()
         with self._lock:
             if self._stream is not None:
                 self._stream.close()
 
     def run(self) -> None:
-        ended, complete, denied = "", False, False
-        while not ended and not self._closed.is_set():
+        end_reason, complete, denied = "", False, False
+        while not end_reason and not self._closed.is_set():
             try:
-                self._session()
-            except _Over as over:
-                ended, complete, denied = str(over), isinstance(over, _Complete), isinstance(over, _Denied)
-            except _Trouble as trouble:
-                failing = self._transport.clock.now() - self._well_at
-                if failing > self._rhythm.patience:
-                    ended = f"gave up after {failing:.0f} s: {trouble}"
+                self._stream_once()
+            except _LogEndedError as end:
+                end_reason, complete, denied = (
+                    str(end),
+                    isinstance(end, _LogCompleteError),
+                    isinstance(end, _LogDeniedError),
+                )
+            except _TransientError as failure:
+                failing_for = self._transport.clock.now() - self._last_success_at
+                if failing_for > self._intervals.retry_timeout:
+                    end_reason = f"gave up after {failing_for:.0f} s: {failure}"
                 else:
-                    self._rest()
-            except Exception as error:  # noqa: BLE001 - anyone who reads would wait for ever
-                ended = report_handled_error(error, f"the log of {self._pod.name}")
-        self._outbox.put((LogBatch((), self._blocks.cursor, ended, complete, denied),))
+                    self._back_off()
+            except Exception as error:  # noqa: BLE001 - the reader would otherwise wait forever
+                end_reason = report_handled_error(error, f"the log of {self._pod.name}")
+        self._queue.put((LogBatch((), self._lines.cursor, end_reason, complete, denied),))
 
-    def _rest(self) -> None:
-        self._closed.wait(self._pause * random.uniform(0.5, 1))  # noqa: S311 - jitter, not a secret
-        self._pause = min(self._rhythm.longest_pause, self._pause * 2)
+    def _back_off(self) -> None:
+        self._closed.wait(self._backoff * random.uniform(0.5, 1))  # noqa: S311 - jitter, not a secret
+        self._backoff = min(self._intervals.max_backoff, self._backoff * 2)
 
-    def _session(self) -> None:
-        """One stream from its opening to its end, after which it is to be resumed. Raises _Over or _Trouble."""
-        self._look()
-        self._blocks.resume()
+    def _stream_once(self) -> None:
+        """Read one stream to its end. A normal return means that the log should be resumed.
+
+        Raises `_LogEndedError` or `_TransientError`.
+        """
+        self._check_container()
+        self._lines.resume()
         stream = self._open()
         if stream is None:
             return
-        before = self._blocks.cursor
+        start_cursor = self._lines.cursor
         try:
             ended = self._read(stream)
         finally:
@@ -181,61 +191,65 @@ class _Follower:
             stream.release()
         if self._closed.is_set() or not ended:
             return
-        if error := self._blocks.find_kubelet_error():
-            raise _Over(f"the kubelet reports an error: {error}")
-        self._judge_end(before)
+        if error := self._lines.find_kubelet_error():
+            raise _LogEndedError(f"the kubelet reports an error: {error}")
+        self._handle_end(start_cursor)
 
-    def _judge_end(self, before: LogCursor | None) -> None:
-        """The server ended the stream. Raises _Over where that is the log's end."""
-        # A log also ends where the way to it was closed in an orderly manner: the pod tells which it is.
+    def _handle_end(self, start_cursor: LogCursor | None) -> None:
+        """Handle a stream that the server closed. Raises `_LogEndedError` if the log itself has ended."""
+        # A stream also ends cleanly when its connection is closed gracefully. The pod's status tells the two apart.
         try:
-            over = self._look()
-        except _Over:
-            self._give(self._blocks.finish())
+            stop_reason = self._check_container()
+        except _LogEndedError:
+            self._emit(self._lines.finish())
             raise
-        if over:
-            self._give(self._blocks.finish())
-            raise _Over(over)
-        if self._blocks.cursor == before:
-            self._rest()
+        if stop_reason:
+            self._emit(self._lines.finish())
+            raise _LogEndedError(stop_reason)
+        if self._lines.cursor == start_cursor:
+            self._back_off()
 
-    def _look(self) -> str:
-        """Why the container is not running, or "". Raises _Over when the pod is gone, _Trouble when nobody knows."""
-        reply = self._transport.get(self._path, self._decode)
+    def _check_container(self) -> str:
+        """Read the pod, and return why the container is not running, or "" if it is.
+
+        Raises `_LogEndedError` if the pod is deleted, and `_TransientError` if it cannot be read.
+        """
+        reply = self._transport.get(self._path, self._decode_pod)
         if isinstance(reply, NoResponse):
-            raise _Trouble(reply.error)
+            raise _TransientError(reply.error)
         if isinstance(reply, Rejection):
-            raise self._judged(reply)
+            raise self._classify_rejection(reply)
         pod = reply.value
         if pod.metadata.uid != self._pod.uid:
-            raise _Over(f"pod {self._pod.name} is gone; another of its name has taken its place")
+            raise _LogEndedError(f"pod {self._pod.name} is gone; another of its name has taken its place")
         if all(
-            item.name != self._container for item in (*(pod.spec.containers or ()), *(pod.spec.init_containers or ()))
+            container.name != self._container
+            for container in (*(pod.spec.containers or ()), *(pod.spec.init_containers or ()))
         ):
-            raise _Over(f"pod {self._pod.name} has no container {self._container}")
+            raise _LogEndedError(f"pod {self._pod.name} has no container {self._container}")
         statuses = (*(pod.status.container_statuses or ()), *(pod.status.init_container_statuses or ()))
-        self._status = next((item for item in statuses if item.name == self._container), None)
+        self._status = next((status for status in statuses if status.name == self._container), None)
         state = self._status.state if self._status is not None else None
         if state is None or state.running is not None:
             return ""
-        if (ended := state.terminated) is not None:
-            return f"container {self._container} ended ({ended.reason or 'exit'}, code {ended.exit_code})"
-        waiting = state.waiting or structs.Waiting()
+        if (terminated := state.terminated) is not None:
+            return f"container {self._container} ended ({terminated.reason or 'exit'}, code {terminated.exit_code})"
+        waiting = state.waiting or structs.ContainerStateWaiting()
         return f"container {self._container} waits ({waiting.reason or 'not started'})"
 
-    def _open(self) -> Stream | None:
+    def _open(self) -> ResponseStream | None:
         query = dict(self._query)
-        if (cursor := self._blocks.cursor) is not None:
-            if cursor.skip:  # else nothing was read yet
+        if (cursor := self._lines.cursor) is not None:
+            if cursor.skip:  # otherwise nothing has been read yet
                 query.pop("tailLines", None)
-            query["sinceTime"] = since_time(cursor.stamp)
-        reply = self._transport.stream(self._path + "/log", query, self._rhythm.silence)
+            query["sinceTime"] = to_since_time(cursor.stamp)
+        reply = self._transport.open_stream(self._path + "/log", query, self._intervals.idle_timeout)
         if isinstance(reply, NoResponse):
-            # The pod was read a moment ago, so the server is well: a log without a line yet has no head either.
-            self._well_at = self._transport.clock.now()
-            raise _Trouble(reply.error)
+            # The pod was just read, so the server is healthy. A log with no lines yet sends no response headers.
+            self._last_success_at = self._transport.clock.now()
+            raise _TransientError(reply.error)
         if isinstance(reply, Rejection):
-            raise self._judged(reply)
+            raise self._classify_rejection(reply)
         with self._lock:
             self._stream = reply
         if self._closed.is_set():
@@ -243,63 +257,75 @@ class _Follower:
             return None
         return reply
 
-    def _judged(self, reply: Rejection) -> Exception:
-        """400 is what a container gets that has not started yet; the pod says so if it never will."""
-        if reply.is_not_found:
-            return _Over(f"pod {self._pod.name} is gone")
-        if reply.is_forbidden:
-            return _Denied(f"not permitted: {reply.message}")
-        if reply.code == 400:
-            self._well_at = self._transport.clock.now()
-        return _Trouble(f"{reply.message} ({reply.code})")
+    def _classify_rejection(self, reply: Rejection) -> Exception:
+        """Return the exception to raise for a rejected request.
 
-    def _read(self, stream: Stream) -> bool:
-        """True when the server ended the stream, False when it fell silent. Raises _Trouble when it was cut."""
+        A 400 means that the container has not started yet. If it never will, the pod's status shows that.
+        """
+        if reply.is_not_found:
+            return _LogEndedError(f"pod {self._pod.name} is gone")
+        if reply.is_forbidden:
+            return _LogDeniedError(f"not permitted: {reply.message}")
+        if reply.code == 400:
+            self._last_success_at = self._transport.clock.now()
+        return _TransientError(f"{reply.message} ({reply.code})")
+
+    def _read(self, stream: ResponseStream) -> bool:
+        """Read the stream. Return True if the server closed it, and False if it went idle.
+
+        Raises `_TransientError` if the connection broke.
+        """
         try:
             while data := stream.read(READ_SIZE):
-                self._well_at = self._transport.clock.now()
-                self._pause = self._rhythm.first_pause
-                self._give(self._blocks.feed(data))
-        except StreamBroken as broken:
-            if broken.silent:
+                self._last_success_at = self._transport.clock.now()
+                self._backoff = self._intervals.initial_backoff
+                self._emit(self._lines.feed(data))
+        except StreamBrokenError as broken:
+            if broken.timed_out:
                 return False
-            raise _Trouble(broken.why) from broken
+            raise _TransientError(broken.reason) from broken
         return True
 
-    def _give(self, lines: tuple[LogLine, ...]) -> None:
+    def _emit(self, lines: tuple[LogLine, ...]) -> None:
         if lines:
-            self._outbox.put((LogBatch(lines, self._blocks.cursor),))
+            self._queue.put((LogBatch(lines, self._lines.cursor),))
 
 
-class _Reader(_Follower):
-    """Reads what there is. Its end is whole: one that was cut is a cut, since the server sends it in chunks."""
+class _LogRangeReader(_LogFollower):
+    """Reads the existing log without following it.
+
+    The response is chunked, so a broken connection is detected as such, and a clean end means that the log is complete.
+    """
 
     def __init__(
         self,
         transport: Transport,
-        rhythm: LogRhythm,
-        outbox: Outbox[LogBatch],
+        intervals: LogIntervals,
+        queue: BatchQueue[LogBatch],
         pod: PodKey,
         query: Query,
         cursor: LogCursor | None,
     ) -> None:
-        super().__init__(transport, rhythm, outbox, pod, query, cursor)
+        super().__init__(transport, intervals, queue, pod, query, cursor)
         self._since = parse_timestamp(cursor.stamp) if cursor is not None else None
         """The requested time, until the log has been checked for rotation."""
 
-    def _give(self, lines: tuple[LogLine, ...]) -> None:
+    def _emit(self, lines: tuple[LogLine, ...]) -> None:
         # The check comes before the first lines, because the caller may stop reading at any of them.
         if first := next((line.stamp for line in lines if line.stamp), ""):
             self._check_rotation(first)
-        super()._give(lines)
+        super()._emit(lines)
 
-    def _judge_end(self, before: LogCursor | None) -> None:  # noqa: ARG002  # overrides
-        self._give(self._blocks.finish())
+    def _handle_end(self, start_cursor: LogCursor | None) -> None:  # noqa: ARG002  # overrides
+        self._emit(self._lines.finish())
         self._check_rotation("")
-        raise _Complete("all of it was read")
+        raise _LogCompleteError("all of it was read")
 
     def _check_rotation(self, first_stamp: str) -> None:
-        """Report once if the log begins too late. `first_stamp` is that of the first line read; empty for none."""
+        """Report once if the log starts too late.
+
+        `first_stamp` is the first line's timestamp, or "" if there is no line.
+        """
         since, self._since = self._since, None
         lifetime = find_lifetime(
             self._status, self._transport.clock.timestamp(), previous=bool(self._query["previous"])
@@ -308,28 +334,28 @@ class _Reader(_Follower):
             return
         try:
             reason = describe_rotation(self._read_head(), lifetime, since)
-        except _Trouble as error:
+        except _TransientError as error:
             reason = f"it may have been rotated, and its first line could not be read ({error})"
         if reason:
-            self._outbox.put((LogBatch((), None, truncation_reason=reason),))
+            self._queue.put((LogBatch((), None, truncation_reason=reason),))
 
     def _read_head(self) -> str:
-        """Return the beginning of the log, regardless of the requested time. Raises _Trouble."""
+        """Return the beginning of the log, regardless of the requested time. Raises `_TransientError`."""
         query = {key: value for key, value in self._query.items() if key != "tailLines"} | {"limitBytes": HEAD_BYTES}
-        reply = self._transport.stream(self._path + "/log", query, self._rhythm.silence)
-        if not isinstance(reply, Stream):
-            raise _Trouble(reply.message if isinstance(reply, Rejection) else reply.error)
+        reply = self._transport.open_stream(self._path + "/log", query, self._intervals.idle_timeout)
+        if not isinstance(reply, ResponseStream):
+            raise _TransientError(reply.message if isinstance(reply, Rejection) else reply.error)
         head = b""
         try:
             while len(head) < HEAD_BYTES and (data := reply.read(HEAD_BYTES)):
                 head += data
-        except StreamBroken as broken:
-            raise _Trouble(broken.why) from broken
+        except StreamBrokenError as broken:
+            raise _TransientError(broken.reason) from broken
         finally:
             reply.release()
         return head.decode("utf-8", "replace")
 
-    def _judged(self, reply: Rejection) -> Exception:
-        if reply.code == 400:  # there is no such container, or none before it
-            return _Over(reply.message)
-        return super()._judged(reply)
+    def _classify_rejection(self, reply: Rejection) -> Exception:
+        if reply.code == 400:  # no such container, or no previous instance of it
+            return _LogEndedError(reply.message)
+        return super()._classify_rejection(reply)

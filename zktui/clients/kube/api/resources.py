@@ -1,4 +1,4 @@
-"""Where each kind lives in the API, and how it is decoded."""
+"""The API path and the decoder of each resource type."""
 
 from __future__ import annotations
 
@@ -8,93 +8,108 @@ from typing import Generic, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.clients.kube.codec import decode
-from zktui.clients.kube.codec import structs as wire
-from zktui.clients.kube.rest.transport import path_of
+from zktui.clients.kube.codec import decode, structs
+from zktui.clients.kube.rest.transport import join_path
 from zktui.core.discovery.detect import detect_server
 from zktui.core.kube import objects
 from zktui.core.kube.overrides import NO_OVERRIDE, OverrideRule, apply_override_rules
 
-W = TypeVar("W", bound=wire.Object)
+W = TypeVar("W", bound=structs.KubeObject)
 F_co = TypeVar("F_co", covariant=True)
 Workload = TypeVar("Workload", objects.Pod, objects.StatefulSet)
 
 
 class Resource(Struct, Generic[W, F_co], frozen=True):
-    """One resource of the API: its group's root, its plural, its type on the wire, and what it becomes."""
+    """An API resource: its group's root path, its plural name, its wire type and its conversion to the model."""
 
     root: str
     plural: str
-    wire: type[W]
-    fact: Callable[[W], F_co]
-    """None: it is of no interest."""
+    wire_type: type[W]
+    convert: Callable[[W], F_co]
+    """Converts a wire object to the model. It returns None for an object that is irrelevant."""
     namespaced: bool = True
-    selector: str = ""
-    """Labels that lists and watches ask for; the server then sends nothing else."""
-    fields: str = ""
-    """The same of fields."""
+    label_selector: str = ""
+    """The label selector for lists and watches, which the server applies."""
+    field_selector: str = ""
+    """The field selector for lists and watches."""
 
     @property
-    def chosen(self) -> dict[str, str]:
-        """For the query of a list or a watch."""
-        asked = {"labelSelector": self.selector, "fieldSelector": self.fields}
-        return {name: value for name, value in asked.items() if value}
+    def selector_query(self) -> dict[str, str]:
+        """The query parameters that apply the selectors to a list or a watch."""
+        selectors = {"labelSelector": self.label_selector, "fieldSelector": self.field_selector}
+        return {name: value for name, value in selectors.items() if value}
 
-    def path(self, namespace: str | None = None, name: str = "") -> str:
-        """Of an object, or of a collection (of all namespaces when none is given)."""
+    def build_path(self, namespace: str | None = None, name: str = "") -> str:
+        """Return the path of an object, or of a collection if `name` is empty. No namespace means all namespaces."""
         segments = ["namespaces", namespace, self.plural] if self.namespaced and namespace else [self.plural]
-        return self.root + path_of(*segments, *([name] if name else []))
+        return self.root + join_path(*segments, *([name] if name else []))
 
 
-CORE = "/api/v1"
-APPS = "/apis/apps/v1"
-POLICY = "/apis/policy/v1"
-STORAGE = "/apis/storage.k8s.io/v1"
-COORDINATION = "/apis/coordination.k8s.io/v1"
+CORE_API = "/api/v1"
+APPS_API = "/apis/apps/v1"
+POLICY_API = "/apis/policy/v1"
+STORAGE_API = "/apis/storage.k8s.io/v1"
+COORDINATION_API = "/apis/coordination.k8s.io/v1"
 
-NODES: Resource[wire.Node, objects.Node] = Resource(CORE, "nodes", wire.Node, decode.node, namespaced=False)
-PODS: Resource[wire.Pod, objects.Pod] = Resource(CORE, "pods", wire.Pod, decode.pod)
-MEMBERS = replace(PODS, selector="statefulset.kubernetes.io/pod-name")
-"""Pods of StatefulSets, however many others there are: their controller labels each so, and puts the label back."""
-STATEFULSETS: Resource[wire.StatefulSet, objects.StatefulSet] = Resource(
-    APPS, "statefulsets", wire.StatefulSet, decode.statefulset
+NODES: Resource[structs.Node, objects.Node] = Resource(
+    CORE_API, "nodes", structs.Node, decode.decode_node, namespaced=False
 )
-BUDGETS: Resource[wire.Budget, objects.DisruptionBudget] = Resource(
-    POLICY, "poddisruptionbudgets", wire.Budget, decode.budget
+PODS: Resource[structs.Pod, objects.Pod] = Resource(CORE_API, "pods", structs.Pod, decode.decode_pod)
+STATEFULSET_PODS = replace(PODS, label_selector="statefulset.kubernetes.io/pod-name")
+"""The pods of StatefulSets only.
+
+The controller sets this label on each of them, and restores it if it is removed.
+"""
+STATEFULSETS: Resource[structs.StatefulSet, objects.StatefulSet] = Resource(
+    APPS_API, "statefulsets", structs.StatefulSet, decode.decode_statefulset
 )
-CLAIMS: Resource[wire.Claim, objects.VolumeClaim] = Resource(CORE, "persistentvolumeclaims", wire.Claim, decode.claim)
-VOLUMES: Resource[wire.Volume, objects.PersistentVolume] = Resource(
-    CORE, "persistentvolumes", wire.Volume, decode.volume, namespaced=False
+BUDGETS: Resource[structs.PodDisruptionBudget, objects.DisruptionBudget] = Resource(
+    POLICY_API, "poddisruptionbudgets", structs.PodDisruptionBudget, decode.decode_budget
 )
-CSI_NODES: Resource[wire.CsiNode, objects.AttachLimits] = Resource(
-    STORAGE, "csinodes", wire.CsiNode, decode.attach_limits, namespaced=False
+CLAIMS: Resource[structs.PersistentVolumeClaim, objects.VolumeClaim] = Resource(
+    CORE_API, "persistentvolumeclaims", structs.PersistentVolumeClaim, decode.decode_claim
 )
-LEASES: Resource[wire.Lease, objects.Lease] = Resource(COORDINATION, "leases", wire.Lease, decode.lease)
+VOLUMES: Resource[structs.PersistentVolume, objects.PersistentVolume] = Resource(
+    CORE_API, "persistentvolumes", structs.PersistentVolume, decode.decode_volume, namespaced=False
+)
+CSI_NODES: Resource[structs.CsiNode, objects.AttachLimits] = Resource(
+    STORAGE_API, "csinodes", structs.CsiNode, decode.decode_attach_limits, namespaced=False
+)
+LEASES: Resource[structs.Lease, objects.Lease] = Resource(
+    COORDINATION_API, "leases", structs.Lease, decode.decode_lease
+)
 
 
-def on_node(resource: Resource[W, F_co], node: str) -> Resource[W, F_co]:
-    return replace(resource, fields=f"spec.nodeName={node}")
+def with_node_name(resource: Resource[W, F_co], node: str) -> Resource[W, F_co]:
+    return replace(resource, field_selector=f"spec.nodeName={node}")
 
 
-def obeying(rules: Sequence[OverrideRule], resource: Resource[W, Workload]) -> Resource[W, Workload]:
-    """The same, with what the user's own rules say of each over what its annotations say."""
+def with_overrides(rules: Sequence[OverrideRule], resource: Resource[W, Workload]) -> Resource[W, Workload]:
+    """Return the resource with the user's override rules applied to each object.
 
-    def fact(item: W) -> Workload:
-        found = resource.fact(item)
-        said = apply_override_rules(rules, found.namespace, *found.workload)
-        return found if said is NO_OVERRIDE else replace(found, override=said.merge_over(found.override))
+    Rules take priority over annotations.
+    """
 
-    return replace(resource, fact=fact) if rules else resource
+    def convert(item: W) -> Workload:
+        converted = resource.convert(item)
+        override = apply_override_rules(rules, converted.namespace, *converted.workload)
+        return (
+            converted
+            if override is NO_OVERRIDE
+            else replace(converted, override=override.merge_over(converted.override))
+        )
+
+    return replace(resource, convert=convert) if rules else resource
 
 
-def servers(rules: Sequence[OverrideRule]) -> Resource[wire.Pod, objects.Pod | None]:
-    """All pods that no StatefulSet has made, of which only ZooKeeper servers become facts."""
-    whole = obeying(rules, PODS)
+def build_server_pods_resource(rules: Sequence[OverrideRule]) -> Resource[structs.Pod, objects.Pod | None]:
+    """Return the resource for pods that no StatefulSet owns. Only ZooKeeper servers among them are converted."""
+    all_pods = with_overrides(rules, PODS)
 
-    def fact(item: wire.Pod) -> objects.Pod | None:
-        if not rules and not decode.may_run_a_server(item):
+    def convert(item: structs.Pod) -> objects.Pod | None:
+        if not rules and not decode.may_run_server(item):
             return None
-        found = whole.fact(item)
-        return found if detect_server(found) is not None else None
+        pod = all_pods.convert(item)
+        return pod if detect_server(pod) is not None else None
 
-    return Resource(CORE, "pods", wire.Pod, fact, selector="!statefulset.kubernetes.io/pod-name")
+    return Resource(CORE_API, "pods", structs.Pod, convert, label_selector="!statefulset.kubernetes.io/pod-name")

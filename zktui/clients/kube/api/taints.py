@@ -1,11 +1,11 @@
-"""Changing one taint of a node, and leaving the others as they are.
+"""Builds JSON patches that add or remove one node taint and leave the others unchanged.
 
-`spec.taints` is an atomic list (core/v1 NodeSpec has neither a merge key nor a patch strategy for it): a merge patch, a
-strategic one too, replaces all of it. A JSON patch changes one item.
+`spec.taints` is an atomic list: core/v1 NodeSpec has no merge key or patch strategy for it. A merge patch, even a
+strategic one, therefore replaces the whole list, while a JSON patch changes one item.
 
-A taint is added only to the node as it was read, whose resourceVersion the patch sets: it is refused (409) when anybody
-has changed the node since, which may be back. To take one off, it is enough that it still stands where it was read
-(else 422): the kubelet of a node that has just come back writes often.
+A patch that adds a taint sets the resourceVersion that was read. It is rejected with a 409 if the node has changed
+since, because the node may have recovered. A patch that removes a taint only requires the taint to be at the same index
+(otherwise 422), because the kubelet of a node that has just recovered writes often.
 """
 
 from __future__ import annotations
@@ -14,55 +14,67 @@ from collections.abc import Mapping
 
 from zktui.core.kube.objects import Node, Taint
 
-Operation = dict[str, object]
+PatchOperation = dict[str, object]
 
 
-def taint_patch(
+def build_taint_patch(
     node: Node, taint: Taint, *, present: bool = True, annotations: Mapping[str, str | None] | None = None
-) -> list[Operation]:
-    """Put this taint on the node as it was read, or take it off; annotations are set, or removed with None, with it."""
-    changed = _add(node, taint) if present else _remove(node, taint)
-    return [*changed, *_annotate(node, annotations or {})]
+) -> list[PatchOperation]:
+    """Return a patch that adds the taint to the node as it was read, or removes it if `present` is false.
+
+    The same patch sets `annotations`. A value of None removes that annotation.
+    """
+    taint_ops = _build_add_ops(node, taint) if present else _build_remove_ops(node, taint)
+    return [*taint_ops, *_build_annotation_ops(node, annotations or {})]
 
 
-def _add(node: Node, taint: Taint) -> list[Operation]:
-    pinned: Operation = {"op": "replace", "path": "/metadata/resourceVersion", "value": node.resource_version}
-    if _places(node, taint):
-        return [pinned]
-    one = {"key": taint.key, "value": taint.value, "effect": taint.effect}
+def _build_add_ops(node: Node, taint: Taint) -> list[PatchOperation]:
+    pin_version: PatchOperation = {"op": "replace", "path": "/metadata/resourceVersion", "value": node.resource_version}
+    if _find_indexes(node, taint):
+        return [pin_version]
+    entry = {"key": taint.key, "value": taint.value, "effect": taint.effect}
     if node.taints:
-        return [pinned, {"op": "add", "path": "/spec/taints/-", "value": one}]
-    return [pinned, {"op": "add", "path": "/spec/taints", "value": [one]}]
+        return [pin_version, {"op": "add", "path": "/spec/taints/-", "value": entry}]
+    return [pin_version, {"op": "add", "path": "/spec/taints", "value": [entry]}]
 
 
-def _remove(node: Node, taint: Taint) -> list[Operation]:
-    """The last goes first, so that the places of the others hold."""
-    same: Operation = {"op": "test", "path": "/metadata/uid", "value": node.uid}
-    return [same, *(operation for at in reversed(_places(node, taint)) for operation in _remove_at(at, taint))]
-
-
-def _remove_at(at: int, taint: Taint) -> list[Operation]:
+def _build_remove_ops(node: Node, taint: Taint) -> list[PatchOperation]:
+    """Return operations that remove the matching taints, last first, so that the other indexes stay valid."""
+    test_uid: PatchOperation = {"op": "test", "path": "/metadata/uid", "value": node.uid}
     return [
-        {"op": "test", "path": f"/spec/taints/{at}/key", "value": taint.key},
-        {"op": "test", "path": f"/spec/taints/{at}/effect", "value": taint.effect},
-        {"op": "remove", "path": f"/spec/taints/{at}"},
+        test_uid,
+        *(operation for index in reversed(_find_indexes(node, taint)) for operation in _build_remove_at(index, taint)),
     ]
 
 
-def _places(node: Node, taint: Taint) -> list[int]:
-    """Key and effect tell taints apart."""
-    return [at for at, each in enumerate(node.taints) if (each.key, each.effect) == (taint.key, taint.effect)]
+def _build_remove_at(index: int, taint: Taint) -> list[PatchOperation]:
+    return [
+        {"op": "test", "path": f"/spec/taints/{index}/key", "value": taint.key},
+        {"op": "test", "path": f"/spec/taints/{index}/effect", "value": taint.effect},
+        {"op": "remove", "path": f"/spec/taints/{index}"},
+    ]
 
 
-def _annotate(node: Node, annotations: Mapping[str, str | None]) -> list[Operation]:
-    put = {key: value for key, value in annotations.items() if value is not None}
-    if put and not node.annotations:
-        return [{"op": "add", "path": "/metadata/annotations", "value": put}]
-    added: list[Operation] = [{"op": "add", "path": _annotation(key), "value": value} for key, value in put.items()]
-    gone = [key for key, value in annotations.items() if value is None and key in node.annotations]
-    return [*added, *({"op": "remove", "path": _annotation(key)} for key in gone)]
+def _find_indexes(node: Node, taint: Taint) -> list[int]:
+    """Return the indexes of the node's taints that have the same key and effect."""
+    return [
+        index
+        for index, existing in enumerate(node.taints)
+        if (existing.key, existing.effect) == (taint.key, taint.effect)
+    ]
 
 
-def _annotation(key: str) -> str:
-    """Its path; `/` and `~` are written as RFC 6901 has them."""
+def _build_annotation_ops(node: Node, annotations: Mapping[str, str | None]) -> list[PatchOperation]:
+    to_set = {key: value for key, value in annotations.items() if value is not None}
+    if to_set and not node.annotations:
+        return [{"op": "add", "path": "/metadata/annotations", "value": to_set}]
+    added: list[PatchOperation] = [
+        {"op": "add", "path": _to_annotation_pointer(key), "value": value} for key, value in to_set.items()
+    ]
+    to_remove = [key for key, value in annotations.items() if value is None and key in node.annotations]
+    return [*added, *({"op": "remove", "path": _to_annotation_pointer(key)} for key in to_remove)]
+
+
+def _to_annotation_pointer(key: str) -> str:
+    """Return the JSON pointer of an annotation, with `/` and `~` escaped as in RFC 6901."""
     return f"/metadata/annotations/{key.replace('~', '~0').replace('/', '~1')}"

@@ -1,10 +1,8 @@
-"""List and watch of one kind, in one daemon thread, for as long as somebody reads.
+"""Lists and watches one resource in a daemon thread, and turns the watch events into deltas.
 
-The rules are the API's (kubernetes.io/docs/reference/using-api/api-concepts): list, then watch from the list's
-resourceVersion; bookmarks move that version on; a version too old (410, in any of its three forms) means to list again;
-whatever ends a watch otherwise, it goes on from the last version seen.
-
-The lines of a watch, as changes of facts.
+It follows kubernetes.io/docs/reference/using-api/api-concepts: list, then watch from the list's resourceVersion.
+Bookmarks advance that version. An expired version (410, in any of its three forms) causes a relist. A watch that ends
+for any other reason resumes from the last version seen.
 """
 
 from __future__ import annotations
@@ -16,14 +14,14 @@ from typing import Any
 
 from msgspec import Struct
 
-from zktui.clients.kube.api.batcher import Outbox
-from zktui.clients.kube.api.heartbeat import Beat, Heartbeat
+from zktui.clients.kube.api.batcher import BatchQueue
+from zktui.clients.kube.api.heartbeat import Heartbeat, HeartbeatIntervals
 from zktui.clients.kube.api.resources import Resource
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest import errors
-from zktui.clients.kube.rest.endpoint import RENEW_PAUSE
-from zktui.clients.kube.rest.errors import refusal
-from zktui.clients.kube.rest.transport import PATIENCE, Stream, StreamBroken, Transport
+from zktui.clients.kube.rest.endpoint import MIN_RENEW_INTERVAL
+from zktui.clients.kube.rest.errors import to_rejection
+from zktui.clients.kube.rest.transport import RETRY_TIMEOUT, ResponseStream, StreamBrokenError, Transport
 from zktui.core.deltas import (
     Batch,
     Delta,
@@ -38,109 +36,115 @@ from zktui.core.deltas import (
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.util.concurrency import report_handled_error
 
-_EVENT = structs.decoder(structs.Event)
-_OBJECT = structs.decoder(structs.Object)
-_STATUS = structs.decoder(structs.Status)
+_EVENT_DECODER = structs.get_decoder(structs.WatchEvent)
+_OBJECT_DECODER = structs.get_decoder(structs.KubeObject)
+_STATUS_DECODER = structs.get_decoder(structs.Status)
 
 
-class Events:
-    """Splits and decodes one watch's body, and keeps track of how far it has come."""
+class WatchEventDecoder:
+    """Splits and decodes the body of one watch response, and tracks its resourceVersion."""
 
     def __init__(self, kind: SourceKind, resource: Resource[Any, WatchedObject | None], version: str) -> None:
         self.version = version
-        """resourceVersion of the newest event: where the next watch goes on."""
+        """The resourceVersion of the newest event, from which the next watch resumes."""
         self.error: Rejection | None = None
-        """The Status of an ERROR event; it ends the watch. A code of 410 means that all is to be listed again."""
+        """The Status of an ERROR event, which ends the watch. Code 410 requires a relist."""
         self._kind = kind
-        self._fact = resource.fact
-        self._decode = structs.decoder(resource.wire).decode
+        self._convert = resource.convert
+        self._decode = structs.get_decoder(resource.wire_type).decode
         self._tail = b""
 
-    def feed(self, data: bytes, at: float) -> list[Delta]:
-        """The changes in the lines that `data` completes. Raises msgspec.DecodeError for what is no event."""
+    def feed(self, data: bytes, seen_at: float) -> list[Delta]:
+        """Return the deltas of the lines that `data` completes. Raises `msgspec.DecodeError` for an invalid event."""
         first, *lines = data.split(b"\n")
         if not lines:
             self._tail += first
             return []
-        found: list[Delta] = []
+        deltas: list[Delta] = []
         for line in (self._tail + first, *lines[:-1]):
             if line and self.error is None:
-                self._one(line, at, found)
+                self._decode_event(line, seen_at, deltas)
         self._tail = lines[-1]
-        return found
+        return deltas
 
-    def _one(self, line: bytes, at: float, found: list[Delta]) -> None:
-        event = _EVENT.decode(line)
+    def _decode_event(self, line: bytes, seen_at: float, deltas: list[Delta]) -> None:
+        event = _EVENT_DECODER.decode(line)
         match event.type:
             case "ADDED" | "MODIFIED":
                 item = self._decode(event.object)
                 self.version = item.metadata.resource_version
-                fact = self._fact(item)
-                told = Upsert(self._kind, fact, at) if fact is not None else Remove(self._kind, item.metadata.uid, at)
-                found.append(told)
+                converted = self._convert(item)
+                delta = (
+                    Upsert(self._kind, converted, seen_at)
+                    if converted is not None
+                    else Remove(self._kind, item.metadata.uid, seen_at)
+                )
+                deltas.append(delta)
             case "DELETED":
-                meta = _OBJECT.decode(event.object).metadata
+                meta = _OBJECT_DECODER.decode(event.object).metadata
                 self.version = meta.resource_version
-                found.append(Remove(self._kind, meta.uid, at))
+                deltas.append(Remove(self._kind, meta.uid, seen_at))
             case "BOOKMARK":
-                self.version = _OBJECT.decode(event.object).metadata.resource_version
-                found.append(SourceHeartbeat(self._kind, at))
+                self.version = _OBJECT_DECODER.decode(event.object).metadata.resource_version
+                deltas.append(SourceHeartbeat(self._kind, seen_at))
             case "ERROR":
-                status = _STATUS.decode(event.object)
-                self.error = refusal(status, status.code, at)
+                status = _STATUS_DECODER.decode(event.object)
+                self.error = to_rejection(status, status.code, seen_at)
             case _:
-                pass  # a type of a later API: it can't be judged, and a relist will bring what it meant
+                pass  # an event type from a newer API; a relist will pick up its effect
 
 
-SHORT = 1.0
-"""Seconds: a watch that ends sooner, having said nothing, counts as a failure, or it would spin."""
+MIN_WATCH_DURATION = 1.0
+"""A watch that ends within this many seconds without any event counts as a failure, to prevent a busy loop."""
 
 
-class Rhythm(Struct, frozen=True):
-    """Seconds."""
+class WatchIntervals(Struct, frozen=True):
+    """Timeouts and backoff limits for watches, in seconds."""
 
-    beat: Beat = Beat()
-    watch: int = 290
-    """timeoutSeconds: the server ends each watch after this, give or take a tenth."""
-    silence: float = 90.0
-    """Without a byte for this long a watch is resumed: bookmarks come about once a minute."""
-    first_pause: float = 0.25
-    longest_pause: float = 5.0
-    """Bounds of the back-off, before jitter."""
-    denied_pause: float = 30.0
-    """Between tries while it is not permitted: rights can be granted."""
-    patience: float = 10.0
-    """For which anyone who waits for the first list may hope that the next try succeeds."""
+    heartbeat: HeartbeatIntervals = HeartbeatIntervals()
+    watch_timeout: int = 290
+    """The `timeoutSeconds` after which the server ends each watch. It is jittered by up to 10%."""
+    idle_timeout: float = 90.0
+    """A watch that receives no bytes for this long is reopened. Bookmarks arrive about once a minute."""
+    initial_backoff: float = 0.25
+    max_backoff: float = 5.0
+    """The upper limit of the backoff, before jitter."""
+    denied_backoff: float = 30.0
+    """The delay between attempts while the watch is forbidden. The permission may be granted later."""
+    retry_timeout: float = 10.0
+    """How long a caller that waits for the first list should keep waiting through transient failures."""
 
 
-class _Failed(Exception):
-    """The source has to say Lost, and to try again."""
+class _WatchError(Exception):
+    """A failure that the source reports as a `SourceFailure` before it retries."""
 
     def __init__(
-        self, why: str, *, permanent: bool = False, retry_after: float | None = None, passing: bool = True
+        self, reason: str, *, permanent: bool = False, retry_after: float | None = None, transient: bool = True
     ) -> None:
-        super().__init__(why)
-        self.why = why
+        super().__init__(reason)
+        self.reason = reason
         self.permanent = permanent
         self.retry_after = retry_after
-        self.passing = passing
-        """The next try may succeed."""
+        self.transient = transient
+        """Whether the next attempt may succeed."""
 
 
-def _failure(reply: Rejection | NoResponse) -> _Failed:
+def _to_watch_error(reply: Rejection | NoResponse) -> _WatchError:
     if isinstance(reply, NoResponse):
-        return _Failed(reply.error)
+        return _WatchError(reply.error)
     match reply.code:
         case 401:
-            return _Failed(errors.unauthorized(reply.message), retry_after=RENEW_PAUSE, passing=False)
+            return _WatchError(
+                errors.describe_unauthorized(reply.message), retry_after=MIN_RENEW_INTERVAL, transient=False
+            )
         case 403 | 404 | 405:
-            return _Failed(f"{reply.message} ({reply.code})", permanent=True, passing=False)
+            return _WatchError(f"{reply.message} ({reply.code})", permanent=True, transient=False)
         case _:
-            return _Failed(f"{reply.message} ({reply.code})", retry_after=reply.retry_after)
+            return _WatchError(f"{reply.message} ({reply.code})", retry_after=reply.retry_after)
 
 
 class WatchSource:
-    """Fulfils `core.interfaces.Source` for one kind."""
+    """The implementation of `DeltaSource` for one resource."""
 
     def __init__(
         self,
@@ -149,11 +153,13 @@ class WatchSource:
         kind: SourceKind,
         resource: Resource[Any, WatchedObject | None],
         namespace: str | None,
-        rhythm: Rhythm,
+        intervals: WatchIntervals,
         version: str = "",
     ) -> None:
-        """With the `version` of a list that the reader has, it begins with Alive instead of Reset."""
-        self._parts = (transport, kind, resource, namespace, rhythm, version)
+        """If the reader already has a list, pass its `version`. The first delta is then `SourceHeartbeat`, not
+        `Reset`.
+        """
+        self._watch_args = (transport, kind, resource, namespace, intervals, version)
         self._heartbeat = heartbeat
         self._kind = kind
 
@@ -162,47 +168,47 @@ class WatchSource:
         return (self._kind,)
 
     async def open(self) -> AsyncGenerator[Batch]:
-        """Batches until it is closed (`aclose`), which ends the thread and its connection within milliseconds."""
-        outbox: Outbox[Delta] = Outbox()
-        watch = _Watch(outbox, *self._parts)
+        """Yield batches until closed. Closing (`aclose`) ends the thread and its connection within milliseconds."""
+        queue: BatchQueue[Delta] = BatchQueue()
+        watch = _WatchThread(queue, *self._watch_args)
         watch.start()
-        self._heartbeat.join(watch.beat)
+        self._heartbeat.add_listener(watch.on_heartbeat)
         try:
             while True:
-                yield tuple(await outbox.take())
+                yield tuple(await queue.take())
         finally:
-            self._heartbeat.leave(watch.beat)
+            self._heartbeat.remove_listener(watch.on_heartbeat)
             watch.close()
-            outbox.close()
+            queue.close()
 
 
-class _Watch:
-    """The thread's side of an open source."""
+class _WatchThread:
+    """The background thread of an open `WatchSource`."""
 
     def __init__(
         self,
-        outbox: Outbox[Delta],
+        queue: BatchQueue[Delta],
         transport: Transport,
         kind: SourceKind,
         resource: Resource[Any, WatchedObject | None],
         namespace: str | None,
-        rhythm: Rhythm,
+        intervals: WatchIntervals,
         version: str,
     ) -> None:
-        self._outbox = outbox
+        self._queue = queue
         self._transport = transport
         self._kind = kind
         self._resource = resource
-        self._path = resource.path(namespace)
-        self._chosen = resource.chosen
-        self._rhythm = rhythm
+        self._path = resource.build_path(namespace)
+        self._selector_query = resource.selector_query
+        self._intervals = intervals
         self._closed = threading.Event()
-        self._woken = threading.Event()
+        self._wakeup = threading.Event()
         self._lock = threading.Lock()
-        self._stream: Stream | None = None
+        self._stream: ResponseStream | None = None
         self._live = False
-        self._cut = ""
-        self._pause = rhythm.first_pause
+        self._abort_reason = ""
+        self._backoff = intervals.initial_backoff
         self._version = version
         self._relisted = False
 
@@ -210,119 +216,130 @@ class _Watch:
         threading.Thread(target=self._run, name=f"zktui-watch-{self._kind}", daemon=True).start()
 
     def close(self) -> None:
-        """End the thread, from any other."""
+        """Stop the thread. This can be called from any other thread."""
         self._closed.set()
-        self._woken.set()
+        self._wakeup.set()
         with self._lock:
             if self._stream is not None:
                 self._stream.close()
 
-    def beat(self, at: float, why: str) -> None:
-        """A heartbeat: word that the connection lives, or the end of a stream that would wait for ever."""
-        if not why:
-            self._woken.set()  # anyone who waits for a server that was gone can try now
+    def on_heartbeat(self, seen_at: float, error: str) -> None:
+        """Confirm that the watch is live after a successful probe.
+
+        After a failed one, abort the stream, which could hang.
+        """
+        if not error:
+            self._wakeup.set()  # the server is reachable again, so cut any backoff short
             if self._live:
-                self._outbox.put((SourceHeartbeat(self._kind, at),))
+                self._queue.put((SourceHeartbeat(self._kind, seen_at),))
             return
         with self._lock:
-            said = not self._live  # anyone who is not live has said Lost already, or has never had anything
+            reported = not self._live  # a watch that is not live has already reported a failure, or never started
             self._live = False
             if self._stream is not None:
-                self._cut = why
+                self._abort_reason = error
                 self._stream.close()
-        if not said:
-            self._outbox.put((SourceFailure(self._kind, why, self._transport.clock.now()),))
+        if not reported:
+            self._queue.put((SourceFailure(self._kind, error, self._transport.clock.now()),))
 
     def _run(self) -> None:
         while not self._closed.is_set():
             try:
                 if not self._version:
                     self._list()
-                self._watch()
-            except _Failed as failed:
-                self._lose(failed)
-            except Exception as error:  # noqa: BLE001 - a thread that ended here would leave old facts that look live
+                self._watch_once()
+            except _WatchError as failure:
+                self._report_failure(failure)
+            except Exception as error:  # noqa: BLE001 - if the thread died, stale objects would look live
                 self._version = ""
-                self._lose(_Failed(report_handled_error(error, f"the watch of {self._kind}")))
+                self._report_failure(_WatchError(report_handled_error(error, f"the watch of {self._kind}")))
 
-    def _lose(self, failed: _Failed) -> None:
+    def _report_failure(self, failure: _WatchError) -> None:
         self._live = False
-        patience = max(self._rhythm.patience, PATIENCE if failed.retry_after else 0.0) if failed.passing else 0.0
-        self._outbox.put(
-            (SourceFailure(self._kind, failed.why, self._transport.clock.now(), failed.permanent, patience),)
+        retry_timeout = (
+            max(self._intervals.retry_timeout, RETRY_TIMEOUT if failure.retry_after else 0.0)
+            if failure.transient
+            else 0.0
         )
-        self._rest(failed)
+        self._queue.put(
+            (SourceFailure(self._kind, failure.reason, self._transport.clock.now(), failure.permanent, retry_timeout),)
+        )
+        self._back_off(failure)
 
-    def _rest(self, failed: _Failed) -> None:
-        """Wait before the next try: half a minute where it is not permitted, as long as the server asks, or by an
-        exponential back-off with jitter, which a heartbeat cuts short when it finds the server well again.
+    def _back_off(self, failure: _WatchError) -> None:
+        """Wait before the next attempt.
+
+        The delay is `denied_backoff` for a permanent failure, or the server's Retry-After if it sent one. Otherwise it
+        is an exponential backoff with jitter, which a successful heartbeat cuts short.
         """
-        if failed.permanent:
-            self._closed.wait(self._rhythm.denied_pause)
-        elif failed.retry_after:
-            self._closed.wait(failed.retry_after * random.uniform(1, 1.2))  # noqa: S311 - jitter, not a secret
+        if failure.permanent:
+            self._closed.wait(self._intervals.denied_backoff)
+        elif failure.retry_after:
+            self._closed.wait(failure.retry_after * random.uniform(1, 1.2))  # noqa: S311 - jitter, not a secret
         else:
-            self._woken.clear()
+            self._wakeup.clear()
             if not self._closed.is_set():
-                self._woken.wait(self._next_pause())
+                self._wakeup.wait(self._next_backoff())
 
-    def _next_pause(self) -> float:
-        pause, self._pause = self._pause, min(self._rhythm.longest_pause, self._pause * 2)
-        return pause * random.uniform(0.5, 1)  # noqa: S311 - jitter, not a secret
+    def _next_backoff(self) -> float:
+        delay, self._backoff = self._backoff, min(self._intervals.max_backoff, self._backoff * 2)
+        return delay * random.uniform(0.5, 1)  # noqa: S311 - jitter, not a secret
 
     def _list(self) -> None:
-        reply = self._transport.pages(self._path, self._resource.wire, self._resource.fact, self._chosen)
+        reply = self._transport.list_all(
+            self._path, self._resource.wire_type, self._resource.convert, self._selector_query
+        )
         if not isinstance(reply, Success):
-            raise _failure(reply)
+            raise _to_watch_error(reply)
         items, self._version = reply.value
         self._live = True
-        self._outbox.put((Reset(self._kind, tuple(items), reply.at),))
+        self._queue.put((Reset(self._kind, tuple(items), reply.at),))
 
-    def _watch(self) -> None:
-        """One watch from its opening to its end, after which it is to be called again. Raises _Failed."""
+    def _watch_once(self) -> None:
+        """Run one watch request to its end. The caller then starts the next one. Raises `_WatchError`."""
         started = self._transport.clock.now()
         stream = self._open()
         if stream is None:
             return
-        if not self._live:  # resumed where it was cut: what happened meanwhile comes now, as events
+        if not self._live:  # resumed after a disconnect; the missed changes arrive as events
             self._live = True
-            self._outbox.put((SourceHeartbeat(self._kind, started),))
-        events = Events(self._kind, self._resource, self._version)
+            self._queue.put((SourceHeartbeat(self._kind, started),))
+        decoder = WatchEventDecoder(self._kind, self._resource, self._version)
         try:
-            self._follow(stream, events)
+            self._follow(stream, decoder)
         finally:
             with self._lock:
                 self._stream = None
             stream.release()
-        said_something = events.version != self._version
-        self._version = events.version
-        if self._cut:
-            why, self._cut = self._cut, ""
-            raise _Failed(why)
-        if events.error is not None:
-            self._judge(events.error)
-        elif said_something:
-            self._pause, self._relisted = self._rhythm.first_pause, False
-        elif self._transport.clock.now() - started < SHORT:
-            self._closed.wait(self._next_pause())
+        progressed = decoder.version != self._version
+        self._version = decoder.version
+        if self._abort_reason:
+            reason, self._abort_reason = self._abort_reason, ""
+            raise _WatchError(reason)
+        if decoder.error is not None:
+            self._handle_rejection(decoder.error)
+        elif progressed:
+            self._backoff, self._relisted = self._intervals.initial_backoff, False
+        elif self._transport.clock.now() - started < MIN_WATCH_DURATION:
+            self._closed.wait(self._next_backoff())
 
-    def _open(self) -> Stream | None:
-        """None when there is nothing to follow: the version is too old, or the source was closed meanwhile."""
-        spread = random.uniform(0.9, 1.1)  # noqa: S311 - so that six watches are not renewed at one moment
+    def _open(self) -> ResponseStream | None:
+        """Open the watch stream. Return None if the resourceVersion has expired or the source was closed meanwhile."""
+        jitter = random.uniform(0.9, 1.1)  # noqa: S311 - keeps the six watches from renewing at once
         query = {
-            **self._chosen,
+            **self._selector_query,
             "watch": True,
             "allowWatchBookmarks": True,
             "resourceVersion": self._version,
-            "timeoutSeconds": int(self._rhythm.watch * spread),
+            "timeoutSeconds": int(self._intervals.watch_timeout * jitter),
         }
-        opening = self._transport.timeouts.read
-        reply = self._transport.stream(self._path, query, self._rhythm.silence, opening=opening)
+        open_timeout = self._transport.timeouts.read
+        reply = self._transport.open_stream(self._path, query, self._intervals.idle_timeout, open_timeout=open_timeout)
         if isinstance(reply, Rejection):
-            self._judge(reply)
+            self._handle_rejection(reply)
             return None
         if isinstance(reply, NoResponse):
-            raise _failure(reply)
+            raise _to_watch_error(reply)
         with self._lock:
             self._stream = reply
         if self._closed.is_set():
@@ -330,26 +347,29 @@ class _Watch:
             return None
         return reply
 
-    def _follow(self, stream: Stream, events: Events) -> None:
-        """Hand over what the stream says until it ends. A watch that fell silent ends too, and is resumed."""
+    def _follow(self, stream: ResponseStream, decoder: WatchEventDecoder) -> None:
+        """Forward the stream's deltas until it ends. An idle stream also ends here, and is then resumed."""
         try:
-            while events.error is None and (data := stream.read()):
-                deltas = events.feed(data, self._transport.clock.now())
+            while decoder.error is None and (data := stream.read()):
+                deltas = decoder.feed(data, self._transport.clock.now())
                 if deltas:
-                    self._outbox.put(deltas)
-        except StreamBroken as broken:
-            if not broken.silent:
-                self._version = events.version
-                raise _Failed(broken.why) from broken
-        except structs.UNREADABLE as error:
+                    self._queue.put(deltas)
+        except StreamBrokenError as broken:
+            if not broken.timed_out:
+                self._version = decoder.version
+                raise _WatchError(broken.reason) from broken
+        except structs.DECODE_ERRORS as error:
             self._version = ""
-            raise _Failed(f"the API server sent an event that can't be read: {error}") from error
+            raise _WatchError(f"the API server sent an event that can't be read: {error}") from error
 
-    def _judge(self, error: Rejection) -> None:
-        """410 means that the version is too old: list again, and at once only the first time. Else raises _Failed."""
+    def _handle_rejection(self, error: Rejection) -> None:
+        """Schedule a relist after a 410 (expired version), and raise `_WatchError` for any other rejection.
+
+        Only the first relist in a row is immediate.
+        """
         if error.code != 410:
-            raise _failure(error)
+            raise _to_watch_error(error)
         self._version = ""
         if self._relisted:
-            self._closed.wait(self._next_pause())
+            self._closed.wait(self._next_backoff())
         self._relisted = True

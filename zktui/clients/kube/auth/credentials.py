@@ -1,4 +1,4 @@
-"""What the kubeconfig's entry of a user grants, as the Authorization of a request. No error tells a value of it."""
+"""Turns a kubeconfig user entry into request headers. Error messages never include its secrets."""
 
 from __future__ import annotations
 
@@ -8,116 +8,118 @@ import time
 from pathlib import Path
 
 from zktui.clients.kube.auth import exec_plugin
-from zktui.clients.kube.kubeconfig.loader import Chosen
-from zktui.clients.kube.kubeconfig.schema import User
+from zktui.clients.kube.kubeconfig.loader import ResolvedContext
+from zktui.clients.kube.kubeconfig.schema import UserEntry
 from zktui.util.errors import CredentialsRejectedError
 from zktui.util.redact import register_secrets
 
-READ_AGAIN = 60.0
-"""Seconds after which a token file is read again: kubelets renew a service account's token there."""
-_LEGAL = frozenset(b"!#$&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ")
+TOKEN_FILE_TTL = 60.0
+"""Seconds after which a token file is read again. The kubelet rotates service account tokens in place."""
+_HEADER_NAME_BYTES = frozenset(b"!#$&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ")
 
 
 class Credentials:
-    """Those of one user, loaded once, in client-go's order: what stands in the entry goes before a plugin's, which is
-    not even run then.
+    """The credentials of one kubeconfig user, loaded once with client-go's precedence.
 
-    Raises UsageError, or CredentialsRefused when there are none to be had.
+    Credentials in the entry itself take priority over an exec plugin, which is then not run. Raises `UsageError`, or
+    `CredentialsRejectedError` if no credentials can be obtained.
     """
 
-    def __init__(self, chosen: Chosen, *, foreground: bool, early: float) -> None:
-        """`foreground`: a plugin may use the terminal. `early`: seconds before its end at which a login is renewed."""
-        self._who = chosen.user_entry
-        self._user = user = chosen.user
+    def __init__(self, context: ResolvedContext, *, foreground: bool, refresh_margin: float) -> None:
+        """With `foreground`, a plugin may use the terminal. `refresh_margin` is how many seconds early to renew."""
+        self._user_label = context.user_label
+        self._user = user = context.user
         self._read_at = float("-inf")
         self._token = ""
-        self.plugin: exec_plugin.Credential | None = None
-        """What the exec plugin gave, if it was asked."""
+        self.plugin_credential: exec_plugin.PluginCredential | None = None
+        """The exec plugin's result, if it was run."""
         self.expires_at: float | None = None
-        """Seconds since the epoch; None where nothing tells."""
+        """The expiry in seconds since the epoch, or None if it is unknown."""
         register_secrets(user.token, user.password)
-        self._secure = chosen.secure
-        own = bool(user.token or user.token_file or user.username)
+        self._secure = context.uses_tls
+        has_static = bool(user.token or user.token_file or user.username)
         if self._secure and user.auth_provider is not None:
-            from zktui.clients.kube.auth import oidc  # noqa: PLC0415 - rare
+            from zktui.clients.kube.auth import oidc  # noqa: PLC0415 - rarely needed
 
-            oidc.check(user.auth_provider, self._who)
-            if not own:
-                self._token, self.expires_at = oidc.login(chosen, user.auth_provider, early)
+            oidc.validate_provider(user.auth_provider, self._user_label)
+            if not has_static:
+                self._token, self.expires_at = oidc.get_id_token(context, user.auth_provider, refresh_margin)
         elif (
             self._secure
-            and not own
+            and not has_static
             and user.exec is not None
             and not (user.client_certificate or user.client_certificate_data)
         ):
-            self.plugin = exec_plugin.run(chosen, user.exec, foreground=foreground)
-            self._token, self.expires_at = self.plugin.token, self.plugin.expires_at
-        self.headers()
+            self.plugin_credential = exec_plugin.run_plugin(context, user.exec, foreground=foreground)
+            self._token, self.expires_at = self.plugin_credential.token, self.plugin_credential.expires_at
+        self.build_headers()
 
-    def headers(self) -> list[tuple[str, str]]:
-        """Who asks, and as whom; nobody for whom a certificate, or nothing, speaks.
+    def build_headers(self) -> list[tuple[str, str]]:
+        """Return the impersonation and Authorization headers. Certificate and anonymous users have no Authorization.
 
-        Raises CredentialsRefused when it can't be renewed.
+        Raises `CredentialsRejectedError` if the token cannot be renewed.
         """
-        found = _impersonation(self._user)
-        if value := self._authorization():
-            found.append(("Authorization", value))
-        return [(name, self._sendable(name, value)) for name, value in found]
+        headers = _build_impersonation_headers(self._user)
+        if value := self._build_authorization():
+            headers.append(("Authorization", value))
+        return [(name, self._encode_header(name, value)) for name, value in headers]
 
-    def _authorization(self) -> str:
+    def _build_authorization(self) -> str:
         user = self._user
         if not self._secure:
             return ""
         if user.token_file:
-            return f"Bearer {self._from_file(user.token_file)}"
+            return f"Bearer {self._read_token_file(user.token_file)}"
         if token := user.token or self._token:
             return f"Bearer {token}"
         if user.username:
             return f"Basic {base64.b64encode(f'{user.username}:{user.password}'.encode()).decode()}"
         return ""
 
-    def _sendable(self, name: str, value: str) -> str:
-        """UTF-8, in the form that http.client sends unchanged."""
+    def _encode_header(self, name: str, value: str) -> str:
+        """Validate a header value and encode it as UTF-8, in the form that http.client sends unchanged."""
         if re.search(r"[\x00-\x08\x0a-\x1f\x7f]", value):
-            what = "token" if name == "Authorization" else name
-            why = f"The {what} of {self._who} has a line break or another control character."
-            raise CredentialsRejectedError(why, "Log in again, or correct the kubeconfig.")
+            label = "token" if name == "Authorization" else name
+            reason = f"The {label} of {self._user_label} has a line break or another control character."
+            raise CredentialsRejectedError(reason, "Log in again, or correct the kubeconfig.")
         return value.encode("utf-8", "surrogateescape").decode("latin-1")
 
     @property
-    def _check_file(self) -> str:
-        return f"Log in again, or check tokenFile of {self._who}."
+    def _token_file_hint(self) -> str:
+        return f"Log in again, or check tokenFile of {self._user_label}."
 
-    def _from_file(self, path: str) -> str:
-        """The file's token, or while there is none, the last one: the server says when that is over."""
-        if time.monotonic() - self._read_at < READ_AGAIN:
+    def _read_token_file(self, path: str) -> str:
+        """Return the file's token. If it is unreadable or empty, return the last token and let the server reject it."""
+        if time.monotonic() - self._read_at < TOKEN_FILE_TTL:
             return self._token
-        last = self._token or self._user.token
+        last_token = self._token or self._user.token
         try:
             token = Path(path).read_text(encoding="utf-8").strip()
         except (OSError, ValueError) as error:
-            if last:
-                return last
-            why = error.strerror if isinstance(error, OSError) else "it holds no text"
-            raise CredentialsRejectedError(f"The token file {path} can't be read: {why}.", self._check_file) from None
+            if last_token:
+                return last_token
+            reason = error.strerror if isinstance(error, OSError) else "it holds no text"
+            raise CredentialsRejectedError(
+                f"The token file {path} can't be read: {reason}.", self._token_file_hint
+            ) from None
         if not token:
-            if last:
-                return last
-            raise CredentialsRejectedError(f"The token file {path} is empty.", self._check_file)
+            if last_token:
+                return last_token
+            raise CredentialsRejectedError(f"The token file {path} is empty.", self._token_file_hint)
         register_secrets(token)
         self._token, self._read_at = token, time.monotonic()
         return token
 
 
-def _impersonation(user: User) -> list[tuple[str, str]]:
-    """kubectl's `as`: left out, the request would be the user's own."""
+def _build_impersonation_headers(user: UserEntry) -> list[tuple[str, str]]:
+    """Return the headers for kubectl's `as` settings. Without them, requests run under the user's own identity."""
     if not user.as_user:
         return []
-    found = [("Impersonate-User", user.as_user)]
+    headers = [("Impersonate-User", user.as_user)]
     if user.as_uid:
-        found.append(("Impersonate-Uid", user.as_uid))
-    found += [("Impersonate-Group", group) for group in user.as_groups]
+        headers.append(("Impersonate-Uid", user.as_uid))
+    headers += [("Impersonate-Group", group) for group in user.as_groups]
     for key, values in user.as_user_extra.items():
-        name = "".join(chr(byte) if byte in _LEGAL else f"%{byte:02X}" for byte in key.encode())
-        found += [(f"Impersonate-Extra-{name}", value) for value in values]
-    return found
+        name = "".join(chr(byte) if byte in _HEADER_NAME_BYTES else f"%{byte:02X}" for byte in key.encode())
+        headers += [(f"Impersonate-Extra-{name}", value) for value in values]
+    return headers

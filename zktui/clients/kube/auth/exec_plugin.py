@@ -1,7 +1,7 @@
-"""Credentials from an exec plugin (client.authentication.k8s.io), as kubectl asks for them.
+"""Gets credentials from an exec plugin (client.authentication.k8s.io) the way kubectl does.
 
-The official client's own runner is not used: it hands the terminal to the plugin whenever there is one, which would
-write over the screen, it only logs a failure, and it never renews a certificate.
+The official client's runner is not used. It gives the terminal to the plugin whenever there is one, which would
+overwrite the UI. It also only logs failures, and never renews a certificate.
 """
 
 from __future__ import annotations
@@ -22,35 +22,38 @@ from typing import Any, cast
 import msgspec
 
 from zktui.clients.kube.codec import structs
-from zktui.clients.kube.kubeconfig.loader import Chosen
-from zktui.clients.kube.kubeconfig.schema import Cluster, Exec
+from zktui.clients.kube.kubeconfig.loader import ResolvedContext
+from zktui.clients.kube.kubeconfig.schema import ClusterEntry, ExecConfig
 from zktui.util.errors import CredentialsRejectedError, UsageError
 from zktui.util.redact import redact_secrets, register_secrets
 from zktui.util.text import parse_timestamp, sanitize
 
 BACKGROUND_TIMEOUT = 60.0
-"""Seconds for a plugin that runs while the screen is taken; before that it may wait for its user."""
-PATIENCE = 1.0
-"""Seconds after which the terminal shows what a plugin says that still runs: it may be waiting for its user."""
-_CONFIG = "client.authentication.k8s.io/exec"
-"""The extension of a cluster that is meant for its users' plugins."""
-_LOG_IN = "Log in again with the tool that it belongs to."
-_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[-+]\d\d:\d\d)")
-_ANY_CASE = {"kind": "kind", "apiversion": "apiVersion"}
-_SEQUENCE = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)?)")
+"""Seconds that a plugin may run while the UI owns the terminal.
+
+Before that, it may wait for the user indefinitely.
+"""
+STDERR_POLL_INTERVAL = 1.0
+"""Seconds after which the stderr of a running plugin is shown, because the plugin may be waiting for the user."""
+_EXEC_EXTENSION = "client.authentication.k8s.io/exec"
+"""The name of the kubeconfig cluster extension that is passed to exec plugins."""
+_LOGIN_HINT = "Log in again with the tool that it belongs to."
+_RFC3339_PATTERN = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[-+]\d\d:\d\d)")
+_CASE_INSENSITIVE_KEYS = {"kind": "kind", "apiversion": "apiVersion"}
+_ESCAPE_SEQUENCE_PATTERN = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)?)")
 
 
 @dataclass(frozen=True, slots=True)
-class Credential:
+class PluginCredential:
     token: str = field(default="", repr=False)
     certificate: str = ""
-    """PEM, with `key`."""
+    """The client certificate in PEM format. It is set together with `key`."""
     key: str = field(default="", repr=False)
     expires_at: float | None = None
-    """Seconds since the epoch."""
+    """The expiry in seconds since the epoch."""
 
 
-class _Status(msgspec.Struct, rename="camel"):
+class _ExecCredentialStatus(msgspec.Struct, rename="camel"):
     token: str | None = None
     client_certificate_data: str | None = None
     client_key_data: str | None = None
@@ -60,66 +63,71 @@ class _Status(msgspec.Struct, rename="camel"):
 class _ExecCredential(msgspec.Struct, rename="camel"):
     api_version: str | None = None
     kind: str | None = None
-    status: _Status | None = None
+    status: _ExecCredentialStatus | None = None
 
 
-def run(chosen: Chosen, spec: Exec, *, foreground: bool) -> Credential:
-    """Run the plugin of a user. `foreground`: no screen is taken, so that it may talk to its user.
+def run_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) -> PluginCredential:
+    """Run the user's exec plugin. `foreground` means that no UI owns the terminal, so the plugin may prompt.
 
-    Raises CredentialsRefused when it fails or its answer holds no credential, UsageError when it can't be run.
+    Raises `CredentialsRejectedError` if the plugin fails or returns no credential, and `UsageError` if it cannot be
+    run.
     """
     command, mode = spec.command, spec.interactive_mode
-    terminal = foreground and sys.stdin is not None and sys.stdin.isatty()  # pyright: ignore[reportUnnecessaryComparison]
-    if mode == "Always" and not terminal:
+    has_terminal = foreground and sys.stdin is not None and sys.stdin.isatty()  # pyright: ignore[reportUnnecessaryComparison]
+    if mode == "Always" and not has_terminal:
         raise CredentialsRejectedError(
             f"The credential plugin {command} has to ask you, and there is no terminal for it now.",
             "Log in with it in another terminal, then try again.",
         )
-    interactive = terminal and mode != "Never"
-    # Found in our own $PATH, whatever env has.
-    found = command if os.sep in command else shutil.which(command)
+    interactive = has_terminal and mode != "Never"
+    # Search our own $PATH, even if the plugin's `env` sets another.
+    executable = command if os.sep in command else shutil.which(command)
     try:
-        if found is None:
+        if executable is None:
             raise FileNotFoundError(2, "it is not in $PATH")
-        process = subprocess.Popen(  # noqa: S603 - running what the user's kubeconfig names is what it is for
-            [found, *spec.args],
-            env=_environment(chosen, spec, interactive),
+        process = subprocess.Popen(  # noqa: S603 - the command comes from the user's own kubeconfig
+            [executable, *spec.args],
+            env=_build_environment(context, spec, interactive),
             stdin=None if interactive else subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=None if interactive else subprocess.PIPE,
-            # Without a terminal of its own it can neither write over the screen nor take its keys.
+            # With no controlling terminal, the plugin cannot overwrite the UI or read its keys.
             start_new_session=not foreground,
         )
-    except (OSError, ValueError) as error:  # a ValueError for a null byte
-        why = error.strerror if isinstance(error, OSError) else "its arguments can't be passed on"
-        hint = _harmless(spec.install_hint) or "Install it, or correct the command in the kubeconfig."
-        raise UsageError(f"The credential plugin {command} can't be run: {why}.", hint) from None
-    output, said = _await(process, command, foreground=foreground)
+    except (OSError, ValueError) as error:  # ValueError means a null byte
+        reason = error.strerror if isinstance(error, OSError) else "its arguments can't be passed on"
+        hint = _sanitize(spec.install_hint) or "Install it, or correct the command in the kubeconfig."
+        raise UsageError(f"The credential plugin {command} can't be run: {reason}.", hint) from None
+    output, stderr = _wait_for_plugin(process, command, foreground=foreground)
     if process.returncode != 0:
-        why = f"The credential plugin {command} failed with exit code {process.returncode}"
-        # What it says is for its user, and often the line to type: nothing is added to it.
-        raise CredentialsRejectedError(f"{why}: {said}") if said else CredentialsRejectedError(f"{why}.", _LOG_IN)
-    return _credential(command, spec.api_version, output)
+        reason = f"The credential plugin {command} failed with exit code {process.returncode}"
+        # The plugin's stderr is meant for the user and often has the command to type: nothing is appended to it.
+        raise (
+            CredentialsRejectedError(f"{reason}: {stderr}")
+            if stderr
+            else CredentialsRejectedError(f"{reason}.", _LOGIN_HINT)
+        )
+    return _parse_credential(command, spec.api_version, output)
 
 
-def _await(process: subprocess.Popen[bytes], command: str, *, foreground: bool) -> tuple[bytes, str]:
-    """Its output, and what it said beside it, whole but harmless."""
+def _wait_for_plugin(process: subprocess.Popen[bytes], command: str, *, foreground: bool) -> tuple[bytes, str]:
+    """Wait for the plugin, and return its stdout and its complete, sanitized stderr."""
     shown, waited = 0, 0.0
     try:
         while True:
-            ended = process.poll() is not None  # before the wait: what it wrote last is read during it
+            exited = process.poll() is not None  # check first, so that its last output is read during the wait
             try:
-                output, said = process.communicate(timeout=PATIENCE)
-                return output, _harmless((said or b"").decode("utf-8", "replace"))
-            except subprocess.TimeoutExpired as running:
-                if ended:  # it has left somebody behind who keeps its pipes
-                    return running.output or b"", _harmless((running.stderr or b"").decode("utf-8", "replace"))
-                waited += PATIENCE
+                output, stderr = process.communicate(timeout=STDERR_POLL_INTERVAL)
+                return output, _sanitize((stderr or b"").decode("utf-8", "replace"))
+            except subprocess.TimeoutExpired as expired:
+                if exited:  # a child process still holds the pipes open
+                    return expired.output or b"", _sanitize((expired.stderr or b"").decode("utf-8", "replace"))
+                waited += STDERR_POLL_INTERVAL
                 if foreground:
-                    shown = _show(running.stderr or b"", shown)
+                    shown = _echo_stderr(expired.stderr or b"", shown)
                 elif waited >= BACKGROUND_TIMEOUT:
-                    why = f"The credential plugin {command} gave no answer within {BACKGROUND_TIMEOUT:g} s."
-                    raise CredentialsRejectedError(why, "Run it by hand to see what it waits for.") from None
+                    reason = f"The credential plugin {command} gave no answer within {BACKGROUND_TIMEOUT:g} s."
+                    raise CredentialsRejectedError(reason, "Run it by hand to see what it waits for.") from None
     finally:
         if process.returncode is None:
             with suppress(ProcessLookupError):
@@ -128,83 +136,89 @@ def _await(process: subprocess.Popen[bytes], command: str, *, foreground: bool) 
             pass
 
 
-def _show(said: bytes, shown: int) -> int:
-    """Write the whole lines that are new on the terminal; returns how much has been shown."""
-    end = said.rfind(b"\n") + 1
-    for line in said[shown:end].splitlines():
-        sys.stderr.write(_harmless(line.decode("utf-8", "replace")) + "\n")
+def _echo_stderr(stderr: bytes, shown: int) -> int:
+    """Print the complete lines after offset `shown` to the terminal, and return the new offset."""
+    end = stderr.rfind(b"\n") + 1
+    for line in stderr[shown:end].splitlines():
+        sys.stderr.write(_sanitize(line.decode("utf-8", "replace")) + "\n")
     sys.stderr.flush()
     return max(shown, end)
 
 
-def _harmless(text: str) -> str:
-    """In one line, without colours, and nothing in it that a terminal obeys or that is a secret."""
-    return redact_secrets(sanitize(" ".join(_SEQUENCE.sub("", text).split())))
+def _sanitize(text: str) -> str:
+    """Return the text as one line, without colors, control characters or secrets."""
+    return redact_secrets(sanitize(" ".join(_ESCAPE_SEQUENCE_PATTERN.sub("", text).split())))
 
 
-def _environment(chosen: Chosen, spec: Exec, interactive: bool) -> dict[str, str]:
+def _build_environment(context: ResolvedContext, spec: ExecConfig, interactive: bool) -> dict[str, str]:
     request: dict[str, Any] = {"interactive": interactive}
     if spec.provide_cluster_info:
-        request["cluster"] = _info(chosen.place.server, chosen.cluster)
-    info = {"kind": "ExecCredential", "apiVersion": spec.api_version, "spec": request}
+        request["cluster"] = _build_cluster_info(context.context.server, context.cluster)
+    exec_info = {"kind": "ExecCredential", "apiVersion": spec.api_version, "spec": request}
     extra = dict(f"{variable.name}={variable.value}".split("=", 1) for variable in spec.env)
-    return {**os.environ, **extra, "KUBERNETES_EXEC_INFO": json.dumps(info)}
+    return {**os.environ, **extra, "KUBERNETES_EXEC_INFO": json.dumps(exec_info)}
 
 
-def _info(server: str, cluster: Cluster) -> dict[str, Any]:
-    """What kubectl tells of the cluster: the authority's data also where the kubeconfig names a file."""
+def _build_cluster_info(server: str, cluster: ClusterEntry) -> dict[str, Any]:
+    """Return the cluster details that kubectl passes to a plugin. The CA is inlined even if it comes from a file."""
     authority = cluster.certificate_authority_data
     if not authority and cluster.certificate_authority:
         try:
             authority = Path(cluster.certificate_authority).read_bytes()
         except OSError as error:
-            why = f"The certificate authority {cluster.certificate_authority} can't be read: {error.strerror}."
-            raise CredentialsRejectedError(why, "Check the file that the kubeconfig names.") from error
-    told = {
+            reason = f"The certificate authority {cluster.certificate_authority} can't be read: {error.strerror}."
+            raise CredentialsRejectedError(reason, "Check the file that the kubeconfig names.") from error
+    fields = {
         "tls-server-name": cluster.tls_server_name,
         "insecure-skip-tls-verify": cluster.insecure_skip_tls_verify,
         "certificate-authority-data": base64.b64encode(authority).decode(),
         "proxy-url": cluster.proxy_url,
         "disable-compression": cluster.disable_compression,
     }
-    config = next((item.extension for item in cluster.extensions if item.name == _CONFIG), None)
-    return {"server": server, **{key: value for key, value in told.items() if value}, "config": config}
+    config = next((item.extension for item in cluster.extensions if item.name == _EXEC_EXTENSION), None)
+    return {"server": server, **{key: value for key, value in fields.items() if value}, "config": config}
 
 
-def _answer(output: bytes) -> _ExecCredential | None:
-    """As client-go reads it: JSON if it begins with a brace, else YAML. Errors are dropped: they quote the output."""
+def _parse_output(output: bytes) -> _ExecCredential | None:
+    """Parse the output like client-go: as JSON if it starts with a brace, and otherwise as YAML.
+
+    Return None if it is invalid. The parser's error is discarded because it quotes the output.
+    """
     from zktui.clients.kube.kubeconfig import go_yaml  # noqa: PLC0415 - a pod's service account needs no YAML
 
     try:
         is_json = output.lstrip().startswith(b"{")
-        tree = json.loads(output.decode("utf-8", "replace")) if is_json else go_yaml.load(output)
-        if not isinstance(tree, dict):
+        document = json.loads(output.decode("utf-8", "replace")) if is_json else go_yaml.load(output)
+        if not isinstance(document, dict):
             return None
-        fields = {_ANY_CASE.get(str(key).lower(), key): value for key, value in cast("dict[Any, Any]", tree).items()}
-        return structs.decoder(_ExecCredential).decode(json.dumps(fields))
-    except (*structs.UNREADABLE, ValueError, go_yaml.yaml.YAMLError):
+        fields = {
+            _CASE_INSENSITIVE_KEYS.get(str(key).lower(), key): value
+            for key, value in cast("dict[Any, Any]", document).items()
+        }
+        return structs.get_decoder(_ExecCredential).decode(json.dumps(fields))
+    except (*structs.DECODE_ERRORS, ValueError, go_yaml.yaml.YAMLError):
         return None
 
 
-def _credential(command: str, version: str, output: bytes) -> Credential:
-    def refused(why: str, hint: str = "Run it by hand to see why.") -> CredentialsRejectedError:
-        return CredentialsRejectedError(f"The credential plugin {command} {why}.", hint)
+def _parse_credential(command: str, version: str, output: bytes) -> PluginCredential:
+    def make_error(reason: str, hint: str = "Run it by hand to see why.") -> CredentialsRejectedError:
+        return CredentialsRejectedError(f"The credential plugin {command} {reason}.", hint)
 
-    answer = _answer(output)
-    if answer is None:
-        raise refused("did not answer with an ExecCredential")
-    if (answer.kind or "ExecCredential", answer.api_version) != ("ExecCredential", version):
-        raise refused(f"did not answer with an ExecCredential of {version}", "Correct apiVersion in its exec entry.")
-    status = answer.status or _Status()
+    response = _parse_output(output)
+    if response is None:
+        raise make_error("did not answer with an ExecCredential")
+    if (response.kind or "ExecCredential", response.api_version) != ("ExecCredential", version):
+        raise make_error(f"did not answer with an ExecCredential of {version}", "Correct apiVersion in its exec entry.")
+    status = response.status or _ExecCredentialStatus()
     token, certificate, key = status.token or "", status.client_certificate_data or "", status.client_key_data or ""
     register_secrets(token, key)
     if bool(certificate) != bool(key):
-        raise refused("answered with a certificate or a key alone", _LOG_IN)
+        raise make_error("answered with a certificate or a key alone", _LOGIN_HINT)
     if not token and not certificate:
-        raise refused("answered without a token or a certificate with its key", _LOG_IN)
+        raise make_error("answered without a token or a certificate with its key", _LOGIN_HINT)
     expires_at = parse_timestamp(status.expiration_timestamp)
     if status.expiration_timestamp is not None and (
-        expires_at is None or not _TIME.fullmatch(status.expiration_timestamp)
+        expires_at is None or not _RFC3339_PATTERN.fullmatch(status.expiration_timestamp)
     ):
-        raise refused("answered with an expirationTimestamp that is no time by RFC 3339")
-    return Credential(token, certificate, key, expires_at)
+        raise make_error("answered with an expirationTimestamp that is no time by RFC 3339")
+    return PluginCredential(token, certificate, key, expires_at)

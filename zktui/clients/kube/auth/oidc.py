@@ -1,7 +1,7 @@
-"""Logins by the auth-provider `oidc`: an ID token of the kubeconfig, renewed at its issuer and written back.
+"""The `oidc` auth-provider: uses the kubeconfig's ID token, refreshes it at the issuer and writes it back.
 
-Written here since the official Python client fetches an issuer's page without knowing whose it is, and its errors have
-the client's secret in them. kubectl has removed all other providers.
+The official Python client is not used for this, because it does not verify the issuer's identity when it fetches the
+discovery document, and its errors contain the client secret. kubectl has removed all other auth-providers.
 """
 
 from __future__ import annotations
@@ -16,188 +16,198 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 from urllib.parse import quote_plus, urlencode, urlsplit
 
-from zktui.clients.kube.kubeconfig.loader import Chosen
+from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.kubeconfig.schema import AuthProvider
-from zktui.clients.kube.net.hostname import is_host
+from zktui.clients.kube.net.hostname import is_valid_host
 from zktui.util.errors import CredentialsRejectedError, UsageError
 from zktui.util.redact import register_secrets
 
 if TYPE_CHECKING:
     import urllib3
 
-LEEWAY = 10.0
-"""Seconds before its end at which a token counts as expired, as for kubectl."""
-ANSWER = 10.0
-"""Seconds that an issuer has for each answer."""
-_GONE = {
+EXPIRY_LEEWAY = 10.0
+"""A token counts as expired this many seconds before its expiry, as in kubectl."""
+ISSUER_TIMEOUT = 10.0
+"""Seconds to wait for each response from the issuer."""
+_REMOVED_PROVIDER_HINTS = {
     "gcp": "Use gke-gcloud-auth-plugin: `gcloud container clusters get-credentials` writes it into the kubeconfig.",
     "azure": "Use kubelogin: `kubelogin convert-kubeconfig` writes it into the kubeconfig.",
 }
-_LOG_IN = "Log in again with the tool that it belongs to."
+_LOGIN_HINT = "Log in again with the tool that it belongs to."
 
 
-def check(provider: AuthProvider, who: str) -> None:
-    """Raises UsageError for one that kubectl does not take, be it needed or not."""
+def validate_provider(provider: AuthProvider, user_label: str) -> None:
+    """Raise `UsageError` for an auth-provider that kubectl rejects, even if it would not be used."""
     if provider.name != "oidc":
-        why = f"The auth-provider {provider.name or '(none)'} of {who} is not known to kubectl."
-        raise UsageError(why, _GONE.get(provider.name, "Use an exec plugin in its place."))
+        reason = f"The auth-provider {provider.name or '(none)'} of {user_label} is not known to kubectl."
+        raise UsageError(reason, _REMOVED_PROVIDER_HINTS.get(provider.name, "Use an exec plugin in its place."))
     for name in ("idp-issuer-url", "client-id"):
         if not provider.config.get(name):
-            raise UsageError(f"The auth-provider oidc of {who} has no {name}.", "Correct the kubeconfig.")
+            raise UsageError(f"The auth-provider oidc of {user_label} has no {name}.", "Correct the kubeconfig.")
 
 
-def login(chosen: Chosen, provider: AuthProvider, early: float) -> tuple[str, float]:
-    """An ID token and when it expires. One with less than `early` seconds left is renewed if that can be done.
+def get_id_token(context: ResolvedContext, provider: AuthProvider, refresh_margin: float) -> tuple[str, float]:
+    """Return an ID token and its expiry, refreshing it if possible when under `refresh_margin` seconds remain.
 
-    Raises UsageError or CredentialsRefused.
+    Raises `UsageError` or `CredentialsRejectedError`.
     """
-    config, who = provider.config, chosen.user_entry
+    config, user_label = provider.config, context.user_label
     register_secrets(*(config.get(name, "") for name in ("id-token", "refresh-token", "client-secret")))
     token = config.get("id-token", "")
-    expires_at = _expiry(token, who) if token else 0.0
-    if expires_at - time.time() > max(early, LEEWAY):
+    expires_at = _parse_expiry(token, user_label) if token else 0.0
+    if expires_at - time.time() > max(refresh_margin, EXPIRY_LEEWAY):
         return token, expires_at
     try:
         if not config.get("refresh-token"):
-            why = f"The id-token of {who} {'has expired' if token else 'is missing'}, and there is no refresh-token."
-            raise CredentialsRejectedError(why, _LOG_IN)
-        renewed = _renewed(config, who)
+            reason = f"The id-token of {user_label} {'has expired' if token else 'is missing'}, and there is no refresh-token."
+            raise CredentialsRejectedError(reason, _LOGIN_HINT)
+        new_tokens = _refresh_tokens(config, user_label)
     except (CredentialsRejectedError, UsageError):
-        if expires_at - time.time() > LEEWAY:
+        if expires_at - time.time() > EXPIRY_LEEWAY:
             return token, expires_at
         raise
-    register_secrets(*renewed.values())
-    if chosen.file is not None:
-        # One that has changed since, or can't be written: this session goes on with what it has.
+    register_secrets(*new_tokens.values())
+    if context.user_file is not None:
+        # If the kubeconfig has changed or is not writable, this session still uses the new tokens.
         with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
-            _keep(chosen.file, chosen.place.user, renewed)
-    return renewed["id-token"], _expiry(renewed["id-token"], who)
+            _save_tokens(context.user_file, context.context.user, new_tokens)
+    return new_tokens["id-token"], _parse_expiry(new_tokens["id-token"], user_label)
 
 
-def _expiry(token: str, who: str) -> float:
-    """What the token itself says; that it is genuine is for the API server to find out."""
+def _parse_expiry(token: str, user_label: str) -> float:
+    """Return the token's `exp` claim. The signature is not checked, since the API server does that."""
     try:
         _, claims, _ = token.split(".")
         return float(json.loads(base64.urlsafe_b64decode(claims + "=" * (-len(claims) % 4)))["exp"])
     except (ValueError, KeyError, TypeError, OverflowError):
-        raise CredentialsRejectedError(f"The id-token of {who} is no JSON Web Token with an end.", _LOG_IN) from None
+        raise CredentialsRejectedError(
+            f"The id-token of {user_label} is no JSON Web Token with an end.", _LOGIN_HINT
+        ) from None
 
 
-def _renewed(config: Mapping[str, str], who: str) -> dict[str, str]:
-    """The fields of the kubeconfig that are new."""
+def _refresh_tokens(config: Mapping[str, str], user_label: str) -> dict[str, str]:
+    """Refresh the tokens at the issuer, and return the auth-provider config fields to update."""
     issuer = config["idp-issuer-url"]
-    page = _ask(config, who, "GET", issuer.removesuffix("/") + "/.well-known/openid-configuration")
-    endpoint = page.get("token_endpoint")
+    discovery = _request_json(config, user_label, "GET", issuer.removesuffix("/") + "/.well-known/openid-configuration")
+    endpoint = discovery.get("token_endpoint")
     if not isinstance(endpoint, str) or not endpoint:
-        raise _refused(who, issuer, "names no token_endpoint")
-    client, secret = config["client-id"], config.get("client-secret", "")
-    wanted = {"grant_type": "refresh_token", "refresh_token": config["refresh-token"]}
-    pair = base64.b64encode(f"{quote_plus(client)}:{quote_plus(secret)}".encode()).decode()
+        raise _make_refresh_error(user_label, issuer, "names no token_endpoint")
+    client_id, secret = config["client-id"], config.get("client-secret", "")
+    form = {"grant_type": "refresh_token", "refresh_token": config["refresh-token"]}
+    basic_auth = base64.b64encode(f"{quote_plus(client_id)}:{quote_plus(secret)}".encode()).decode()
     try:
-        # Like kubectl: some issuers take the client's secret in a header alone, others in the form alone.
-        answer = _ask(config, who, "POST", endpoint, wanted, {"Authorization": f"Basic {pair}"})
+        # Try both, like kubectl: some issuers accept the client secret only in a header, others only in the form.
+        payload = _request_json(config, user_label, "POST", endpoint, form, {"Authorization": f"Basic {basic_auth}"})
     except CredentialsRejectedError:
-        own = {"client_id": client, **({"client_secret": secret} if secret else {})}
-        answer = _ask(config, who, "POST", endpoint, {**wanted, **own})
-    token, refresh = answer.get("id_token"), answer.get("refresh_token")
+        client_fields = {"client_id": client_id, **({"client_secret": secret} if secret else {})}
+        payload = _request_json(config, user_label, "POST", endpoint, {**form, **client_fields})
+    token, refresh_token = payload.get("id_token"), payload.get("refresh_token")
     if not isinstance(token, str) or not token:
-        raise _refused(who, endpoint, "sent no id_token: was the scope openid asked for at login?")
-    return {"id-token": token, **({"refresh-token": refresh} if isinstance(refresh, str) and refresh else {})}
+        raise _make_refresh_error(user_label, endpoint, "sent no id_token: was the scope openid asked for at login?")
+    return {
+        "id-token": token,
+        **({"refresh-token": refresh_token} if isinstance(refresh_token, str) and refresh_token else {}),
+    }
 
 
-def _ask(
+def _request_json(
     config: Mapping[str, str],
-    who: str,
+    user_label: str,
     method: str,
     url: str,
     form: Mapping[str, str] | None = None,
     headers: Mapping[str, str] | None = None,
 ) -> dict[str, Any]:
-    from urllib3 import exceptions  # noqa: PLC0415 - rare
+    from urllib3 import exceptions  # noqa: PLC0415 - rarely needed
 
     if not _is_url(url):
         raise CredentialsRejectedError(
-            f"The login of {who} could not be renewed: its issuer's address is no URL.", _LOG_IN
+            f"The login of {user_label} could not be renewed: its issuer's address is no URL.", _LOGIN_HINT
         )
     body = urlencode(form) if form is not None else None
-    kind = {"Content-Type": "application/x-www-form-urlencoded"} if form is not None else {}
+    form_headers = {"Content-Type": "application/x-www-form-urlencoded"} if form is not None else {}
     try:
-        with _pool(config, url, who) as pool:
+        with _create_pool(config, url, user_label) as pool:
             response = pool.request(
-                method, url, body=body, headers={**kind, **(headers or {})}, timeout=ANSWER, redirect=form is None
+                method,
+                url,
+                body=body,
+                headers={**form_headers, **(headers or {})},
+                timeout=ISSUER_TIMEOUT,
+                redirect=form is None,
             )
-            answer = json.loads(response.data)
+            payload = json.loads(response.data)
     except (exceptions.HTTPError, OSError) as error:
-        # Its text may have the URL of a proxy with a password in it.
-        certificate = "CERTIFICATE_VERIFY_FAILED" in str(error)
-        why = "shows a certificate that can't be trusted" if certificate else "can't be reached"
-        raise _refused(who, url, why) from None
+        # The error's text is not shown, because it may contain a proxy URL with a password.
+        untrusted = "CERTIFICATE_VERIFY_FAILED" in str(error)
+        reason = "shows a certificate that can't be trusted" if untrusted else "can't be reached"
+        raise _make_refresh_error(user_label, url, reason) from None
     except ValueError:
-        raise _refused(who, url, "did not answer with JSON") from None
-    if response.status != 200 or not isinstance(answer, dict):
-        raise _refused(who, url, f"refused it (HTTP {response.status})")
-    return cast("dict[str, Any]", answer)
+        raise _make_refresh_error(user_label, url, "did not answer with JSON") from None
+    if response.status != 200 or not isinstance(payload, dict):
+        raise _make_refresh_error(user_label, url, f"refused it (HTTP {response.status})")
+    return cast("dict[str, Any]", payload)
 
 
 def _is_url(url: str) -> bool:
     try:
         parts = urlsplit(url)
-        return parts.scheme in ("http", "https") and is_host(parts.hostname or "") and parts.port != 0
+        return parts.scheme in ("http", "https") and is_valid_host(parts.hostname or "") and parts.port != 0
     except ValueError:
         return False
 
 
-def _refused(who: str, url: str, why: str) -> CredentialsRejectedError:
+def _make_refresh_error(user_label: str, url: str, reason: str) -> CredentialsRejectedError:
     host = urlsplit(url).netloc.rpartition("@")[2]
-    return CredentialsRejectedError(f"The login of {who} could not be renewed: {host} {why}.", _LOG_IN)
+    return CredentialsRejectedError(f"The login of {user_label} could not be renewed: {host} {reason}.", _LOGIN_HINT)
 
 
-def _pool(config: Mapping[str, str], url: str, who: str) -> urllib3.PoolManager:
-    from zktui.clients.kube.auth.tls import Material, context_of  # noqa: PLC0415
-    from zktui.clients.kube.net.pool import pool_manager  # noqa: PLC0415
-    from zktui.clients.kube.net.proxy import proxy_for  # noqa: PLC0415
+def _create_pool(config: Mapping[str, str], url: str, user_label: str) -> urllib3.PoolManager:
+    from zktui.clients.kube.auth.tls import TlsMaterial, create_ssl_context  # noqa: PLC0415
+    from zktui.clients.kube.net.pool import create_pool_manager  # noqa: PLC0415
+    from zktui.clients.kube.net.proxy import find_proxy  # noqa: PLC0415
 
     try:
         authority = base64.b64decode(config.get("idp-certificate-authority-data", ""), validate=True)
         if not authority and (file := config.get("idp-certificate-authority")):
             authority = Path(file).read_bytes()
     except (OSError, ValueError):
-        why = f"The idp-certificate-authority of {who} can't be read."
-        raise UsageError(why, "Correct the kubeconfig.") from None
-    context = context_of(Material(True, authority), cluster=f"the issuer of {who}")
-    return pool_manager(proxy_for(url), {"ssl_context": context, "retries": False})
+        reason = f"The idp-certificate-authority of {user_label} can't be read."
+        raise UsageError(reason, "Correct the kubeconfig.") from None
+    ssl_context = create_ssl_context(TlsMaterial(True, authority), cluster_label=f"the issuer of {user_label}")
+    return create_pool_manager(find_proxy(url), {"ssl_context": ssl_context, "retries": False})
 
 
-def _keep(file: Path, user: str, renewed: Mapping[str, str]) -> None:
-    """Write the new tokens into the kubeconfig: an issuer may take each refresh-token once, and kubectl needs it too.
+def _save_tokens(file: Path, user: str, new_tokens: Mapping[str, str]) -> None:
+    """Write the new tokens to the kubeconfig, because a refresh token may be single-use and kubectl needs it too.
 
-    Raises OSError.
+    Raises `OSError`.
     """
     from zktui.clients.kube.kubeconfig import go_yaml  # noqa: PLC0415
 
     file = file.resolve()
-    with _locked(file):
+    with _lock_kubeconfig(file):
         try:
-            tree = go_yaml.load(file.read_bytes())
+            document = go_yaml.load(file.read_bytes())
         except go_yaml.yaml.YAMLError:
             raise ValueError from None
-        for item in tree["users"]:
-            if item.get("name") == user:
-                item["user"]["auth-provider"]["config"].update(renewed)
-        new = file.with_name(f".{file.name}.{os.getpid()}")
-        handle = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        for entry in document["users"]:
+            if entry.get("name") == user:
+                entry["user"]["auth-provider"]["config"].update(new_tokens)
+        temp_path = file.with_name(f".{file.name}.{os.getpid()}")
+        fd = os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         try:
-            with os.fdopen(handle, "w", encoding="utf-8") as written:
-                written.write(go_yaml.dump(tree))
-            new.chmod(file.stat().st_mode & 0o777)
-            new.replace(file)
+            with os.fdopen(fd, "w", encoding="utf-8") as f:
+                f.write(go_yaml.dump(document))
+            temp_path.chmod(file.stat().st_mode & 0o777)
+            temp_path.replace(file)
         finally:
-            new.unlink(missing_ok=True)
+            temp_path.unlink(missing_ok=True)
 
 
 @contextmanager
-def _locked(file: Path) -> Generator[None]:
-    """kubectl's own lock of a kubeconfig, waited for a second."""
+def _lock_kubeconfig(file: Path) -> Generator[None]:
+    """Hold kubectl's lock file for the kubeconfig, waiting up to one second for it."""
     lock = file.with_name(f"{file.name}.lock")
     for _ in range(20):
         try:

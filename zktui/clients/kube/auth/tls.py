@@ -1,4 +1,4 @@
-"""TLS to the API server, as the kubeconfig's entries of cluster and user ask for it."""
+"""Builds the TLS context for the API server from the kubeconfig's cluster and user entries."""
 
 from __future__ import annotations
 
@@ -11,126 +11,135 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NoReturn
 
-from zktui.clients.kube.auth.exec_plugin import Credential
-from zktui.clients.kube.kubeconfig.loader import Chosen
+from zktui.clients.kube.auth.exec_plugin import PluginCredential
+from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.net import pem
 from zktui.util.errors import CredentialsRejectedError, UsageError
 
 
 @dataclass(frozen=True, slots=True)
-class Material:
-    """All that a context is made of: connections last as long as this stays the same."""
+class TlsMaterial:
+    """All inputs of a TLS context. Connections are reused for as long as these stay the same."""
 
-    verified: bool
-    """Whether the server must prove who it is."""
-    authority: bytes
-    """PEM. Empty for what this machine trusts."""
+    verify: bool
+    """Whether the server's certificate is verified."""
+    ca_bundle: bytes
+    """The CA certificates in PEM format. If empty, the system's trust store is used."""
     certificate: bytes = b""
     key: bytes = field(default=b"", repr=False)
 
 
-def material_of(chosen: Chosen, plugin: Credential | None) -> Material:
-    """Raises CredentialsRefused when a file is not there or can't be read."""
-    cluster, user, who = chosen.cluster, chosen.user, chosen.user_entry
-    authority = cluster.certificate_authority_data or _content(
-        cluster.certificate_authority, f"certificate-authority of {chosen.cluster_entry}"
+def load_tls_material(context: ResolvedContext, plugin_credential: PluginCredential | None) -> TlsMaterial:
+    """Load the CA, client certificate and key. Raises `CredentialsRejectedError` if a file is missing or unreadable."""
+    cluster, user, user_label = context.cluster, context.user, context.user_label
+    ca_bundle = cluster.certificate_authority_data or _read_file(
+        cluster.certificate_authority, f"certificate-authority of {context.cluster_label}"
     )
-    if plugin is not None:
-        certificate, key = plugin.certificate.encode(), plugin.key.encode()
+    if plugin_credential is not None:
+        certificate, key = plugin_credential.certificate.encode(), plugin_credential.key.encode()
     else:
-        certificate = user.client_certificate_data or _content(user.client_certificate, f"client-certificate of {who}")
-        key = user.client_key_data or _content(user.client_key, f"client-key of {who}") if certificate else b""
+        certificate = user.client_certificate_data or _read_file(
+            user.client_certificate, f"client-certificate of {user_label}"
+        )
+        key = user.client_key_data or _read_file(user.client_key, f"client-key of {user_label}") if certificate else b""
         if user.client_certificate and not certificate:
             raise CredentialsRejectedError(
-                f"The client-certificate of {who} is empty: {user.client_certificate}.", _LOG_IN
+                f"The client-certificate of {user_label} is empty: {user.client_certificate}.", _LOGIN_HINT
             )
-    return Material(not cluster.insecure_skip_tls_verify, bytes(authority), bytes(certificate), bytes(key))
+    return TlsMaterial(not cluster.insecure_skip_tls_verify, bytes(ca_bundle), bytes(certificate), bytes(key))
 
 
-def context_of(material: Material, user: str = "", cluster: str = "") -> ssl.SSLContext:
-    """Raises UsageError when a certificate or key can't be used. The names are for its text."""
+def create_ssl_context(material: TlsMaterial, user_label: str = "", cluster_label: str = "") -> ssl.SSLContext:
+    """Create the TLS context. Raises `UsageError`, naming the given labels, if a certificate or key is unusable."""
     from urllib3.util.ssl_ import create_urllib3_context  # noqa: PLC0415
 
     context = create_urllib3_context()
     context.set_alpn_protocols(["http/1.1"])
-    # Python 3.13 demands extensions that many a cluster's own CA lacks; kubectl (Go) does not.
+    # Python 3.13 requires extensions that many cluster CAs lack. kubectl (Go) does not.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    # Go trusts whatever the kubeconfig names, an intermediate CA too; OpenSSL would go on to look for its root.
+    # Go trusts any CA in the kubeconfig, even an intermediate one. OpenSSL would otherwise look for its root.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    if not material.verified:
+    if not material.verify:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
-    elif material.authority:
-        _trust(context, material.authority, cluster)
+    elif material.ca_bundle:
+        _load_ca_bundle(context, material.ca_bundle, cluster_label)
     else:
         context.load_default_certs()
     if material.certificate:
-        _identify(context, material, user)
+        _load_client_certificate(context, material, user_label)
     return context
 
 
-def _trust(context: ssl.SSLContext, authority: bytes, cluster: str) -> None:
-    for certificate in pem.certificates(authority):
-        with suppress(ssl.SSLError):  # the others of a bundle still count
+def _load_ca_bundle(context: ssl.SSLContext, ca_bundle: bytes, cluster_label: str) -> None:
+    for certificate in pem.extract_certificates(ca_bundle):
+        with suppress(ssl.SSLError):  # the bundle's other certificates are still used
             context.load_verify_locations(cadata=certificate.decode())
     if not context.cert_store_stats()["x509"]:
-        why = f"The certificate authority of {cluster} can't be used: it holds no certificate in PEM."
-        raise UsageError(why, "Correct it: nothing may stand before -----BEGIN on its line, not even a BOM.")
+        reason = f"The certificate authority of {cluster_label} can't be used: it holds no certificate in PEM."
+        raise UsageError(reason, "Correct it: nothing may stand before -----BEGIN on its line, not even a BOM.")
 
 
-def _identify(context: ssl.SSLContext, material: Material, user: str) -> None:
-    chain = b"".join(pem.certificates(material.certificate))
+def _load_client_certificate(context: ssl.SSLContext, material: TlsMaterial, user_label: str) -> None:
+    chain = b"".join(pem.extract_certificates(material.certificate))
     try:
-        with _file(chain) as certificate, _file(pem.private_key(material.key)) as key:
-            # Without a password of ours OpenSSL would ask for one on the terminal.
-            context.load_cert_chain(certificate, key, password=_no_password)
+        with _as_temp_file(chain) as certificate, _as_temp_file(pem.extract_private_key(material.key)) as key:
+            # Without a password callback, OpenSSL would prompt on the terminal.
+            context.load_cert_chain(certificate, key, password=_refuse_password)
     except (ssl.SSLError, ValueError) as error:
-        why = _REASONS.get(getattr(error, "reason", ""), "one of them is not PEM, or the key has a password")
-        raise UsageError(f"The client certificate and key of {user} can't be used: {why}.", _LOG_IN) from None
+        reason = _SSL_ERROR_REASONS.get(
+            getattr(error, "reason", ""), "one of them is not PEM, or the key has a password"
+        )
+        raise UsageError(
+            f"The client certificate and key of {user_label} can't be used: {reason}.", _LOGIN_HINT
+        ) from None
 
 
 @contextmanager
-def _file(content: bytes) -> Generator[str]:
-    """OpenSSL reads nothing but files: one in memory, or where there are none such, one that is gone at once."""
+def _as_temp_file(content: bytes) -> Generator[str]:
+    """Yield the path of a file with this content, because OpenSSL only reads files.
+
+    The file is in memory where that is supported. Otherwise it is a temporary file that is deleted right after use.
+    """
     if hasattr(os, "memfd_create") and Path("/proc/self/fd").is_dir():
         with open(os.memfd_create("zktui"), "wb", buffering=0) as file:  # noqa: PTH123
             try:
                 file.write(content)
-            except OSError as error:  # by `ulimit -f`
-                why = f"There is no room for the client certificate: {error.strerror or error}."
-                raise UsageError(why, "Look at ulimit -f.") from error
+            except OSError as error:  # `ulimit -f` was exceeded
+                reason = f"There is no room for the client certificate: {error.strerror or error}."
+                raise UsageError(reason, "Look at ulimit -f.") from error
             yield f"/proc/self/fd/{file.fileno()}"
         return
     try:
-        named = tempfile.NamedTemporaryFile(prefix="zktui-")  # noqa: SIM115  # the user's alone
-        named.write(content)
-        named.flush()
+        temp_file = tempfile.NamedTemporaryFile(prefix="zktui-")  # noqa: SIM115  # readable only by the user
+        temp_file.write(content)
+        temp_file.flush()
     except OSError as error:
-        why = f"There is no temporary folder for the client certificate: {error.strerror or error}."
-        raise UsageError(why, "Set TMPDIR to a folder that can be written.") from error
-    with named:
-        yield named.name
+        reason = f"There is no temporary folder for the client certificate: {error.strerror or error}."
+        raise UsageError(reason, "Set TMPDIR to a folder that can be written.") from error
+    with temp_file:
+        yield temp_file.name
 
 
-_REASONS = {
+_SSL_ERROR_REASONS = {
     "KEY_VALUES_MISMATCH": "they do not belong together",
     "EE_KEY_TOO_SMALL": "the key is too short, RSA needs 2048 bits",
 }
-_LOG_IN = "Log in again, or correct the kubeconfig."
+_LOGIN_HINT = "Log in again, or correct the kubeconfig."
 
 
-def _no_password() -> NoReturn:
+def _refuse_password() -> NoReturn:
     raise ValueError
 
 
-def _content(path: str, what: str) -> bytes:
+def _read_file(path: str, label: str) -> bytes:
     if not path:
         return b""
     try:
         return Path(path).read_bytes()
     except FileNotFoundError as error:
-        why = f"The {what} is not there: {path}."
-        raise CredentialsRejectedError(why, "Log in again, or check the file.") from error
+        reason = f"The {label} is not there: {path}."
+        raise CredentialsRejectedError(reason, "Log in again, or check the file.") from error
     except OSError as error:
-        why = f"The {what} can't be read: {path}: {error.strerror}."
-        raise CredentialsRejectedError(why, "Check its owner and its mode.") from error
+        reason = f"The {label} can't be read: {path}: {error.strerror}."
+        raise CredentialsRejectedError(reason, "Check its owner and its mode.") from error

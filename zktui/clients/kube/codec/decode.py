@@ -1,12 +1,19 @@
-"""Kubernetes' objects, from the wire to the immutable facts of `core.kube.objects`."""
+"""Converts wire structs to the immutable objects of `core.kube.objects`, and encodes Leases and PDBs."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
 from zktui.clients.kube.codec import structs
-from zktui.clients.kube.codec.pod import condition, container, node_terms, pod_spec, reason_and_message, selector
-from zktui.clients.kube.codec.scalars import micro_time, millicores, whole
+from zktui.clients.kube.codec.pod import (
+    decode_container,
+    decode_node_terms,
+    decode_pod_spec,
+    decode_selector,
+    find_condition,
+    summarize_status,
+)
+from zktui.clients.kube.codec.scalars import format_micro_time, parse_int_quantity, parse_millicores
 from zktui.core.discovery.detect import detect_server_container, is_idle_container
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement
 from zktui.core.kube.objects import (
@@ -31,28 +38,28 @@ ZONE_LABELS = (
     "failure-domain.beta.kubernetes.io/zone",
     "failure-domain.beta.kubernetes.io/region",
 )
-ZONES_BETWEEN = "__"
-"""Between the zones of a volume that is in several of them."""
-MIGRATED = {
+ZONE_SEPARATOR = "__"
+"""The separator in the zone label of a volume that spans several zones."""
+MIGRATED_CSI_DRIVERS = {
     "aws_elastic_block_store": "ebs.csi.aws.com",
     "azure_disk": "disk.csi.azure.com",
     "cinder": "cinder.csi.openstack.org",
     "gce_persistent_disk": "pd.csi.storage.gke.io",
     "vsphere_volume": "csi.vsphere.vmware.com",
 }
-"""Volume sources of old PersistentVolumes, and the CSI driver that serves each of them today."""
+"""The CSI driver that serves each legacy in-tree volume source."""
 
 
-def pod(item: structs.Pod) -> Pod:
+def decode_pod(item: structs.Pod) -> Pod:
     meta, status = item.metadata, item.status
     labels = meta.labels or NO_LABELS
-    ready = condition(status.conditions, "Ready")
-    target = condition(status.conditions, "DisruptionTarget")
+    ready = find_condition(status.conditions, "Ready")
+    target = find_condition(status.conditions, "DisruptionTarget")
     is_ready = ready is not None and ready.status == "True"
-    reason, message = reason_and_message(item)
+    reason, message = summarize_status(item)
     statuses = status.container_statuses or ()
     grace = meta.deletion_grace_period_seconds or 0
-    deleted = parse_timestamp(meta.deletion_timestamp)
+    deletion_time = parse_timestamp(meta.deletion_timestamp)
     return Pod(
         namespace=meta.namespace,
         name=meta.name,
@@ -64,51 +71,53 @@ def pod(item: structs.Pod) -> Pod:
         ready_since=parse_timestamp(ready.last_transition_time) if ready is not None and is_ready else None,
         containers_ready=sum(s.ready for s in statuses),
         restarts=sum(s.restart_count for s in statuses),
-        start_times=_starts(statuses),
+        start_times=_decode_start_times(statuses),
         created_at=parse_timestamp(meta.creation_timestamp),
-        # The API server sets deletionTimestamp to the moment at which the grace period will be over.
-        deleting_since=None if deleted is None else deleted - grace,
+        # The API server sets deletionTimestamp to the end of the grace period.
+        deleting_since=None if deletion_time is None else deletion_time - grace,
         deletion_grace=grace,
         labels=labels,
-        owner=_controller(meta.owner_references),
+        owner=_find_controller(meta.owner_references),
         ip=status.pod_ip,
         mirror=MIRROR_ANNOTATION in (meta.annotations or {}),
         reason=reason,
         message=message,
         disruption_target=(target.reason or "DisruptionTarget") if target and target.status == "True" else "",
-        spec=pod_spec(item.spec, labels, meta.name),
+        spec=decode_pod_spec(item.spec, labels, meta.name),
         override=parse_override_annotations(meta.annotations),
     )
 
 
-def may_run_a_server(item: structs.Pod) -> bool:
-    """Of thousands of pods the others need not be decoded any further."""
-    meta, spec, said = item.metadata, item.spec, parse_override_annotations(item.metadata.annotations)
-    containers = map(container, (*(spec.containers or ()), *(spec.init_containers or ())))
-    at_work = (each for each in containers if said.zookeeper is not None or not is_idle_container(each))
-    return detect_server_container(at_work, meta.labels or NO_LABELS, said) is not None
+def may_run_server(item: structs.Pod) -> bool:
+    """Return whether the pod could run a ZooKeeper server. This cheap check avoids decoding thousands of other pods."""
+    meta, spec, override = item.metadata, item.spec, parse_override_annotations(item.metadata.annotations)
+    containers = map(decode_container, (*(spec.containers or ()), *(spec.init_containers or ())))
+    candidates = (
+        container for container in containers if override.zookeeper is not None or not is_idle_container(container)
+    )
+    return detect_server_container(candidates, meta.labels or NO_LABELS, override) is not None
 
 
-def _starts(statuses: Iterable[structs.ContainerStatus]) -> tuple[tuple[str, float], ...]:
+def _decode_start_times(statuses: Iterable[structs.ContainerStatus]) -> tuple[tuple[str, float], ...]:
     running = ((s.name, s.state.running) for s in statuses if s.state is not None)
     return tuple(
-        (name, at)
+        (name, started_at)
         for name, state in running
-        if state is not None and (at := parse_timestamp(state.started_at)) is not None
+        if state is not None and (started_at := parse_timestamp(state.started_at)) is not None
     )
 
 
-def _controller(references: Iterable[structs.OwnerReference] | None) -> OwnerReference | None:
-    for item in references or ():
-        if item.controller:
-            return OwnerReference(item.kind, item.name, item.uid, item.api_version)
+def _find_controller(references: Iterable[structs.OwnerReference] | None) -> OwnerReference | None:
+    for reference in references or ():
+        if reference.controller:
+            return OwnerReference(reference.kind, reference.name, reference.uid, reference.api_version)
     return None
 
 
-def node(item: structs.Node) -> Node:
+def decode_node(item: structs.Node) -> Node:
     meta, status = item.metadata, item.status
     allocatable = status.allocatable or {}
-    ready = condition(status.conditions, "Ready")
+    ready = find_condition(status.conditions, "Ready")
     return Node(
         name=meta.name,
         uid=meta.uid,
@@ -118,18 +127,20 @@ def node(item: structs.Node) -> Node:
         labels=meta.labels or NO_LABELS,
         annotations=meta.annotations or NO_LABELS,
         taints=tuple(Taint(t.key, t.effect, t.value) for t in item.spec.taints or ()),
-        cpu=millicores(allocatable.get("cpu", "0")),
-        memory=whole(allocatable.get("memory", "0")),
-        pod_limit=whole(allocatable.get("pods", "0")),
+        cpu=parse_millicores(allocatable.get("cpu", "0")),
+        memory=parse_int_quantity(allocatable.get("memory", "0")),
+        pod_limit=parse_int_quantity(allocatable.get("pods", "0")),
         other_allocatable={
-            name: whole(amount) for name, amount in allocatable.items() if name not in ("cpu", "memory", "pods")
+            name: parse_int_quantity(amount)
+            for name, amount in allocatable.items()
+            if name not in ("cpu", "memory", "pods")
         },
         created_at=parse_timestamp(meta.creation_timestamp),
         pressures=tuple(c.type for c in status.conditions or () if c.status == "True" and c.type != "Ready"),
     )
 
 
-def statefulset(item: structs.StatefulSet) -> StatefulSet:
+def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
     meta, spec, status = item.metadata, item.spec, item.status
     rolling = spec.update_strategy.rolling_update
     template_labels = spec.template.metadata.labels or NO_LABELS
@@ -153,25 +164,25 @@ def statefulset(item: structs.StatefulSet) -> StatefulSet:
         partition=(rolling.partition if rolling else None) or 0,
         min_ready_seconds=spec.min_ready_seconds,
         service=spec.service_name,
-        selector=selector(spec.selector),
+        selector=decode_selector(spec.selector),
         template_labels=template_labels,
-        template=pod_spec(spec.template.spec, template_labels),
+        template=decode_pod_spec(spec.template.spec, template_labels),
         created_at=parse_timestamp(meta.creation_timestamp),
         override=parse_override_annotations(spec.template.metadata.annotations),
     )
 
 
-def budget(item: structs.Budget) -> DisruptionBudget:
+def decode_budget(item: structs.PodDisruptionBudget) -> DisruptionBudget:
     meta, spec, status = item.metadata, item.spec, item.status
-    granted = ((name, parse_timestamp(at)) for name, at in (status.disrupted_pods or {}).items())
-    told = condition(status.conditions, "DisruptionAllowed")
-    failed = told is not None and told.reason == "SyncFailed"
+    evictions = ((name, parse_timestamp(at)) for name, at in (status.disrupted_pods or {}).items())
+    allowed_condition = find_condition(status.conditions, "DisruptionAllowed")
+    failed = allowed_condition is not None and allowed_condition.reason == "SyncFailed"
     return DisruptionBudget(
         namespace=meta.namespace,
         name=meta.name,
         uid=meta.uid,
         resource_version=meta.resource_version,
-        selector=selector(spec.selector),
+        selector=decode_selector(spec.selector),
         min_available="" if spec.min_available is None else str(spec.min_available),
         max_unavailable="" if spec.max_unavailable is None else str(spec.max_unavailable),
         unhealthy_policy=spec.unhealthy_pod_eviction_policy or "IfHealthyBudget",
@@ -181,12 +192,12 @@ def budget(item: structs.Budget) -> DisruptionBudget:
         current_healthy=status.current_healthy,
         desired_healthy=status.desired_healthy,
         expected_pods=status.expected_pods,
-        disrupted_pods={name: at for name, at in granted if at is not None},
-        error=(told.message or "SyncFailed") if told is not None and failed else "",
+        disrupted_pods={name: at for name, at in evictions if at is not None},
+        error=(allowed_condition.message or "SyncFailed") if allowed_condition is not None and failed else "",
     )
 
 
-def claim(item: structs.Claim) -> VolumeClaim:
+def decode_claim(item: structs.PersistentVolumeClaim) -> VolumeClaim:
     return VolumeClaim(
         namespace=item.metadata.namespace,
         name=item.metadata.name,
@@ -194,42 +205,42 @@ def claim(item: structs.Claim) -> VolumeClaim:
         phase=item.status.phase,
         volume=item.spec.volume_name,
         storage_class=item.spec.storage_class_name or "",
-        capacity=whole((item.status.capacity or {}).get("storage", "0")),
+        capacity=parse_int_quantity((item.status.capacity or {}).get("storage", "0")),
     )
 
 
-def volume(item: structs.Volume) -> PersistentVolume:
+def decode_volume(item: structs.PersistentVolume) -> PersistentVolume:
     meta, spec = item.metadata, item.spec
     return PersistentVolume(
         meta.name,
         meta.uid,
-        node_terms(spec.node_affinity.required) if spec.node_affinity else None,
-        topology=_places(meta.labels or NO_LABELS),
-        driver=_driver(spec),
+        decode_node_terms(spec.node_affinity.required) if spec.node_affinity else None,
+        topology=_decode_zones(meta.labels or NO_LABELS),
+        driver=_find_csi_driver(spec),
         claim=(spec.claim_ref.namespace, spec.claim_ref.name) if spec.claim_ref else ("", ""),
     )
 
 
-def _places(labels: Labels) -> tuple[Requirement, ...]:
-    """A label with an empty zone among its zones says nothing, as for the scheduler."""
-    told = ((key, labels[key].split(ZONES_BETWEEN)) for key in ZONE_LABELS if key in labels)
-    listed = ((key, tuple(zone.strip() for zone in zones)) for key, zones in told)
-    return tuple(Requirement(key, "In", zones) for key, zones in listed if all(zones))
+def _decode_zones(labels: Labels) -> tuple[Requirement, ...]:
+    """Return the requirements from a volume's zone labels. Like the scheduler, ignore a label with an empty zone."""
+    split = ((key, labels[key].split(ZONE_SEPARATOR)) for key in ZONE_LABELS if key in labels)
+    stripped = ((key, tuple(zone.strip() for zone in zones)) for key, zones in split)
+    return tuple(Requirement(key, "In", zones) for key, zones in stripped if all(zones))
 
 
-def _driver(spec: structs.VolumeSpec) -> str:
+def _find_csi_driver(spec: structs.PersistentVolumeSpec) -> str:
     if spec.csi is not None:
         return spec.csi.driver
-    return next((driver for source, driver in MIGRATED.items() if getattr(spec, source) is not None), "")
+    return next((driver for source, driver in MIGRATED_CSI_DRIVERS.items() if getattr(spec, source) is not None), "")
 
 
-def attach_limits(item: structs.CsiNode) -> AttachLimits:
-    """A driver that shows no count has no limit."""
+def decode_attach_limits(item: structs.CsiNode) -> AttachLimits:
+    """Return the node's volume attach limit for each CSI driver. A driver without a count has no limit."""
     limits = ((d.name, d.allocatable.count if d.allocatable else None) for d in item.spec.drivers or ())
     return AttachLimits(item.metadata.name, {name: count for name, count in limits if count is not None})
 
 
-def lease(item: structs.Lease) -> Lease:
+def decode_lease(item: structs.Lease) -> Lease:
     meta, spec = item.metadata, item.spec
     return Lease(
         namespace=meta.namespace,
@@ -245,33 +256,36 @@ def lease(item: structs.Lease) -> Lease:
     )
 
 
-def lease_body(item: Lease) -> dict[str, object]:
-    """A Lease as coordination.k8s.io/v1 JSON. Absent identity and version are left out: a create must have none."""
-    meta: dict[str, object] = {"namespace": item.namespace, "name": item.name, "annotations": dict(item.annotations)}
-    if item.uid:
-        meta["uid"] = item.uid
-    if item.resource_version:
-        meta["resourceVersion"] = item.resource_version
-    spec: dict[str, object] = {"holderIdentity": item.holder, "leaseTransitions": item.transitions}
-    if item.duration:  # 0 is not valid, absent is
-        spec["leaseDurationSeconds"] = item.duration
-    if item.acquired_at is not None:
-        spec["acquireTime"] = micro_time(item.acquired_at)
-    if item.renewed_at is not None:
-        spec["renewTime"] = micro_time(item.renewed_at)
+def encode_lease(lease: Lease) -> dict[str, object]:
+    """Return the Lease as coordination.k8s.io/v1 JSON.
+
+    An empty UID or resourceVersion is omitted, as a create requires.
+    """
+    meta: dict[str, object] = {"namespace": lease.namespace, "name": lease.name, "annotations": dict(lease.annotations)}
+    if lease.uid:
+        meta["uid"] = lease.uid
+    if lease.resource_version:
+        meta["resourceVersion"] = lease.resource_version
+    spec: dict[str, object] = {"holderIdentity": lease.holder, "leaseTransitions": lease.transitions}
+    if lease.duration:  # the field may be absent, but not 0
+        spec["leaseDurationSeconds"] = lease.duration
+    if lease.acquired_at is not None:
+        spec["acquireTime"] = format_micro_time(lease.acquired_at)
+    if lease.renewed_at is not None:
+        spec["renewTime"] = format_micro_time(lease.renewed_at)
     return {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": meta, "spec": spec}
 
 
-def budget_body(item: DisruptionBudget) -> dict[str, object]:
-    """A PodDisruptionBudget as policy/v1 JSON, to be created."""
-    requirements = item.selector.requirements if item.selector is not None else ()
+def encode_budget(budget: DisruptionBudget) -> dict[str, object]:
+    """Return the policy/v1 JSON for creating the PodDisruptionBudget."""
+    requirements = budget.selector.requirements if budget.selector is not None else ()
     expressions = [{"key": r.key, "operator": r.operator, "values": list(r.values)} for r in requirements]
     name, value = (
-        ("minAvailable", item.min_available) if item.min_available else ("maxUnavailable", item.max_unavailable)
+        ("minAvailable", budget.min_available) if budget.min_available else ("maxUnavailable", budget.max_unavailable)
     )
     return {
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",
-        "metadata": {"namespace": item.namespace, "name": item.name},
+        "metadata": {"namespace": budget.namespace, "name": budget.name},
         "spec": {"selector": {"matchExpressions": expressions}, name: int(value) if value.isdecimal() else value},
     }

@@ -1,7 +1,4 @@
-"""Kubernetes' quantities as whole numbers, rounded up as the scheduler does.
-
-Formats the `MicroTime` fields of Kubernetes objects.
-"""
+"""Parses Kubernetes quantities into integers, rounded up as the scheduler does, and formats `MicroTime` values."""
 
 from __future__ import annotations
 
@@ -13,21 +10,21 @@ from zktui.core.kube.quantity import parse_quantity
 
 
 @lru_cache(maxsize=4096)
-def millicores(text: str) -> int:
-    """CPU in thousandths of a core; 0 for what is no quantity."""
-    return _ceiling(parse_quantity(text), 1000)
+def parse_millicores(text: str) -> int:
+    """Return a CPU quantity in thousandths of a core, or 0 if the text is invalid."""
+    return _scale_and_round_up(parse_quantity(text), 1000)
 
 
 @lru_cache(maxsize=4096)
-def whole(text: str) -> int:
-    """Bytes, or a count; 0 for what is no quantity."""
-    return _ceiling(parse_quantity(text), 1)
+def parse_int_quantity(text: str) -> int:
+    """Return a quantity as bytes or as a count, or 0 if the text is invalid."""
+    return _scale_and_round_up(parse_quantity(text), 1)
 
 
-def _ceiling(value: Decimal | None, unit: int) -> int:
-    return int((value * unit).to_integral_value(ROUND_CEILING)) if value is not None else 0
+def _scale_and_round_up(value: Decimal | None, scale: int) -> int:
+    return int((value * scale).to_integral_value(ROUND_CEILING)) if value is not None else 0
 
 
-def micro_time(seconds: float) -> str:
-    """A `MicroTime`, as Leases have it: always six digits of a second, in UTC."""
+def format_micro_time(seconds: float) -> str:
+    """Format a timestamp as the `MicroTime` that Leases use: UTC, always with six fractional digits."""
     return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -1,6 +1,6 @@
-"""The parts of Kubernetes' JSON that zktui decodes, one msgspec struct each; what is not named here is skipped.
+"""The msgspec structs for the parts of the Kubernetes JSON that zktui reads. Other fields are skipped.
 
-Every field may be absent, and what Go may write as null may be null. Field names are camelCase on the wire.
+Every field may be absent, and any field that Go can write as null may be null. Field names are camelCase on the wire.
 """
 
 from __future__ import annotations
@@ -11,36 +11,37 @@ from typing import Any, Generic, TypeVar, cast
 
 import msgspec
 
-Pairs = dict[str, str]
+StringMap = dict[str, str]
 T = TypeVar("T")
 
-_making = threading.Lock()
-UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
-"""What a decoder raises for bad input: the last two for text that is not UTF-8, and for endless nesting."""
+_decoder_lock = threading.Lock()
+DECODE_ERRORS = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
+"""The errors that a decoder raises for malformed JSON, invalid UTF-8 and excessive nesting."""
 
 
-def decoder(kind: type[T]) -> msgspec.json.Decoder[T]:
-    """The one decoder of a kind. Every decoder comes from here.
+def get_decoder(wire_type: type[T]) -> msgspec.json.Decoder[T]:
+    """Return the cached decoder for a type. Every decoder must be created through this function.
 
-    msgspec learns a struct's fields when a decoder first needs them, and shows what it has learnt so far to the other
-    threads: one that then makes a decoder of its own for the same struct ends the process by a segmentation fault (seen
-    with msgspec 0.22, two threads that list different kinds). One at a time, each finds the last one's whole.
+    msgspec inspects a struct's fields when a decoder first needs them, and exposes the partial result to other threads.
+    A thread that creates a decoder for the same struct at that moment causes a segmentation fault (seen with msgspec
+    0.22, with two threads listing different kinds). The lock ensures that each inspection is complete before the next
+    one starts.
     """
-    with _making:
-        return cast("msgspec.json.Decoder[T]", _decoder(kind))
+    with _decoder_lock:
+        return cast("msgspec.json.Decoder[T]", _create_decoder(wire_type))
 
 
 @functools.cache
-def _decoder(kind: Any) -> msgspec.json.Decoder[Any]:
-    return msgspec.json.Decoder(kind)
+def _create_decoder(wire_type: Any) -> msgspec.json.Decoder[Any]:
+    return msgspec.json.Decoder(wire_type)
 
 
-# Decoded objects hold no cycles, and are gone as soon as they are turned into core's own: no work for the collector.
-class Wire(msgspec.Struct, rename="camel", gc=False):
+# Wire structs have no cycles and are freed right after conversion, so the garbage collector need not track them.
+class WireStruct(msgspec.Struct, rename="camel", gc=False):
     pass
 
 
-class OwnerReference(Wire):
+class OwnerReference(WireStruct):
     api_version: str = ""
     kind: str = ""
     name: str = ""
@@ -48,7 +49,7 @@ class OwnerReference(Wire):
     controller: bool | None = None
 
 
-class Meta(Wire):
+class ObjectMeta(WireStruct):
     name: str = ""
     namespace: str = ""
     uid: str = ""
@@ -57,18 +58,18 @@ class Meta(Wire):
     creation_timestamp: str | None = None
     deletion_timestamp: str | None = None
     deletion_grace_period_seconds: int | None = None
-    labels: Pairs | None = None
-    annotations: Pairs | None = None
+    labels: StringMap | None = None
+    annotations: StringMap | None = None
     owner_references: list[OwnerReference] | None = None
 
 
-class Object(Wire):
-    """Any object. By itself it decodes metadata only, which is all that a bookmark has."""
+class KubeObject(WireStruct):
+    """The base of all API objects. On its own it decodes only the metadata, which is all that a bookmark has."""
 
-    metadata: Meta = msgspec.field(default_factory=Meta)
+    metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
 
 
-class Condition(Wire):
+class Condition(WireStruct):
     type: str = ""
     status: str = ""
     reason: str | None = None
@@ -76,48 +77,48 @@ class Condition(Wire):
     last_transition_time: str | None = None
 
 
-class Expression(Wire):
+class SelectorRequirement(WireStruct):
     key: str = ""
     operator: str = ""
     values: list[str] | None = None
 
 
-class LabelSelector(Wire):
-    match_labels: Pairs | None = None
-    match_expressions: list[Expression] | None = None
+class LabelSelector(WireStruct):
+    match_labels: StringMap | None = None
+    match_expressions: list[SelectorRequirement] | None = None
 
 
-class NodeTerm(Wire):
-    match_expressions: list[Expression] | None = None
-    match_fields: list[Expression] | None = None
+class NodeSelectorTerm(WireStruct):
+    match_expressions: list[SelectorRequirement] | None = None
+    match_fields: list[SelectorRequirement] | None = None
 
 
-class NodeSelector(Wire):
-    node_selector_terms: list[NodeTerm] | None = None
+class NodeSelector(WireStruct):
+    node_selector_terms: list[NodeSelectorTerm] | None = None
 
 
-class NodeAffinity(Wire):
+class NodeAffinity(WireStruct):
     required_during_scheduling_ignored_during_execution: NodeSelector | None = None
 
 
-class PodTerm(Wire):
+class PodAffinityTerm(WireStruct):
     topology_key: str = ""
     label_selector: LabelSelector | None = None
     namespaces: list[str] | None = None
     namespace_selector: LabelSelector | None = None
 
 
-class PodAffinity(Wire):
-    required_during_scheduling_ignored_during_execution: list[PodTerm] | None = None
+class PodAffinity(WireStruct):
+    required_during_scheduling_ignored_during_execution: list[PodAffinityTerm] | None = None
 
 
-class Affinity(Wire):
+class Affinity(WireStruct):
     node_affinity: NodeAffinity | None = None
     pod_affinity: PodAffinity | None = None
     pod_anti_affinity: PodAffinity | None = None
 
 
-class Spread(Wire):
+class TopologySpreadConstraint(WireStruct):
     max_skew: int = 1
     topology_key: str = ""
     when_unsatisfiable: str = ""
@@ -128,11 +129,11 @@ class Spread(Wire):
     node_taints_policy: str | None = None
 
 
-class Resources(Wire):
-    requests: Pairs | None = None
+class ResourceRequirements(WireStruct):
+    requests: StringMap | None = None
 
 
-class ContainerPort(Wire):
+class ContainerPort(WireStruct):
     container_port: int = 0
     name: str = ""
     host_port: int = 0
@@ -140,26 +141,26 @@ class ContainerPort(Wire):
     protocol: str = "TCP"
 
 
-class EnvVar(Wire):
+class EnvVar(WireStruct):
     name: str = ""
     value: str | None = None
 
 
-class Mount(Wire):
+class VolumeMount(WireStruct):
     name: str = ""
     mount_path: str = ""
 
 
-class ExecAction(Wire):
+class ExecAction(WireStruct):
     command: list[str] | None = None
 
 
-class PortAction(Wire):
+class PortAction(WireStruct):
     port: int | str = 0
     path: str | None = None
 
 
-class Probe(Wire):
+class Probe(WireStruct):
     exec: ExecAction | None = None
     http_get: PortAction | None = None
     tcp_socket: PortAction | None = None
@@ -167,28 +168,28 @@ class Probe(Wire):
     period_seconds: int = 10
 
 
-class Container(Wire):
+class Container(WireStruct):
     name: str = ""
     image: str = ""
     command: list[str] | None = None
     args: list[str] | None = None
     ports: list[ContainerPort] | None = None
     env: list[EnvVar] | None = None
-    resources: Resources | None = None
+    resources: ResourceRequirements | None = None
     readiness_probe: Probe | None = None
     liveness_probe: Probe | None = None
     startup_probe: Probe | None = None
-    volume_mounts: list[Mount] | None = None
+    volume_mounts: list[VolumeMount] | None = None
     restart_policy: str | None = None
 
 
-class ClaimSource(Wire):
+class PersistentVolumeClaimSource(WireStruct):
     claim_name: str = ""
 
 
-class PodVolume(Wire):
+class PodVolume(WireStruct):
     name: str = ""
-    persistent_volume_claim: ClaimSource | None = None
+    persistent_volume_claim: PersistentVolumeClaimSource | None = None
     empty_dir: dict[str, msgspec.Raw] | None = None
     ephemeral: dict[str, msgspec.Raw] | None = None
     host_path: dict[str, msgspec.Raw] | None = None
@@ -199,33 +200,33 @@ class PodVolume(Wire):
     image: dict[str, msgspec.Raw] | None = None
 
 
-class Toleration(Wire):
+class Toleration(WireStruct):
     key: str = ""
     operator: str = ""
     value: str = ""
     effect: str = ""
 
 
-class PodSpec(Wire):
+class PodSpec(WireStruct):
     node_name: str = ""
     containers: list[Container] | None = None
     init_containers: list[Container] | None = None
     tolerations: list[Toleration] | None = None
-    node_selector: Pairs | None = None
+    node_selector: StringMap | None = None
     affinity: Affinity | None = None
-    topology_spread_constraints: list[Spread] | None = None
-    resources: Resources | None = None
-    overhead: Pairs | None = None
+    topology_spread_constraints: list[TopologySpreadConstraint] | None = None
+    resources: ResourceRequirements | None = None
+    overhead: StringMap | None = None
     volumes: list[PodVolume] | None = None
     termination_grace_period_seconds: int | None = None
 
 
-class Waiting(Wire):
+class ContainerStateWaiting(WireStruct):
     reason: str = ""
     message: str = ""
 
 
-class Terminated(Wire):
+class ContainerStateTerminated(WireStruct):
     reason: str = ""
     message: str = ""
     exit_code: int = 0
@@ -234,17 +235,17 @@ class Terminated(Wire):
     finished_at: str | None = None
 
 
-class Running(Wire):
+class ContainerStateRunning(WireStruct):
     started_at: str | None = None
 
 
-class ContainerState(Wire):
-    waiting: Waiting | None = None
-    terminated: Terminated | None = None
-    running: Running | None = None
+class ContainerState(WireStruct):
+    waiting: ContainerStateWaiting | None = None
+    terminated: ContainerStateTerminated | None = None
+    running: ContainerStateRunning | None = None
 
 
-class ContainerStatus(Wire):
+class ContainerStatus(WireStruct):
     name: str = ""
     ready: bool = False
     started: bool | None = None
@@ -253,7 +254,7 @@ class ContainerStatus(Wire):
     last_state: ContainerState | None = None
 
 
-class PodStatus(Wire):
+class PodStatus(WireStruct):
     phase: str = ""
     reason: str = ""
     message: str = ""
@@ -263,63 +264,63 @@ class PodStatus(Wire):
     init_container_statuses: list[ContainerStatus] | None = None
 
 
-class Pod(Object):
+class Pod(KubeObject):
     spec: PodSpec = msgspec.field(default_factory=PodSpec)
     status: PodStatus = msgspec.field(default_factory=PodStatus)
 
 
-class Taint(Wire):
+class Taint(WireStruct):
     key: str = ""
     effect: str = ""
     value: str = ""
 
 
-class NodeSpec(Wire):
+class NodeSpec(WireStruct):
     unschedulable: bool = False
     taints: list[Taint] | None = None
 
 
-class NodeStatus(Wire):
-    allocatable: Pairs | None = None
+class NodeStatus(WireStruct):
+    allocatable: StringMap | None = None
     conditions: list[Condition] | None = None
 
 
-class Node(Object):
+class Node(KubeObject):
     spec: NodeSpec = msgspec.field(default_factory=NodeSpec)
     status: NodeStatus = msgspec.field(default_factory=NodeStatus)
 
 
-class Template(Wire):
-    metadata: Meta = msgspec.field(default_factory=Meta)
+class PodTemplateSpec(WireStruct):
+    metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
     spec: PodSpec = msgspec.field(default_factory=PodSpec)
 
 
-class RollingUpdate(Wire):
+class RollingUpdate(WireStruct):
     partition: int | None = None
 
 
-class UpdateStrategy(Wire):
+class UpdateStrategy(WireStruct):
     type: str = "RollingUpdate"
     rolling_update: RollingUpdate | None = None
 
 
-class Ordinals(Wire):
+class Ordinals(WireStruct):
     start: int = 0
 
 
-class StatefulSetSpec(Wire):
+class StatefulSetSpec(WireStruct):
     # The API server fills in 1 for an absent replica count.
     replicas: int | None = None
     service_name: str = ""
     selector: LabelSelector | None = None
-    template: Template = msgspec.field(default_factory=Template)
+    template: PodTemplateSpec = msgspec.field(default_factory=PodTemplateSpec)
     pod_management_policy: str = "OrderedReady"
     update_strategy: UpdateStrategy = msgspec.field(default_factory=UpdateStrategy)
     min_ready_seconds: int = 0
     ordinals: Ordinals | None = None
 
 
-class StatefulSetStatus(Wire):
+class StatefulSetStatus(WireStruct):
     ready_replicas: int = 0
     available_replicas: int = 0
     updated_replicas: int = 0
@@ -328,19 +329,19 @@ class StatefulSetStatus(Wire):
     update_revision: str = ""
 
 
-class StatefulSet(Object):
+class StatefulSet(KubeObject):
     spec: StatefulSetSpec = msgspec.field(default_factory=StatefulSetSpec)
     status: StatefulSetStatus = msgspec.field(default_factory=StatefulSetStatus)
 
 
-class BudgetSpec(Wire):
+class PodDisruptionBudgetSpec(WireStruct):
     selector: LabelSelector | None = None
     min_available: int | str | None = None
     max_unavailable: int | str | None = None
     unhealthy_pod_eviction_policy: str | None = None
 
 
-class BudgetStatus(Wire):
+class PodDisruptionBudgetStatus(WireStruct):
     observed_generation: int = 0
     disruptions_allowed: int = 0
     current_healthy: int = 0
@@ -350,41 +351,41 @@ class BudgetStatus(Wire):
     conditions: list[Condition] | None = None
 
 
-class Budget(Object):
-    spec: BudgetSpec = msgspec.field(default_factory=BudgetSpec)
-    status: BudgetStatus = msgspec.field(default_factory=BudgetStatus)
+class PodDisruptionBudget(KubeObject):
+    spec: PodDisruptionBudgetSpec = msgspec.field(default_factory=PodDisruptionBudgetSpec)
+    status: PodDisruptionBudgetStatus = msgspec.field(default_factory=PodDisruptionBudgetStatus)
 
 
-class ClaimSpec(Wire):
+class PersistentVolumeClaimSpec(WireStruct):
     volume_name: str = ""
     storage_class_name: str | None = None
 
 
-class ClaimStatus(Wire):
+class PersistentVolumeClaimStatus(WireStruct):
     phase: str = ""
-    capacity: Pairs | None = None
+    capacity: StringMap | None = None
 
 
-class Claim(Object):
-    spec: ClaimSpec = msgspec.field(default_factory=ClaimSpec)
-    status: ClaimStatus = msgspec.field(default_factory=ClaimStatus)
+class PersistentVolumeClaim(KubeObject):
+    spec: PersistentVolumeClaimSpec = msgspec.field(default_factory=PersistentVolumeClaimSpec)
+    status: PersistentVolumeClaimStatus = msgspec.field(default_factory=PersistentVolumeClaimStatus)
 
 
-class VolumeAffinity(Wire):
+class VolumeNodeAffinity(WireStruct):
     required: NodeSelector | None = None
 
 
-class ClaimRef(Wire):
+class ClaimRef(WireStruct):
     namespace: str = ""
     name: str = ""
 
 
-class CsiSource(Wire):
+class CsiSource(WireStruct):
     driver: str = ""
 
 
-class VolumeSpec(Wire):
-    node_affinity: VolumeAffinity | None = None
+class PersistentVolumeSpec(WireStruct):
+    node_affinity: VolumeNodeAffinity | None = None
     claim_ref: ClaimRef | None = None
     csi: CsiSource | None = None
     aws_elastic_block_store: dict[str, msgspec.Raw] | None = None
@@ -394,28 +395,28 @@ class VolumeSpec(Wire):
     vsphere_volume: dict[str, msgspec.Raw] | None = None
 
 
-class Volume(Object):
-    spec: VolumeSpec = msgspec.field(default_factory=VolumeSpec)
+class PersistentVolume(KubeObject):
+    spec: PersistentVolumeSpec = msgspec.field(default_factory=PersistentVolumeSpec)
 
 
-class DriverLimits(Wire):
+class VolumeNodeResources(WireStruct):
     count: int | None = None
 
 
-class Driver(Wire):
+class CsiNodeDriver(WireStruct):
     name: str = ""
-    allocatable: DriverLimits | None = None
+    allocatable: VolumeNodeResources | None = None
 
 
-class CsiNodeSpec(Wire):
-    drivers: list[Driver] | None = None
+class CsiNodeSpec(WireStruct):
+    drivers: list[CsiNodeDriver] | None = None
 
 
-class CsiNode(Object):
+class CsiNode(KubeObject):
     spec: CsiNodeSpec = msgspec.field(default_factory=CsiNodeSpec)
 
 
-class LeaseSpec(Wire):
+class LeaseSpec(WireStruct):
     holder_identity: str | None = None
     lease_duration_seconds: int | None = None
     acquire_time: str | None = None
@@ -423,7 +424,7 @@ class LeaseSpec(Wire):
     lease_transitions: int | None = None
 
 
-class Lease(Object):
+class Lease(KubeObject):
     spec: LeaseSpec = msgspec.field(default_factory=LeaseSpec)
 
 
@@ -432,33 +433,33 @@ class ListMeta(msgspec.Struct):
     continue_: str = msgspec.field(default="", name="continue")
 
 
-class Page(msgspec.Struct, Generic[T]):
-    """One page of a list."""
+class ListPage(msgspec.Struct, Generic[T]):
+    """One page of a list response."""
 
     metadata: ListMeta = msgspec.field(default_factory=ListMeta)
     items: list[T] | None = None
 
 
-class Event(msgspec.Struct):
-    """One line of a watch. What `object` is depends on `type`: the object, a bookmark, or a Status."""
+class WatchEvent(msgspec.Struct):
+    """One line of a watch stream. Depending on `type`, `object` is the changed object, a bookmark or a Status."""
 
     type: str
     object: msgspec.Raw
 
 
-class StatusCause(Wire):
+class StatusCause(WireStruct):
     reason: str = ""
     message: str = ""
     field: str = ""
 
 
-class StatusDetails(Wire):
+class StatusDetails(WireStruct):
     causes: list[StatusCause] | None = None
     retry_after_seconds: float | None = None
 
 
-class Status(Wire):
-    """meta/v1 Status: what the API server says when it says no."""
+class Status(WireStruct):
+    """A meta/v1 Status, which the API server returns when it rejects a request."""
 
     status: str = ""
     code: int = 0
@@ -467,26 +468,26 @@ class Status(Wire):
     details: StatusDetails | None = None
 
 
-class Review(Wire):
-    """A SelfSubjectAccessReview's answer."""
+class AccessReview(WireStruct):
+    """The response to a SelfSubjectAccessReview."""
 
-    class Verdict(Wire):
+    class ReviewStatus(WireStruct):
         allowed: bool = False
 
-    status: Verdict = msgspec.field(default_factory=Verdict)
+    status: ReviewStatus = msgspec.field(default_factory=ReviewStatus)
 
 
-class Version(Wire):
+class VersionInfo(WireStruct):
     git_version: str = ""
 
 
-class ApiResource(Wire):
+class ApiResource(WireStruct):
     name: str = ""
     kind: str = ""
     namespaced: bool = False
 
 
-class ApiResources(Wire):
-    """Discovery of one group and version."""
+class ApiResourceList(WireStruct):
+    """The discovery document of one API group and version."""
 
     resources: list[ApiResource] | None = None

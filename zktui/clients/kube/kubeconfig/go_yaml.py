@@ -1,4 +1,4 @@
-"""YAML as kubectl reads it: go-yaml takes other words for numbers and truth values than PyYAML does."""
+"""Reads and writes YAML like kubectl, whose go-yaml recognizes different numbers and booleans than PyYAML."""
 
 from __future__ import annotations
 
@@ -12,36 +12,44 @@ import yaml
 from yaml.composer import Composer
 from yaml.scanner import ScannerError
 
-# libyaml, where it is there, takes a tenth of the time, and allows tabs where go-yaml, its port, does.
+# libyaml, if available, is ten times faster, and allows tabs in the same places as go-yaml, which is a port of it.
 _LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _DUMPER: Any = yaml.SafeDumper
-_DIGITS = r"[-+]?(?:0[xX][0-9a-fA-F_]+|0[bB][01_]+|0[oO][0-7_]+|[0-9][0-9_]*)"
-_FLOAT = (
+_INT_PATTERN = r"[-+]?(?:0[xX][0-9a-fA-F_]+|0[bB][01_]+|0[oO][0-7_]+|[0-9][0-9_]*)"
+_FLOAT_PATTERN = (
     r"[-+]?(?:\.[0-9][0-9_]*|[0-9][0-9_]*(?:\.[0-9_]*)?)(?:[eE][-+]?[0-9]+)?|[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN)"
 )
-_TRUE = ("y", "yes", "on", "true")
-_WORDS = "|".join(form for word in (*_TRUE, "n", "no", "off", "false") for form in (word, word.title(), word.upper()))
+_TRUE_WORDS = ("y", "yes", "on", "true")
+_BOOL_PATTERN = "|".join(
+    form for word in (*_TRUE_WORDS, "n", "no", "off", "false") for form in (word, word.title(), word.upper())
+)
 _RESOLVERS = (
-    ("bool", _WORDS, "yYnNtTfFoO"),
-    ("int", _DIGITS, "-+0123456789"),
-    ("float", _FLOAT, "-+.0123456789"),
+    ("bool", _BOOL_PATTERN, "yYnNtTfFoO"),
+    ("int", _INT_PATTERN, "-+0123456789"),
+    ("float", _FLOAT_PATTERN, "-+.0123456789"),
     ("merge", "<<", "<"),
     ("null", "~|null|Null|NULL|", ["~", "n", "N", ""]),
 )
-"""Dates, and times such as 12:30:45, stay text."""
+"""The implicit type resolvers. Dates, and times such as 12:30:45, remain strings."""
 
 
-DEEPEST, MOST_ALIASED = 100, 400_000
-"""Levels of nesting, and values that aliases may stand for. Both count with the aliases written out."""
+MAX_DEPTH, MAX_ALIASED_VALUES = 100, 400_000
+"""The limits on nesting depth and on the number of values that aliases expand to.
+
+Both apply after alias expansion.
+"""
 _COMPOSER: Any = Composer
 
 
-class Unusable(yaml.YAMLError):
-    """Well-formed, but refused. Its text quotes nothing of the document."""
+class UnsupportedYamlError(yaml.YAMLError):
+    """A well-formed document that is rejected. The message never quotes the document."""
 
 
 class _Composer(_COMPOSER):
-    """Nodes from a parser's events, within limits. An anchor may be defined again, as in files pasted together."""
+    """Builds nodes from parser events while enforcing the limits.
+
+    An anchor may be redefined, as happens in concatenated files.
+    """
 
     def __init__(self, parser: Any) -> None:
         for name in ("check_event", "peek_event", "get_event", "resolve", "descend_resolver", "ascend_resolver"):
@@ -49,33 +57,33 @@ class _Composer(_COMPOSER):
         self._parser = parser
         self.anchors: dict[str, Any] = {}
         self._extents: dict[int, tuple[int, int]] = {}
-        """Values and levels of each node that is complete, by its id."""
-        self._aliased = 0
+        """The value count and the depth of each completed node, keyed by `id`."""
+        self._aliased_values = 0
 
     def compose_node(self, parent: Any, index: Any) -> Any:
         event = self._parser.peek_event()
-        alias = isinstance(event, yaml.AliasEvent)
-        if not alias:
+        is_alias = isinstance(event, yaml.AliasEvent)
+        if not is_alias:
             self.anchors.pop(event.anchor, None)
         node = _COMPOSER.compose_node(self, parent, index)
-        if not alias:
-            self._extents[id(node)] = self._extent(node)
+        if not is_alias:
+            self._extents[id(node)] = self._measure_extent(node)
         elif id(node) not in self._extents:
-            raise Unusable("an anchor contains itself")
+            raise UnsupportedYamlError("an anchor contains itself")
         else:
-            self._aliased += self._extents[id(node)][0]
-            if self._aliased > MOST_ALIASED:
-                raise Unusable("its aliases stand for too many values")
+            self._aliased_values += self._extents[id(node)][0]
+            if self._aliased_values > MAX_ALIASED_VALUES:
+                raise UnsupportedYamlError("its aliases stand for too many values")
         return node
 
-    def _extent(self, node: Any) -> tuple[int, int]:
+    def _measure_extent(self, node: Any) -> tuple[int, int]:
         if node.id == "scalar" or not node.value:
             return 1, 1
-        children = node.value if node.id == "sequence" else [half for pair in node.value for half in pair]
-        values, levels = zip(*(self._extents[id(child)] for child in children), strict=True)
-        if max(levels) >= DEEPEST:
+        children = node.value if node.id == "sequence" else [part for pair in node.value for part in pair]
+        counts, depths = zip(*(self._extents[id(child)] for child in children), strict=True)
+        if max(depths) >= MAX_DEPTH:
             raise RecursionError
-        return 1 + sum(values), 1 + max(levels)
+        return 1 + sum(counts), 1 + max(depths)
 
 
 class _Loader(_LOADER):
@@ -84,90 +92,90 @@ class _Loader(_LOADER):
 
 
 class _Dumper(_DUMPER):
-    """Quotes what go-yaml would take for something else than text."""
+    """A dumper that quotes any string that go-yaml would read as another type."""
 
     yaml_implicit_resolvers: ClassVar[dict[str, Any]] = {}
 
 
-_KINDS: tuple[Any, ...] = (_Loader, _Dumper)
-for _name, _pattern, _first in _RESOLVERS:
-    for _kind in _KINDS:
-        _kind.add_implicit_resolver(f"tag:yaml.org,2002:{_name}", re.compile(f"^(?:{_pattern})$"), list(_first))
+_RESOLVER_CLASSES: tuple[Any, ...] = (_Loader, _Dumper)
+for _name, _pattern, _first_chars in _RESOLVERS:
+    for _cls in _RESOLVER_CLASSES:
+        _cls.add_implicit_resolver(f"tag:yaml.org,2002:{_name}", re.compile(f"^(?:{_pattern})$"), list(_first_chars))
 
 
-def _truth(loader: Any, node: Any) -> bool:
+def _construct_bool(loader: Any, node: Any) -> bool:
     text = loader.construct_scalar(node)
-    if not re.fullmatch(_WORDS, text):
+    if not re.fullmatch(_BOOL_PATTERN, text):
         raise ValueError
-    return text.lower() in _TRUE
+    return text.lower() in _TRUE_WORDS
 
 
-def _whole(loader: Any, node: Any) -> int | float:
+def _construct_int(loader: Any, node: Any) -> int | float:
     text = loader.construct_scalar(node).replace("_", "")
     try:
         return int(text, 8 if re.match(r"[-+]?0[0-7]+$", text) else 0)
     except ValueError:
-        return float(text)  # 0999 is no octal number
+        return float(text)  # 0999 is not octal
 
 
-def _fraction(loader: Any, node: Any) -> float | str:
-    """What is too large for a number stays text: 12e4567, the hash of a commit."""
+def _construct_float(loader: Any, node: Any) -> float | str:
+    """Construct a float. A value that overflows remains a string, such as the commit hash 12e4567."""
     text = loader.construct_scalar(node)
     if text.lower().endswith(("inf", "nan")):
-        raise Unusable(".inf and .nan need quotes")
+        raise UnsupportedYamlError(".inf and .nan need quotes")
     value = float(text.replace("_", ""))
     return text if math.isinf(value) else value
 
 
-def _moment(loader: Any, node: Any) -> str:
+def _construct_timestamp(loader: Any, node: Any) -> str:
     text = loader.construct_scalar(node)
     datetime.fromisoformat(text)
     return text
 
 
-def _binary(loader: Any, node: Any) -> str:
+def _construct_binary(loader: Any, node: Any) -> str:
     return base64.b64decode(loader.construct_scalar(node)).decode()
 
 
-def _text(loader: Any, _tag: str, node: Any) -> Any:
-    """Text, a list or a mapping, whatever its tag."""
+def _construct_untyped(loader: Any, _tag: str, node: Any) -> Any:
+    """Construct a string, list or mapping, ignoring the node's tag."""
     if isinstance(node, yaml.ScalarNode):
         return loader.construct_scalar(node)
     return loader.construct_sequence(node) if isinstance(node, yaml.SequenceNode) else loader.construct_mapping(node)
 
 
-_Loader.add_constructor("tag:yaml.org,2002:bool", _truth)
-_Loader.add_constructor("tag:yaml.org,2002:int", _whole)
-_Loader.add_constructor("tag:yaml.org,2002:float", _fraction)
-_Loader.add_constructor("tag:yaml.org,2002:binary", _binary)
-_Loader.add_constructor("tag:yaml.org,2002:timestamp", _moment)
+_Loader.add_constructor("tag:yaml.org,2002:bool", _construct_bool)
+_Loader.add_constructor("tag:yaml.org,2002:int", _construct_int)
+_Loader.add_constructor("tag:yaml.org,2002:float", _construct_float)
+_Loader.add_constructor("tag:yaml.org,2002:binary", _construct_binary)
+_Loader.add_constructor("tag:yaml.org,2002:timestamp", _construct_timestamp)
 _Loader.add_constructor("tag:yaml.org,2002:null", _LOADER.construct_yaml_null)
-_Loader.add_multi_constructor("", _text)
+_Loader.add_multi_constructor("", _construct_untyped)
 
 
 def load(data: bytes) -> Any:
-    """The first document; None where there is none. Raises yaml.YAMLError, whose text may quote the document."""
+    """Return the first document, or None if there is none. Raises `yaml.YAMLError`, which may quote the document."""
     loader: Any = _Loader(data)
     try:
         composer: Any = loader if _is_simple(data) else _Composer(loader)
         return loader.construct_document(composer.get_node()) if composer.check_node() else None
     except RecursionError:
-        raise Unusable("it is nested too deeply") from None
+        raise UnsupportedYamlError("it is nested too deeply") from None
     except ScannerError as error:
         # Newer builds of libyaml have a depth limit of their own, and reach it first.
         if "nesting depth" in (error.problem or ""):
-            raise Unusable("it is nested too deeply") from None
+            raise UnsupportedYamlError("it is nested too deeply") from None
         raise
     except (ValueError, TypeError):
-        raise Unusable("a value does not fit its tag") from None
+        raise UnsupportedYamlError("a value does not fit its tag") from None
     finally:
         loader.dispose()
 
 
 def _is_simple(data: bytes) -> bool:
-    """Safe for libyaml's faster composer: no anchors, and too few openings to overflow the C stack."""
+    """Return whether libyaml's faster composer is safe: no anchors, and too little nesting to overflow the C stack."""
     return b"&" not in data and sum(map(data.count, b"[{-:?")) < 4000
 
 
-def dump(tree: Any) -> str:
-    return yaml.dump(tree, Dumper=_Dumper, sort_keys=False, allow_unicode=True)
+def dump(document: Any) -> str:
+    return yaml.dump(document, Dumper=_Dumper, sort_keys=False, allow_unicode=True)

@@ -1,6 +1,6 @@
-"""One kubeconfig file, decoded as kubectl decodes it.
+"""Decodes one kubeconfig file the way kubectl does.
 
-What kubectl refuses is refused, in a sentence that names the file, the entry, the field and the cause, never a value.
+Anything that kubectl rejects is rejected. The error names the file, entry, field and cause, but never a value.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from zktui.util.errors import UsageError
 T = TypeVar("T")
 
 
-class Data(bytes):
-    """What stands there in base64."""
+class Base64Data(bytes):
+    """The decoded bytes of a base64 field."""
 
 
 class Extension(msgspec.Struct, frozen=True):
@@ -28,26 +28,26 @@ class Extension(msgspec.Struct, frozen=True):
     extension: Any = None
 
 
-class Cluster(msgspec.Struct, frozen=True, rename="kebab"):
+class ClusterEntry(msgspec.Struct, frozen=True, rename="kebab"):
     server: str = ""
     tls_server_name: str = ""
     insecure_skip_tls_verify: bool = False
     certificate_authority: str = ""
-    certificate_authority_data: Data = Data()
+    certificate_authority_data: Base64Data = Base64Data()
     proxy_url: str = ""
     disable_compression: bool = False
     extensions: tuple[Extension, ...] = ()
 
 
-class Variable(msgspec.Struct, frozen=True):
+class ExecEnvVar(msgspec.Struct, frozen=True):
     name: str = ""
     value: str = ""
 
 
-class Exec(msgspec.Struct, frozen=True, rename="camel"):
+class ExecConfig(msgspec.Struct, frozen=True, rename="camel"):
     command: str = ""
     args: tuple[str, ...] = ()
-    env: tuple[Variable, ...] = ()
+    env: tuple[ExecEnvVar, ...] = ()
     api_version: str = ""
     install_hint: str = ""
     provide_cluster_info: bool = False
@@ -59,11 +59,11 @@ class AuthProvider(msgspec.Struct, frozen=True):
     config: dict[str, str] = {}
 
 
-class User(msgspec.Struct, frozen=True, rename="kebab"):
+class UserEntry(msgspec.Struct, frozen=True, rename="kebab"):
     client_certificate: str = ""
-    client_certificate_data: Data = Data()
+    client_certificate_data: Base64Data = Base64Data()
     client_key: str = ""
-    client_key_data: Data = Data()
+    client_key_data: Base64Data = Base64Data()
     token: str = ""
     token_file: str = msgspec.field(default="", name="tokenFile")
     as_user: str = msgspec.field(default="", name="as")
@@ -73,11 +73,11 @@ class User(msgspec.Struct, frozen=True, rename="kebab"):
     username: str = ""
     password: str = ""
     auth_provider: AuthProvider | None = None
-    exec: Exec | None = None
+    exec: ExecConfig | None = None
     extensions: tuple[Extension, ...] = ()
 
 
-class Context(msgspec.Struct, frozen=True):
+class ContextEntry(msgspec.Struct, frozen=True):
     cluster: str = ""
     user: str = ""
     namespace: str = ""
@@ -86,17 +86,17 @@ class Context(msgspec.Struct, frozen=True):
 
 class _NamedCluster(msgspec.Struct, frozen=True):
     name: str = ""
-    cluster: Cluster = Cluster()
+    cluster: ClusterEntry = ClusterEntry()
 
 
 class _NamedUser(msgspec.Struct, frozen=True):
     name: str = ""
-    user: User = User()
+    user: UserEntry = UserEntry()
 
 
 class _NamedContext(msgspec.Struct, frozen=True):
     name: str = ""
-    context: Context = Context()
+    context: ContextEntry = ContextEntry()
 
 
 class _Preferences(msgspec.Struct, frozen=True):
@@ -114,129 +114,135 @@ class _Config(msgspec.Struct, frozen=True, rename="kebab"):
     extensions: tuple[Extension, ...] = ()
 
 
-class KubeFile(msgspec.Struct, frozen=True):
-    """What one file has, by name."""
+class KubeconfigFile(msgspec.Struct, frozen=True):
+    """The entries of one kubeconfig file, by name."""
 
     path: Path
-    current: str
-    clusters: dict[str, Cluster]
-    users: dict[str, User]
-    contexts: dict[str, Context]
+    current_context: str
+    clusters: dict[str, ClusterEntry]
+    users: dict[str, UserEntry]
+    contexts: dict[str, ContextEntry]
 
 
-def read(path: Path) -> KubeFile:
-    """Raises FileNotFoundError where there is no such file, UsageError where kubectl would not take it."""
+def read_kubeconfig(path: Path) -> KubeconfigFile:
+    """Read one file. Raises `FileNotFoundError` if it is missing, and `UsageError` if kubectl would reject it."""
     from zktui.clients.kube.kubeconfig import go_yaml  # noqa: PLC0415 - a pod's service account needs no YAML
 
     try:
-        tree = go_yaml.load(path.read_bytes())
+        document = go_yaml.load(path.read_bytes())
     except FileNotFoundError:
         raise
     except OSError as error:
-        why = f"The kubeconfig {path} can't be read: {error.strerror}."
+        reason = f"The kubeconfig {path} can't be read: {error.strerror}."
         denied = isinstance(error, PermissionError)
         hint = "Check its owner and its mode." if denied else "Check the path in --kubeconfig or $KUBECONFIG."
-        raise UsageError(why, hint) from error
-    except go_yaml.Unusable as error:
+        raise UsageError(reason, hint) from error
+    except go_yaml.UnsupportedYamlError as error:
         raise UsageError(f"The kubeconfig is not valid YAML ({path}: {error}).", _YAML_HINT) from None
     except go_yaml.yaml.YAMLError as error:
-        # The error itself quotes the file, which has secrets in it.
-        raise UsageError(f"The kubeconfig is not valid YAML ({_where(path, error)}).", _YAML_HINT) from None
-    if tree is None:
-        tree = {}
-    if not isinstance(tree, dict):
+        # The original error quotes the file, which contains secrets.
+        raise UsageError(
+            f"The kubeconfig is not valid YAML ({_describe_yaml_error(path, error)}).", _YAML_HINT
+        ) from None
+    if document is None:
+        document = {}
+    if not isinstance(document, dict):
         raise UsageError(f"{path} is not a kubeconfig.", "Choose another with --kubeconfig.")
     try:
-        config = msgspec.convert(_without_null(tree), _Config, dec_hook=_decoded, str_keys=True)
+        config = msgspec.convert(_drop_nulls(document), _Config, dec_hook=_decode_base64, str_keys=True)
     except msgspec.ValidationError as error:
-        raise _refusal(path, cast("dict[str, Any]", tree), str(error)) from None
+        raise _to_usage_error(path, cast("dict[str, Any]", document), str(error)) from None
     if config.kind not in ("", "Config") or config.api_version not in ("", "v1"):
-        why = f"{path} is not a kubeconfig: its kind and apiVersion are not Config and v1."
-        raise UsageError(why, "Choose another with --kubeconfig.")
-    return KubeFile(
+        reason = f"{path} is not a kubeconfig: its kind and apiVersion are not Config and v1."
+        raise UsageError(reason, "Choose another with --kubeconfig.")
+    return KubeconfigFile(
         path,
         config.current_context,
-        _by_name(path, "cluster", [(item.name, item.cluster) for item in config.clusters]),
-        _by_name(path, "user", [(item.name, item.user) for item in config.users]),
-        _by_name(path, "context", [(item.name, item.context) for item in config.contexts]),
+        _index_by_name(path, "cluster", [(item.name, item.cluster) for item in config.clusters]),
+        _index_by_name(path, "user", [(item.name, item.user) for item in config.users]),
+        _index_by_name(path, "context", [(item.name, item.context) for item in config.contexts]),
     )
 
 
-_TEXT_LISTS = ("args", "as-groups", "as-user-extra")
+_STRING_LIST_KEYS = ("args", "as-groups", "as-user-extra")
 _YAML_HINT = "Correct it, or choose another."
 
 
-def _where(path: Path, error: Any) -> str:
+def _describe_yaml_error(path: Path, error: Any) -> str:
     mark = getattr(error, "problem_mark", None)
     if mark is None:
         return f"{path}: a control character, or an encoding other than UTF-8"
-    # libyaml's words for it; others may quote the file.
-    tab = "cannot start any token" in str(getattr(error, "problem", ""))
-    return f"line {mark.line + 1} of {path}" + (": a tab or another sign that may not stand there" if tab else "")
+    # Only this libyaml message is recognized. Other messages may quote the file.
+    bad_character = "cannot start any token" in str(getattr(error, "problem", ""))
+    return f"line {mark.line + 1} of {path}" + (
+        ": a tab or another sign that may not stand there" if bad_character else ""
+    )
 
 
-def _without_null(tree: Any, *, texts: bool = False) -> Any:
-    """A field that is null counts as one that is not there; in a list of `texts`, null is an empty one."""
-    if isinstance(tree, dict):
+def _drop_nulls(node: Any, *, in_string_list: bool = False) -> Any:
+    """Remove null fields and list items. In a list of strings, null becomes an empty string instead."""
+    if isinstance(node, dict):
         return {
-            str(key): value if key == "extension" else _without_null(value, texts=texts or key in _TEXT_LISTS)
-            for key, value in cast("dict[Any, Any]", tree).items()
+            str(key): value
+            if key == "extension"
+            else _drop_nulls(value, in_string_list=in_string_list or key in _STRING_LIST_KEYS)
+            for key, value in cast("dict[Any, Any]", node).items()
             if value is not None
         }
-    if isinstance(tree, list):
-        items = cast("list[Any]", tree)
-        if texts:
+    if isinstance(node, list):
+        items = cast("list[Any]", node)
+        if in_string_list:
             return ["" if item is None else item for item in items]
-        return [_without_null(item) for item in items if item is not None]
-    return tree
+        return [_drop_nulls(item) for item in items if item is not None]
+    return node
 
 
-def _decoded(kind: type, value: Any) -> Any:
-    if kind is not Data or not isinstance(value, str):
+def _decode_base64(target_type: type, value: Any) -> Any:
+    if target_type is not Base64Data or not isinstance(value, str):
         raise TypeError("Expected `str`, got another kind")
     try:
-        return Data(base64.b64decode(value.replace("\n", "").replace("\r", ""), validate=True))
+        return Base64Data(base64.b64decode(value.replace("\n", "").replace("\r", ""), validate=True))
     except (binascii.Error, ValueError):
         raise ValueError("is not base64") from None
 
 
-_KINDS = {"str": "text", "bool": "true or false", "array": "a list", "object": "a mapping"}
-_GIVEN = {**_KINDS, "int": "a number", "float": "a number"}
-_HINTS = {"str": "Put it in quotes.", "bool": "Write true or false, without quotes."}
-_PLACE = re.compile(r"^(.*?)(?: - at `\$(.*)`)?$", re.DOTALL)
+_EXPECTED_TYPE_NAMES = {"str": "text", "bool": "true or false", "array": "a list", "object": "a mapping"}
+_ACTUAL_TYPE_NAMES = {**_EXPECTED_TYPE_NAMES, "int": "a number", "float": "a number"}
+_TYPE_HINTS = {"str": "Put it in quotes.", "bool": "Write true or false, without quotes."}
+_VALIDATION_ERROR_PATTERN = re.compile(r"^(.*?)(?: - at `\$(.*)`)?$", re.DOTALL)
 
 
-def _refusal(path: Path, tree: dict[str, Any], said: str) -> UsageError:
-    """msgspec's error in our words: it shows kinds and a path such as `$.users[0].user.token`, and no values."""
-    match = _PLACE.match(said)
-    problem, place = (match[1], match[2] or "") if match else (said, "")
-    field = _named(tree, place)
+def _to_usage_error(path: Path, document: dict[str, Any], message: str) -> UsageError:
+    """Rephrase a msgspec validation error, which has types and a path like `$.users[0].user.token`, but no values."""
+    match = _VALIDATION_ERROR_PATTERN.match(message)
+    problem, json_path = (match[1], match[2] or "") if match else (message, "")
+    field = _describe_field(document, json_path)
     if "base64" in problem:
-        why = "is not base64"
+        reason = "is not base64"
         hint = "Encode it (base64 -w0 FILE), or name the file itself by the field without -data."
     else:
-        wanted, given = (*re.findall(r"`(\w+)`", problem), "", "")[:2]
-        why = f"is {_GIVEN.get(given, 'of another kind')}, and has to be {_KINDS.get(wanted, 'of another kind')}"
-        hint = _HINTS.get(wanted, "Correct the kubeconfig.")
-    return UsageError(f"{path} is not a kubeconfig that kubectl takes: {field} {why}.", hint)
+        expected, actual = (*re.findall(r"`(\w+)`", problem), "", "")[:2]
+        reason = f"is {_ACTUAL_TYPE_NAMES.get(actual, 'of another kind')}, and has to be {_EXPECTED_TYPE_NAMES.get(expected, 'of another kind')}"
+        hint = _TYPE_HINTS.get(expected, "Correct the kubeconfig.")
+    return UsageError(f"{path} is not a kubeconfig that kubectl takes: {field} {reason}.", hint)
 
 
-def _named(tree: dict[str, Any], place: str) -> str:
-    """`token of user prod` for `.users[0].user.token`."""
-    entry = re.match(r"\.(cluster|user|context)s\[(\d+)\](?:\.(?:cluster|user|context))?(?:\.(.+))?$", place)
-    if entry is None:
-        return place.removeprefix(".") or "the file"
-    present = [item for item in tree[f"{entry[1]}s"] if item is not None]
-    item = present[int(entry[2])]
+def _describe_field(document: dict[str, Any], json_path: str) -> str:
+    """Describe a field for the user: `.users[0].user.token` becomes `token of user prod`."""
+    match = re.match(r"\.(cluster|user|context)s\[(\d+)\](?:\.(?:cluster|user|context))?(?:\.(.+))?$", json_path)
+    if match is None:
+        return json_path.removeprefix(".") or "the file"
+    present = [item for item in document[f"{match[1]}s"] if item is not None]
+    item = present[int(match[2])]
     name = get_string(item, "name")
-    which = f"{entry[1]} {name}" if name else f"{entry[1]} no. {int(entry[2]) + 1}"
-    return f"{entry[3]} of {which}" if entry[3] else which
+    label = f"{match[1]} {name}" if name else f"{match[1]} no. {int(match[2]) + 1}"
+    return f"{match[3]} of {label}" if match[3] else label
 
 
-def _by_name(path: Path, kind: str, items: list[tuple[str, T]]) -> dict[str, T]:
-    found: dict[str, T] = {}
+def _index_by_name(path: Path, kind: str, items: list[tuple[str, T]]) -> dict[str, T]:
+    entries: dict[str, T] = {}
     for name, value in items:
-        if name in found:
+        if name in entries:
             raise UsageError(f"{path} has two entries for {kind} {name}.", "Remove one of them.")
-        found[name] = value
-    return found
+        entries[name] = value
+    return entries

@@ -16,7 +16,7 @@ from urllib3 import BaseHTTPResponse
 from urllib3.connection import HTTPConnection
 from urllib3.exceptions import ProtocolError
 
-from zktui.clients.kube.net.http1 import left
+from zktui.clients.kube.net.http1 import get_remaining_time
 
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
@@ -25,7 +25,7 @@ BUFFER_SIZE = 65536
 """Larger than a TLS record, so that no decrypted bytes stay behind in the socket, where a selector cannot see them."""
 
 
-class NoResponse(ProtocolError):
+class NoHttpResponseError(ProtocolError):
     """The request was sent, but the peer closed the connection or did not answer in HTTP."""
 
 
@@ -42,14 +42,14 @@ def take_socket(response: BaseHTTPResponse) -> tuple[socket.socket, bytes]:
 class UpgradeConnection(HTTPConnection):
     """Carries one request. Its read timeout applies to the whole response."""
 
-    response: _Response
+    response: _UpgradeResponse
 
-    def response_class(self, sock: socket.socket, *args: Any, **kwargs: Any) -> _Response:  # pyright: ignore[reportIncompatibleVariableOverride]  # http.client only calls it
-        self.response = _Response(sock, time.monotonic() + cast("float", self.timeout), *args, **kwargs)
+    def response_class(self, sock: socket.socket, *args: Any, **kwargs: Any) -> _UpgradeResponse:  # pyright: ignore[reportIncompatibleVariableOverride]  # http.client only calls it
+        self.response = _UpgradeResponse(sock, time.monotonic() + cast("float", self.timeout), *args, **kwargs)
         return self.response
 
 
-class _Response(http.client.HTTPResponse):
+class _UpgradeResponse(http.client.HTTPResponse):
     def __init__(self, sock: socket.socket, deadline: float, *args: Any, **kwargs: Any) -> None:
         super().__init__(sock, *args, **kwargs)
         self._reader = _DeadlineReader(sock, self.fp.detach(), deadline)
@@ -59,8 +59,8 @@ class _Response(http.client.HTTPResponse):
         try:
             super().begin()
         except (ConnectionError, http.client.HTTPException) as error:
-            raise NoResponse from error
-        # A refused connection is never reused: if it went stale, the next protocol would seem to be refused too.
+            raise NoHttpResponseError from error
+        # A rejected connection is never reused. If it went stale, the next protocol would seem to be rejected too.
         self.will_close = self.status != http.client.SWITCHING_PROTOCOLS
 
     def read_buffered(self) -> bytes:
@@ -69,7 +69,7 @@ class _Response(http.client.HTTPResponse):
 
 
 class _DeadlineReader(io.RawIOBase):
-    """Reads a socket through its file object, which keeps it open. Raises TimeoutError after the deadline."""
+    """Reads a socket through its file object, which keeps it open. Raises `TimeoutError` after the deadline."""
 
     def __init__(self, sock: socket.socket, file: io.RawIOBase, deadline: float) -> None:
         self.at_end = False
@@ -83,7 +83,7 @@ class _DeadlineReader(io.RawIOBase):
     def readinto(self, buffer: WriteableBuffer, /) -> int | None:
         if self.at_end:
             return 0
-        self._sock.settimeout(left(self._deadline))
+        self._sock.settimeout(get_remaining_time(self._deadline))
         return self._file.readinto(buffer)
 
     def close(self) -> None:

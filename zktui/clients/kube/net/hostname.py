@@ -1,10 +1,10 @@
-"""Which host names sockets and TLS take: for others they raise errors that are no OSError."""
+"""Validates host names, because the socket and ssl modules raise errors other than `OSError` for invalid ones."""
 
 from __future__ import annotations
 
 
-def is_host(name: str) -> bool:
-    """An address, or a name without control characters and without an empty or overlong label."""
+def is_valid_host(name: str) -> bool:
+    """Return whether the name is an IP address, or a printable host name with no empty or overlong label."""
     try:
         return name.isprintable() and bool(name.encode("idna"))
     except UnicodeError:

@@ -6,24 +6,24 @@ import socket
 import time
 from collections.abc import Iterable
 
-LARGEST = 65536
+MAX_HEADER_BYTES = 65536
 
 
-class BrokenHead(OSError):
-    """What came is no answer of HTTP/1.1."""
+class InvalidResponseError(OSError):
+    """The peer's reply is not a valid response in the expected protocol."""
 
 
-def left(deadline: float) -> float:
-    """Seconds until then. Raises TimeoutError when there are none."""
+def get_remaining_time(deadline: float) -> float:
+    """Return the seconds until a monotonic deadline. Raises `TimeoutError` if it has passed."""
     seconds = deadline - time.monotonic()
     if seconds <= 0:
         raise TimeoutError
     return seconds
 
 
-def request(first: str, fields: Iterable[tuple[str, str]]) -> bytes:
-    """Raises ValueError where a line break would make one line two."""
-    lines = [first, *(f"{name}: {value}" for name, value in fields)]
+def encode_request(request_line: str, headers: Iterable[tuple[str, str]]) -> bytes:
+    """Encode a request line and its headers. Raises `ValueError` if any of them contains a line break."""
+    lines = [request_line, *(f"{name}: {value}" for name, value in headers)]
     if any("\r" in line or "\n" in line for line in lines):
         raise ValueError("a line break in a header")
     return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1", "replace")
@@ -32,20 +32,20 @@ def request(first: str, fields: Iterable[tuple[str, str]]) -> bytes:
 def read_status(sock: socket.socket, deadline: float) -> tuple[int, str]:
     """Read a response's headers, and return its status and reason.
 
-    Raises BrokenHead, ConnectionResetError, TimeoutError.
+    Raises `InvalidResponseError`, `ConnectionResetError` or `TimeoutError`.
     """
     data = bytearray()
     while b"\r\n\r\n" not in data:
-        if len(data) > LARGEST or not b"HTTP/".startswith(data[:5]):
-            raise BrokenHead
-        sock.settimeout(left(deadline))
-        more = sock.recv(LARGEST)
-        if not more:
+        if len(data) > MAX_HEADER_BYTES or not b"HTTP/".startswith(data[:5]):
+            raise InvalidResponseError
+        sock.settimeout(get_remaining_time(deadline))
+        chunk = sock.recv(MAX_HEADER_BYTES)
+        if not chunk:
             raise ConnectionResetError
-        data += more
-    first = data.partition(b"\r\n")[0].decode("latin-1")
-    _, _, rest = first.partition(" ")
+        data += chunk
+    status_line = data.partition(b"\r\n")[0].decode("latin-1")
+    _, _, rest = status_line.partition(" ")
     code, _, reason = rest.partition(" ")
-    if not (first.startswith("HTTP/") and len(code) == 3 and code.isascii() and code.isdigit()):
-        raise BrokenHead
+    if not (status_line.startswith("HTTP/") and len(code) == 3 and code.isascii() and code.isdigit()):
+        raise InvalidResponseError
     return int(code), reason

@@ -1,4 +1,4 @@
-"""PEM by Go's rules: a damaged block is skipped, where OpenSSL gives up on the whole file."""
+"""Parses PEM by Go's rules: a damaged block is skipped, whereas OpenSSL rejects the whole file."""
 
 from __future__ import annotations
 
@@ -7,21 +7,21 @@ import binascii
 import re
 from collections.abc import Iterator
 
-_BLOCK = re.compile(rb"(?m)^-----BEGIN ([A-Z0-9 ]+)-----[ \t\r]*\n([^-]*)-----END \1-----[ \t\r]*$")
+_BLOCK_PATTERN = re.compile(rb"(?m)^-----BEGIN ([A-Z0-9 ]+)-----[ \t\r]*\n([^-]*)-----END \1-----[ \t\r]*$")
 
 
-def certificates(data: bytes) -> list[bytes]:
-    """Each as a block of its own, in a form that OpenSSL reads."""
-    return [block for label, block in _blocks(data) if label == b"CERTIFICATE"]
+def extract_certificates(data: bytes) -> list[bytes]:
+    """Return each certificate as a separate PEM block, normalized so that OpenSSL accepts it."""
+    return [block for label, block in _iter_blocks(data) if label == b"CERTIFICATE"]
 
 
-def private_key(data: bytes) -> bytes:
-    """The first one; empty where there is none."""
-    return next((block for label, block in _blocks(data) if label.endswith(b"PRIVATE KEY")), b"")
+def extract_private_key(data: bytes) -> bytes:
+    """Return the first private key as a PEM block, or empty bytes if there is none."""
+    return next((block for label, block in _iter_blocks(data) if label.endswith(b"PRIVATE KEY")), b"")
 
 
-def _blocks(data: bytes) -> Iterator[tuple[bytes, bytes]]:
-    for label, body in _BLOCK.findall(data):
+def _iter_blocks(data: bytes) -> Iterator[tuple[bytes, bytes]]:
+    for label, body in _BLOCK_PATTERN.findall(data):
         try:
             content = base64.b64decode(b"".join(body.split()), validate=True)
         except binascii.Error:

@@ -18,8 +18,8 @@ from urllib3.exceptions import NewConnectionError
 
 from zktui.clients.kube.net import proxy_tunnel
 from zktui.clients.kube.net.handshake import UpgradeConnection
-from zktui.clients.kube.net.http1 import left
-from zktui.clients.kube.net.proxy import Proxy, authority
+from zktui.clients.kube.net.http1 import get_remaining_time
+from zktui.clients.kube.net.proxy import Proxy, format_authority
 
 ConnectionClasses = tuple[type[HTTPConnection], type[HTTPSConnection]]
 
@@ -31,15 +31,18 @@ class _PoolManager(urllib3.PoolManager):
         return super().urlopen(method, url, redirect, **kw)
 
 
-def pool_manager(proxy: Proxy | None, options: dict[str, Any], *, upgrade: bool = False) -> urllib3.PoolManager:
-    """`options` are urllib3's. As with kubectl, their ssl_context and server_hostname also apply to an HTTPS proxy.
+def create_pool_manager(proxy: Proxy | None, options: dict[str, Any], *, upgrade: bool = False) -> urllib3.PoolManager:
+    """Create a pool manager from urllib3 `options`. Every request through it must have a timeout.
 
-    With `upgrade`, every connection is an `UpgradeConnection`. Every request must have a timeout.
+    As with kubectl, `ssl_context` and `server_hostname` also apply to an HTTPS proxy. With `upgrade`, every connection
+    is an `UpgradeConnection`.
     """
     classes: ConnectionClasses = HTTPConnection, HTTPSConnection
     if proxy is not None:
-        classes = _proxy_classes(proxy, options["ssl_context"], options.get("server_hostname", ""), upgrade=upgrade)
-    plain, secure = (type(each.__name__, (UpgradeConnection, each), {}) if upgrade else each for each in classes)
+        classes = _make_proxy_classes(
+            proxy, options["ssl_context"], options.get("server_hostname", ""), upgrade=upgrade
+        )
+    plain, secure = (type(base.__name__, (UpgradeConnection, base), {}) if upgrade else base for base in classes)
 
     class PlainPool(HTTPConnectionPool):
         ConnectionCls: Any = plain
@@ -53,18 +56,23 @@ def pool_manager(proxy: Proxy | None, options: dict[str, Any], *, upgrade: bool 
     return manager
 
 
-def _proxy_classes(proxy: Proxy, tls: ssl.SSLContext | None, server_name: str, *, upgrade: bool) -> ConnectionClasses:
+def _make_proxy_classes(
+    proxy: Proxy, tls: ssl.SSLContext | None, server_name: str, *, upgrade: bool
+) -> ConnectionClasses:
     def open_socket(connection: HTTPConnection, *, tunnel: bool) -> socket.socket:
-        """Raises NewConnectionError, which shows that no part of the request was sent."""
+        """Open the connection's socket.
+
+        Raises `NewConnectionError`, which shows that nothing of the request was sent.
+        """
         deadline = time.monotonic() + cast("float", connection.timeout)
         try:
             if tunnel:
-                connection.sock = proxy_tunnel.connect(
+                connection.sock = proxy_tunnel.open_tunnel(
                     connection.host, connection.port, proxy, tls, server_name, deadline
                 )
             else:
-                connection.sock = proxy_tunnel.reach(proxy, tls, server_name, deadline)
-            connection.sock.settimeout(left(deadline))
+                connection.sock = proxy_tunnel.connect_to_proxy(proxy, tls, server_name, deadline)
+            connection.sock.settimeout(get_remaining_time(deadline))
         except OSError as error:
             raise NewConnectionError(connection, str(error)) from error
         return connection.sock
@@ -79,22 +87,22 @@ def _proxy_classes(proxy: Proxy, tls: ssl.SSLContext | None, server_name: str, *
         def connect(self) -> None:
             open_socket(self, tunnel=True)
 
-    class Forwarded(HTTPConnection):
+    class ForwardedConnection(HTTPConnection):
         """Hands each request to an HTTP proxy, as kubectl does for a server without TLS."""
 
         def connect(self) -> None:
             open_socket(self, tunnel=False)
 
         def putrequest(self, method: str, url: str, *args: Any, **kwargs: Any) -> None:
-            super().putrequest(method, f"http://{authority(self.host, self.port)}{url}", *args, **kwargs)
-            if authorization := proxy_tunnel.authorization(proxy):
+            super().putrequest(method, f"http://{format_authority(self.host, self.port)}{url}", *args, **kwargs)
+            if authorization := proxy_tunnel.build_authorization(proxy):
                 self.putheader("Proxy-Authorization", authorization)
 
         def getresponse(self) -> urllib3.HTTPResponse:
             response = super().getresponse()
             if response.status == 407:
-                target = authority(self.host, self.port)
-                raise NewConnectionError(self, "407") from proxy_tunnel.refusal(proxy, 407, "", target)
+                target = format_authority(self.host, self.port)
+                raise NewConnectionError(self, "407") from proxy_tunnel.make_status_error(proxy, 407, "", target)
             return response
 
-    return PlainTunnel if proxy.socks or upgrade else Forwarded, SecureTunnel
+    return PlainTunnel if proxy.is_socks or upgrade else ForwardedConnection, SecureTunnel

@@ -1,7 +1,7 @@
-"""Which proxy stands on the way to an API server, decided as kubectl decides it.
+"""Selects the proxy for an API server by kubectl's rules.
 
-`proxy-url` of the kubeconfig counts always. Without it the environment does, by Go's rules (x/net/http/httpproxy):
-never for loopback, nor for what NO_PROXY names.
+The kubeconfig's `proxy-url` always applies. Without it, the environment applies by Go's rules (x/net/http/httpproxy),
+which exempt loopback addresses and anything that NO_PROXY matches.
 """
 
 from __future__ import annotations
@@ -15,114 +15,117 @@ from urllib.parse import SplitResult, unquote, urlsplit
 from zktui.util.errors import UsageError
 from zktui.util.redact import register_secrets
 
-PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
-GIVEN = "proxy-url of the kubeconfig"
-_BAD_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
+DEFAULT_PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
+KUBECONFIG_SOURCE = "proxy-url of the kubeconfig"
+_BAD_ESCAPE_PATTERN = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
 
-class ProxyFailed(OSError):
-    """The way ends at the proxy; the message names it and says how."""
+class ProxyError(OSError):
+    """A connection failed at the proxy. The message names the proxy and the cause."""
 
 
 @dataclass(frozen=True, slots=True)
 class Proxy:
     scheme: str
-    """http, https, socks5 or socks5h; the last two are one, as in Go: names are resolved there."""
+    """One of http, https, socks5 and socks5h. As in Go, the last two are the same: the proxy resolves host names."""
     host: str
     port: int
     source: str
-    """What names it to zktui: a variable, or the kubeconfig's field."""
+    """Where the proxy is configured: an environment variable or the kubeconfig field."""
     user: str = field(default="", repr=False)
     password: str = field(default="", repr=False)
 
     @property
-    def socks(self) -> bool:
+    def is_socks(self) -> bool:
         return self.scheme.startswith("socks")
 
     def __str__(self) -> str:
-        """For people: without user and password."""
-        return f"proxy {self.scheme}://{authority(self.host, self.port)} ({self.source})"
+        """Describe the proxy for messages, without its username and password."""
+        return f"proxy {self.scheme}://{format_authority(self.host, self.port)} ({self.source})"
 
 
-def authority(host: str, port: int) -> str:
-    """host:port, with an IPv6 address in brackets and a name in ASCII."""
-    return f"[{host}]:{port}" if ":" in host else f"{_ascii(host)}:{port}"
+def format_authority(host: str, port: int) -> str:
+    """Return host:port, with an IPv6 address in brackets and a host name in ASCII."""
+    return f"[{host}]:{port}" if ":" in host else f"{_to_ascii(host)}:{port}"
 
 
-def proxy_for(server: str, given: object = None) -> Proxy | None:
-    """The proxy on the way to a server's URL, if any. `given` is the cluster's proxy-url.
+def find_proxy(server: str, proxy_url: object = None) -> Proxy | None:
+    """Return the proxy for a server URL, or None. `proxy_url` is the cluster's `proxy-url`.
 
-    Raises UsageError for one that can't be used; never tells its text, which may hold a password.
+    Raises `UsageError` for an unusable proxy URL, without quoting it, because it may contain a password.
     """
-    if given:
-        return _read(str(given), GIVEN)
+    if proxy_url:
+        return _parse_proxy_url(str(proxy_url), KUBECONFIG_SOURCE)
     target = urlsplit(server)
-    name, text = _variable(f"{target.scheme}_proxy")
-    if not text or _unparsable(text) or _passed_by(target):
+    name, text = _get_env(f"{target.scheme}_proxy")
+    if not text or _is_unparsable(text) or _bypasses_proxy(target):
         return None
-    # As Go: what has no scheme or no host is tried as the address of an HTTP proxy.
-    return _read(text if re.match(r"[A-Za-z][A-Za-z0-9+.-]*://", text) else f"http://{text}", name)
+    # As in Go, a value without a scheme or host is tried as the address of an HTTP proxy.
+    return _parse_proxy_url(text if re.match(r"[A-Za-z][A-Za-z0-9+.-]*://", text) else f"http://{text}", name)
 
 
-def _variable(name: str) -> tuple[str, str]:
-    """The name and value of the first that is set, in capitals or not."""
-    return next(((each, os.environ[each]) for each in (name.upper(), name.lower()) if os.environ.get(each)), (name, ""))
+def _get_env(name: str) -> tuple[str, str]:
+    """Return the name and value of the variable, trying upper case and then lower case."""
+    return next(
+        ((variant, os.environ[variant]) for variant in (name.upper(), name.lower()) if os.environ.get(variant)),
+        (name, ""),
+    )
 
 
-def _unparsable(text: str) -> bool:
-    """Go goes past a variable that it can't parse, and connects directly."""
-    return bool(_BAD_ESCAPE.search(text)) or text[0].isspace() or (" " in text and "//" not in text)
+def _is_unparsable(text: str) -> bool:
+    """Return whether Go fails to parse the value, in which case it ignores it and connects directly."""
+    return bool(_BAD_ESCAPE_PATTERN.search(text)) or text[0].isspace() or (" " in text and "//" not in text)
 
 
-def _read(text: str, source: str) -> Proxy:
-    named = f"The {source}" if source == GIVEN else source
+def _parse_proxy_url(text: str, source: str) -> Proxy:
+    label = f"The {source}" if source == KUBECONFIG_SOURCE else source
     unusable = UsageError(
-        f"{named} can't be used: it has to look like http://host:port, https://host:port or socks5://host:port.",
+        f"{label} can't be used: it has to look like http://host:port, https://host:port or socks5://host:port.",
         "Correct it. In a user or password, write %25 for %, %2F for /, %23 for # and %3F for ?.",
     )
-    if any(sign <= " " or sign == "\x7f" for sign in text) or _BAD_ESCAPE.search(text):
+    if any(char <= " " or char == "\x7f" for char in text) or _BAD_ESCAPE_PATTERN.search(text):
         raise unusable
     try:
         parts = urlsplit(text)
         host, port = parts.hostname, parts.port
     except ValueError:
         raise unusable from None
-    if not host or parts.scheme not in PORTS:
+    if not host or parts.scheme not in DEFAULT_PORTS:
         raise unusable
     user, password = unquote(parts.username or ""), unquote(parts.password or "")
     register_secrets(password, parts.password or "")
-    return Proxy(parts.scheme, host, PORTS[parts.scheme] if port is None else port, source, user, password)
+    return Proxy(parts.scheme, host, DEFAULT_PORTS[parts.scheme] if port is None else port, source, user, password)
 
 
-def _passed_by(target: SplitResult) -> bool:
-    """Whether the environment's proxies are not for this server."""
-    host = _ascii(target.hostname or "")
-    port = str(target.port or PORTS.get(target.scheme, ""))
-    address = _address(host)
+def _bypasses_proxy(target: SplitResult) -> bool:
+    """Return whether the server is exempt from the environment's proxies."""
+    host = _to_ascii(target.hostname or "")
+    port = str(target.port or DEFAULT_PORTS.get(target.scheme, ""))
+    address = _parse_address(host)
     if host == "localhost" or (address is not None and address.is_loopback):
         return True
-    rules = [rule.strip().lower() for rule in _variable("no_proxy")[1].split(",")]
-    return "*" in rules or any(_names(rule, host, port, address) for rule in rules if rule)
+    rules = [rule.strip().lower() for rule in _get_env("no_proxy")[1].split(",")]
+    return "*" in rules or any(_matches_rule(rule, host, port, address) for rule in rules if rule)
 
 
 _Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 
-def _names(rule: str, host: str, port: str, address: _Address | None) -> bool:
-    """Whether this rule of NO_PROXY is for the server."""
-    if (network := _network(rule)) is not None:
+def _matches_rule(rule: str, host: str, port: str, address: _Address | None) -> bool:
+    """Return whether a NO_PROXY rule matches the server."""
+    if (network := _parse_network(rule)) is not None:
         return address is not None and address in network
-    name, wanted = _split(rule)
-    if wanted not in ("", port):
+    name, rule_port = _split_host_port(rule)
+    if rule_port not in ("", port):
         return False
-    if (single := _address(name)) is not None or address is not None:
-        return single == address
-    name = _ascii(name[1:] if name.startswith("*.") else name)
+    if (rule_address := _parse_address(name)) is not None or address is not None:
+        return rule_address == address
+    name = _to_ascii(name[1:] if name.startswith("*.") else name)
     return bool(name) and (host.endswith(name) if name.startswith(".") else f".{host}".endswith(f".{name}"))
 
 
-def _split(rule: str) -> tuple[str, str]:
-    """Host and port. Brackets belong to a port: Go knows no address in them alone."""
+def _split_host_port(rule: str) -> tuple[str, str]:
+    """Split a rule into host and port. As in Go, brackets around an address are only recognized before a port."""
     host, colon, port = rule.rpartition(":")
     if not colon:
         return rule, ""
@@ -131,29 +134,29 @@ def _split(rule: str) -> tuple[str, str]:
     return (rule, "") if ":" in host else (host, port)
 
 
-def _network(rule: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
+def _parse_network(rule: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
     base, slash, bits = rule.partition("/")
     if not (slash and bits.isdecimal()):
         return None
     try:
-        found = ipaddress.ip_network(f"{base}/{bits}", strict=False)
+        network = ipaddress.ip_network(f"{base}/{bits}", strict=False)
     except ValueError:
         return None
-    if isinstance(found, ipaddress.IPv6Network) and found.prefixlen >= 96 and found[0].ipv4_mapped:
-        return ipaddress.ip_network((found[0].ipv4_mapped, found.prefixlen - 96))
-    return found
+    if isinstance(network, ipaddress.IPv6Network) and network.prefixlen >= 96 and network[0].ipv4_mapped:
+        return ipaddress.ip_network((network[0].ipv4_mapped, network.prefixlen - 96))
+    return network
 
 
-def _address(text: str) -> _Address | None:
+def _parse_address(text: str) -> _Address | None:
     try:
-        found = ipaddress.ip_address(text)
+        address = ipaddress.ip_address(text)
     except ValueError:
         return None
-    return (found.ipv4_mapped or found) if isinstance(found, ipaddress.IPv6Address) else found
+    return (address.ipv4_mapped or address) if isinstance(address, ipaddress.IPv6Address) else address
 
 
-def _ascii(name: str) -> str:
-    """As DNS has it. A name that has no such form stays."""
+def _to_ascii(name: str) -> str:
+    """Return the IDNA form of a host name, or the name unchanged if it has none."""
     if name.isascii():
         return name
     try:

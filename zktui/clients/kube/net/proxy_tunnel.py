@@ -8,11 +8,11 @@ import socket
 import ssl
 
 from zktui.clients.kube.net import http1
-from zktui.clients.kube.net.http1 import left
-from zktui.clients.kube.net.proxy import Proxy, ProxyFailed, authority
+from zktui.clients.kube.net.http1 import get_remaining_time
+from zktui.clients.kube.net.proxy import Proxy, ProxyError, format_authority
 from zktui.util.text import sanitize
 
-_SOCKS_REFUSALS = {
+_SOCKS_ERROR_MESSAGES = {
     1: "has failed",
     2: "does not allow a connection to {}",
     3: "can't reach {}: no network leads there",
@@ -22,170 +22,180 @@ _SOCKS_REFUSALS = {
 }
 
 
-def connect(
-    host: str, port: int, proxy: Proxy, trust: ssl.SSLContext | None, server_name: str, deadline: float
+def open_tunnel(
+    host: str, port: int, proxy: Proxy, ssl_context: ssl.SSLContext | None, server_name: str, deadline: float
 ) -> socket.socket:
-    """A blocking socket that leads there.
+    """Return a blocking socket that is connected to the host through the proxy.
 
-    `trust` judges an https proxy, and `server_name` is the name it must bear if any is given: kubectl takes the
-    cluster's settings for both. Raises OSError; ProxyFailed where the proxy is what fails.
+    `ssl_context` verifies an HTTPS proxy, whose certificate must match `server_name` if that is set. kubectl also uses
+    the cluster's settings for both. Raises `OSError`, or `ProxyError` if the proxy is at fault.
     """
-    sock = reach(proxy, trust, server_name, deadline)
+    sock = connect_to_proxy(proxy, ssl_context, server_name, deadline)
     try:
-        if proxy.socks:
-            _socks(sock, proxy, host, port, deadline)
+        if proxy.is_socks:
+            _handshake_socks(sock, proxy, host, port, deadline)
         else:
-            _tunnel(sock, proxy, authority(host, port), deadline)
-    except ProxyFailed:
+            _handshake_http(sock, proxy, format_authority(host, port), deadline)
+    except ProxyError:
         sock.close()
         raise
     except OSError as error:
         sock.close()
-        raise _failed(proxy, error) from error
+        raise _to_proxy_error(proxy, error) from error
     except BaseException:
         sock.close()
         raise
     return sock
 
 
-def reach(proxy: Proxy, trust: ssl.SSLContext | None, server_name: str, deadline: float) -> socket.socket:
-    """A socket to the proxy itself, in TLS where it speaks that. Raises ProxyFailed."""
+def connect_to_proxy(
+    proxy: Proxy, ssl_context: ssl.SSLContext | None, server_name: str, deadline: float
+) -> socket.socket:
+    """Return a socket to the proxy itself, through TLS for an HTTPS proxy. Raises `ProxyError`."""
     try:
-        sock = _tcp(proxy.host, proxy.port, deadline)
+        sock = _connect_tcp(proxy.host, proxy.port, deadline)
         if proxy.scheme != "https":
             return sock
-        from zktui.clients.kube.net import tls_relay  # noqa: PLC0415 - rare
+        from zktui.clients.kube.net import tls_relay  # noqa: PLC0415 - rarely needed
 
         try:
-            secure = (trust or ssl.create_default_context()).wrap_socket(
+            tls_sock = (ssl_context or ssl.create_default_context()).wrap_socket(
                 sock, server_hostname=server_name or proxy.host
             )
         except BaseException:
             sock.close()
             raise
-        return tls_relay.plain(secure)
+        return tls_relay.to_plain_socket(tls_sock)
     except OSError as error:
-        raise _failed(proxy, error) from error
+        raise _to_proxy_error(proxy, error) from error
 
 
-def authorization(proxy: Proxy) -> str:
-    """Of an HTTP proxy; empty where it gets none."""
+def build_authorization(proxy: Proxy) -> str:
+    """Return the Proxy-Authorization value for an HTTP proxy, or "" if it has no credentials."""
     if not proxy.user and not proxy.password:
         return ""
     return "Basic " + base64.b64encode(f"{proxy.user}:{proxy.password}".encode()).decode()
 
 
-def options() -> list[tuple[int, int, int]]:
-    """The kernel gives a dead peer up after 10 + 5 x 4 s, also where nothing is being sent."""
-    found = [(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1), (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)]
-    # macOS has another name for the idle time.
+def build_socket_options() -> list[tuple[int, int, int]]:
+    """Return socket options with which the kernel drops a dead peer after 10 + 5 x 4 s, even on an idle connection."""
+    options = [(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1), (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)]
+    # macOS calls the idle time TCP_KEEPALIVE.
     for name, value in (("TCP_KEEPIDLE", 10), ("TCP_KEEPALIVE", 10), ("TCP_KEEPINTVL", 5), ("TCP_KEEPCNT", 4)):
         if hasattr(socket, name):
-            found.append((socket.IPPROTO_TCP, getattr(socket, name), value))
-    return found
+            options.append((socket.IPPROTO_TCP, getattr(socket, name), value))
+    return options
 
 
-def refusal(proxy: Proxy, status: int, reason: str, where: str) -> ProxyFailed:
-    """What an HTTP proxy's answer other than 200 means."""
-    said = f"{status} {sanitize(reason)[:80]}".strip()
+def make_status_error(proxy: Proxy, status: int, reason: str, target: str) -> ProxyError:
+    """Return the error for an HTTP proxy's response with a status other than 200."""
+    status_text = f"{status} {sanitize(reason)[:80]}".strip()
     if status == 407:
-        known = (
-            "does not accept the user and password given" if authorization(proxy) else "requires a user and password"
+        problem = (
+            "does not accept the user and password given"
+            if build_authorization(proxy)
+            else "requires a user and password"
         )
-        return ProxyFailed(f"the {proxy} {known} ({said}); they are written as {proxy.scheme}://user:password@host")
+        return ProxyError(
+            f"the {proxy} {problem} ({status_text}); they are written as {proxy.scheme}://user:password@host"
+        )
     if status in (502, 503, 504):
-        return ProxyFailed(f"the {proxy} can't reach {where} ({said})")
-    return ProxyFailed(f"the {proxy} refuses a tunnel to {where} ({said})")
+        return ProxyError(f"the {proxy} can't reach {target} ({status_text})")
+    return ProxyError(f"the {proxy} refuses a tunnel to {target} ({status_text})")
 
 
-def _tcp(host: str, port: int, deadline: float) -> socket.socket:
+def _connect_tcp(host: str, port: int, deadline: float) -> socket.socket:
     try:
-        sock = socket.create_connection((host, port), timeout=left(deadline))
-    except UnicodeError:  # an empty part, or one of more than 63 letters
+        sock = socket.create_connection((host, port), timeout=get_remaining_time(deadline))
+    except UnicodeError:  # a label is empty or longer than 63 characters
         raise socket.gaierror(socket.EAI_NONAME, "this is no name") from None
-    for option in options():
+    for option in build_socket_options():
         sock.setsockopt(*option)
     return sock
 
 
-def _tunnel(sock: socket.socket, proxy: Proxy, where: str, deadline: float) -> None:
-    fields = [("Host", where), ("User-Agent", "zktui")]
-    if account := authorization(proxy):
-        fields.append(("Proxy-Authorization", account))
-    sock.sendall(http1.request(f"CONNECT {where} HTTP/1.1", fields))
+def _handshake_http(sock: socket.socket, proxy: Proxy, target: str, deadline: float) -> None:
+    headers = [("Host", target), ("User-Agent", "zktui")]
+    if authorization := build_authorization(proxy):
+        headers.append(("Proxy-Authorization", authorization))
+    sock.sendall(http1.encode_request(f"CONNECT {target} HTTP/1.1", headers))
     status, reason = http1.read_status(sock, deadline)
     if status != 200:
-        raise refusal(proxy, status, reason, where)
+        raise make_status_error(proxy, status, reason, target)
 
 
-def _socks(sock: socket.socket, proxy: Proxy, host: str, port: int, deadline: float) -> None:
-    """RFC 1928 and 1929. The proxy resolves the name, as with kubectl."""
-    account = [text.encode() for text in (proxy.user, proxy.password)]
+def _handshake_socks(sock: socket.socket, proxy: Proxy, host: str, port: int, deadline: float) -> None:
+    """Perform the SOCKS5 handshake (RFC 1928 and 1929). As with kubectl, the proxy resolves the host name."""
+    credentials = [text.encode() for text in (proxy.user, proxy.password)]
     sock.sendall(b"\x05\x02\x00\x02" if proxy.user else b"\x05\x01\x00")
-    version, method = _exactly(sock, 2, deadline)
+    version, method = _recv_exactly(sock, 2, deadline)
     if version != 5:
-        raise http1.BrokenHead
+        raise http1.InvalidResponseError
     if method == 2 and proxy.user:
-        if any(not 0 < len(part) < 256 for part in account):
-            raise ProxyFailed(f"the {proxy} can't be given this user and password: each takes 1 to 255 bytes")
-        sock.sendall(b"\x01" + b"".join(bytes([len(part)]) + part for part in account))
-        if _exactly(sock, 2, deadline)[1]:
-            raise ProxyFailed(f"the {proxy} does not accept the user and password given")
+        if any(not 0 < len(part) < 256 for part in credentials):
+            raise ProxyError(f"the {proxy} can't be given this user and password: each takes 1 to 255 bytes")
+        sock.sendall(b"\x01" + b"".join(bytes([len(part)]) + part for part in credentials))
+        if _recv_exactly(sock, 2, deadline)[1]:
+            raise ProxyError(f"the {proxy} does not accept the user and password given")
     elif method:
-        wanted = "accepts no way to log in that zktui knows" if proxy.user else "requires a user and password"
-        raise ProxyFailed(f"the {proxy} {wanted}; they are written as {proxy.scheme}://user:password@host")
-    sock.sendall(b"\x05\x01\x00" + _socks_address(host) + port.to_bytes(2, "big"))
-    version, code, _, kind = _exactly(sock, 4, deadline)
+        problem = "accepts no way to log in that zktui knows" if proxy.user else "requires a user and password"
+        raise ProxyError(f"the {proxy} {problem}; they are written as {proxy.scheme}://user:password@host")
+    sock.sendall(b"\x05\x01\x00" + _encode_socks_address(host) + port.to_bytes(2, "big"))
+    version, code, _, address_type = _recv_exactly(sock, 4, deadline)
     if version != 5:
-        raise http1.BrokenHead
+        raise http1.InvalidResponseError
     if code:
-        why = _SOCKS_REFUSALS.get(code, "refuses a connection to {}").format(authority(host, port))
-        raise ProxyFailed(f"the {proxy} {why}")
-    _exactly(sock, 2 + (_exactly(sock, 1, deadline)[0] if kind == 3 else 16 if kind == 4 else 4), deadline)
+        reason = _SOCKS_ERROR_MESSAGES.get(code, "refuses a connection to {}").format(format_authority(host, port))
+        raise ProxyError(f"the {proxy} {reason}")
+    _recv_exactly(
+        sock,
+        2 + (_recv_exactly(sock, 1, deadline)[0] if address_type == 3 else 16 if address_type == 4 else 4),
+        deadline,
+    )
 
 
-def _socks_address(host: str) -> bytes:
+def _encode_socks_address(host: str) -> bytes:
     try:
         packed = ipaddress.ip_address(host).packed
     except ValueError:
-        name = authority(host, 0).rpartition(":")[0].encode()
+        name = format_authority(host, 0).rpartition(":")[0].encode()
         if len(name) > 255:
             raise OSError(0, "the server's name is too long") from None
         return bytes([3, len(name)]) + name
     return bytes([1 if len(packed) == 4 else 4]) + packed
 
 
-def _exactly(sock: socket.socket, size: int, deadline: float) -> bytes:
-    """No byte more: what follows belongs to the server."""
+def _recv_exactly(sock: socket.socket, size: int, deadline: float) -> bytes:
+    """Read exactly `size` bytes and no more, because the bytes that follow come from the server."""
     data = b""
     while len(data) < size:
-        sock.settimeout(left(deadline))
-        more = sock.recv(size - len(data))
-        if not more:
+        sock.settimeout(get_remaining_time(deadline))
+        chunk = sock.recv(size - len(data))
+        if not chunk:
             raise ConnectionResetError
-        data += more
+        data += chunk
     return data
 
 
-def _failed(proxy: Proxy, error: OSError) -> ProxyFailed:
+def _to_proxy_error(proxy: Proxy, error: OSError) -> ProxyError:
     match error:
-        case ProxyFailed():
+        case ProxyError():
             return error
-        case http1.BrokenHead():
-            kind = "SOCKS5" if proxy.socks else "HTTP"
-            return ProxyFailed(f"the {proxy} does not answer as {kind} proxy")
+        case http1.InvalidResponseError():
+            protocol = "SOCKS5" if proxy.is_socks else "HTTP"
+            return ProxyError(f"the {proxy} does not answer as {protocol} proxy")
         case ssl.SSLCertVerificationError():
-            why = f"shows a certificate that the cluster's authority has not signed ({error.verify_message})"
+            reason = f"shows a certificate that the cluster's authority has not signed ({error.verify_message})"
         case socket.gaierror():
-            why = "has a name that can't be resolved"
+            reason = "has a name that can't be resolved"
         case ConnectionRefusedError():
-            why = "refuses connections"
+            reason = "refuses connections"
         case TimeoutError():
-            why = "did not answer in time"
+            reason = "did not answer in time"
         case ssl.SSLError():
-            why = f"fails the TLS handshake ({error.reason or 'handshake failed'})"
+            reason = f"fails the TLS handshake ({error.reason or 'handshake failed'})"
         case ConnectionError():
-            why = "closes the connection without a reply"
+            reason = "closes the connection without a reply"
         case _:
-            why = f"can't be reached ({error.strerror or 'no connection'})"
-    return ProxyFailed(f"the {proxy} {why}")
+            reason = f"can't be reached ({error.strerror or 'no connection'})"
+    return ProxyError(f"the {proxy} {reason}")

@@ -1,4 +1,4 @@
-"""One thread that moves bytes between pairs of sockets, however many there are."""
+"""A single thread that moves bytes between any number of socket pairs."""
 
 from __future__ import annotations
 
@@ -11,106 +11,106 @@ from collections import deque
 from collections.abc import Iterable
 from typing import Protocol
 
-BLOCK = 65536
-HIGH_WATER = 4 * BLOCK
-"""Bytes that may wait for a slow side before the other is left unread."""
+CHUNK_SIZE = 65536
+HIGH_WATER_MARK = 4 * CHUNK_SIZE
+"""How many bytes may be buffered for a slow side before the other side is no longer read."""
 
 
-class Link(Protocol):
-    """Two non-blocking sockets. Hashed by identity."""
+class SocketRelay(Protocol):
+    """A relay between two non-blocking sockets. It is hashed by identity."""
 
-    dead: bool
-    """There is nothing left to do."""
+    finished: bool
+    """Whether the relay is done and can be closed."""
     deadline: float | None
-    """When (`time.monotonic`) the link must be served even if neither socket is ready."""
+    """The `time.monotonic` time at which `transfer` must be called even if neither socket is ready."""
 
-    def serve(self) -> None:
-        """Move what can be moved now."""
+    def transfer(self) -> None:
+        """Move as many bytes as possible without blocking."""
         ...
 
-    def wants(self) -> Iterable[tuple[socket.socket, int]]:
-        """Both sockets, each with the selector's events to wait for."""
+    def get_interests(self) -> Iterable[tuple[socket.socket, int]]:
+        """Return both sockets, each with the selector events to wait for."""
         ...
 
     def close(self) -> None: ...
 
 
-class Pump:
-    """The thread is started with the first link."""
+class SocketPump:
+    """Drives all relays from one selector thread, which starts when the first relay is added."""
 
     def __init__(self, name: str) -> None:
         self._name = name
         self._lock = threading.Lock()
-        self._new: deque[Link] = deque()
-        self._waker: socket.socket | None = None
+        self._pending: deque[SocketRelay] = deque()
+        self._wake_writer: socket.socket | None = None
         self._closed = False
 
-    def add(self, link: Link) -> bool:
-        """False, and the link is closed, when the pump is."""
+    def add(self, relay: SocketRelay) -> bool:
+        """Add a relay. If the pump is closed, close the relay and return False."""
         with self._lock:
             if self._closed:
-                link.close()
+                relay.close()
                 return False
-            self._new.append(link)
-            if self._waker is None:
-                self._waker, wakened = socket.socketpair()
-                self._waker.setblocking(False)
-                wakened.setblocking(False)
-                threading.Thread(target=self._run, args=(wakened,), name=self._name, daemon=True).start()
+            self._pending.append(relay)
+            if self._wake_writer is None:
+                self._wake_writer, wake_reader = socket.socketpair()
+                self._wake_writer.setblocking(False)
+                wake_reader.setblocking(False)
+                threading.Thread(target=self._run, args=(wake_reader,), name=self._name, daemon=True).start()
             self._wake()
         return True
 
     def close(self) -> None:
-        """End all links and the thread."""
+        """Close all relays and stop the thread."""
         with self._lock:
             self._closed = True
             self._wake()
 
     def _wake(self) -> None:
-        if self._waker is not None:
-            with contextlib.suppress(OSError):  # full: it will wake anyway
-                self._waker.send(b"\0")
+        if self._wake_writer is not None:
+            with contextlib.suppress(OSError):  # if the buffer is full, a wake-up is already pending
+                self._wake_writer.send(b"\0")
 
-    def _run(self, wakened: socket.socket) -> None:
+    def _run(self, wake_reader: socket.socket) -> None:
         selector = selectors.DefaultSelector()
-        selector.register(wakened, selectors.EVENT_READ)
-        links: set[Link] = set()
+        selector.register(wake_reader, selectors.EVENT_READ)
+        relays: set[SocketRelay] = set()
         while not self._closed:
-            ready: set[Link] = set()
-            timed = {link: link.deadline for link in links if link.deadline is not None}
-            for key, _ in selector.select(min(timed.values()) - time.monotonic() if timed else None):
+            ready: set[SocketRelay] = set()
+            deadlines = {relay: relay.deadline for relay in relays if relay.deadline is not None}
+            for key, _ in selector.select(min(deadlines.values()) - time.monotonic() if deadlines else None):
                 if key.data is None:
                     with contextlib.suppress(BlockingIOError):
-                        wakened.recv(4096)
+                        wake_reader.recv(4096)
                 else:
                     ready.add(key.data)
-            ready.update(link for link, deadline in timed.items() if deadline <= time.monotonic())
-            while self._new:
-                link = self._new.popleft()
-                links.add(link)
-                ready.add(link)
-            for link in ready:
-                link.serve()
-                _watch(selector, link)
-                if link.dead:
-                    links.discard(link)
-                    link.close()
-        for link in (*links, *self._new):
-            link.close()
+            ready.update(relay for relay, deadline in deadlines.items() if deadline <= time.monotonic())
+            while self._pending:
+                relay = self._pending.popleft()
+                relays.add(relay)
+                ready.add(relay)
+            for relay in ready:
+                relay.transfer()
+                _update_selector(selector, relay)
+                if relay.finished:
+                    relays.discard(relay)
+                    relay.close()
+        for relay in (*relays, *self._pending):
+            relay.close()
         selector.close()
-        wakened.close()
+        wake_reader.close()
         with self._lock:
-            if self._waker is not None:
-                self._waker.close()
+            if self._wake_writer is not None:
+                self._wake_writer.close()
 
 
-def _watch(selector: selectors.BaseSelector, link: Link) -> None:
-    for sock, events in link.wants():
-        wanted = 0 if link.dead else events
-        known = selector.get_map().get(sock)
-        if known is None and wanted:
-            selector.register(sock, wanted, link)
-        elif known is not None and not wanted:
+def _update_selector(selector: selectors.BaseSelector, relay: SocketRelay) -> None:
+    for sock, events in relay.get_interests():
+        mask = 0 if relay.finished else events
+        key = selector.get_map().get(sock)
+        if key is None and mask:
+            selector.register(sock, mask, relay)
+        elif key is not None and not mask:
             selector.unregister(sock)
-        elif known is not None and known.events != wanted:
-            selector.modify(sock, wanted, link)
+        elif key is not None and key.events != mask:
+            selector.modify(sock, mask, relay)

@@ -1,4 +1,7 @@
-"""TLS to a proxy, given out as a plain socket: a second TLS can run through that, and a selector can wait for it."""
+"""Exposes a TLS connection to a proxy as a plain socket.
+
+That socket can carry a second TLS layer, and a selector can wait for it.
+"""
 
 from __future__ import annotations
 
@@ -7,66 +10,66 @@ import selectors
 import socket
 import ssl
 
-from zktui.clients.kube.net.socket_pump import BLOCK, Pump
+from zktui.clients.kube.net.socket_pump import CHUNK_SIZE, SocketPump
 
-_PUMP = Pump("zktui-proxy")
-"""For all connections of the process: its thread starts with the first https proxy."""
-_LATER = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_PUMP = SocketPump("zktui-proxy")
+"""The pump shared by the whole process. Its thread starts with the first connection to an HTTPS proxy."""
+_WOULD_BLOCK_ERRORS = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
 
-def plain(secure: ssl.SSLSocket) -> socket.socket:
-    """The other end of it. `secure` is closed with it."""
-    near, far = socket.socketpair()
-    for sock in (secure, far):
+def to_plain_socket(tls_sock: ssl.SSLSocket) -> socket.socket:
+    """Return a plain socket that is relayed to and from `tls_sock`. Closing it also closes `tls_sock`."""
+    caller_end, relay_end = socket.socketpair()
+    for sock in (tls_sock, relay_end):
         sock.setblocking(False)
-    _PUMP.add(_Relay(secure, far))
-    return near
+    _PUMP.add(_TlsRelay(tls_sock, relay_end))
+    return caller_end
 
 
-class _Relay:
-    """Both directions. When either side ends, the other still gets what was on its way to it."""
+class _TlsRelay:
+    """Relays both directions. When either side closes, the other still receives the bytes that were in transit."""
 
-    def __init__(self, secure: ssl.SSLSocket, far: socket.socket) -> None:
-        self.dead = False
+    def __init__(self, tls_sock: ssl.SSLSocket, relay_end: socket.socket) -> None:
+        self.finished = False
         self.deadline: float | None = None
-        self._ways = ((secure, bytearray(), far), (far, bytearray(), secure))
+        self._directions = ((tls_sock, bytearray(), relay_end), (relay_end, bytearray(), tls_sock))
 
-    def serve(self) -> None:
-        # All of both, or an end of one side could lose the other's last words.
-        ended = [_pour(*way) for way in self._ways]
-        self.dead = any(ended)
+    def transfer(self) -> None:
+        # Always serve both directions, or closing one side could lose the other side's last bytes.
+        ended = [_forward(*direction) for direction in self._directions]
+        self.finished = any(ended)
 
-    def wants(self) -> list[tuple[socket.socket, int]]:
-        (secure, inward, far), (_, outward, _) = self._ways
-        return [(secure, _events(inward, outward)), (far, _events(outward, inward))]
+    def get_interests(self) -> list[tuple[socket.socket, int]]:
+        (tls_sock, inbound, relay_end), (_, outbound, _) = self._directions
+        return [(tls_sock, _select_events(inbound, outbound)), (relay_end, _select_events(outbound, inbound))]
 
     def close(self) -> None:
-        for source, _, _ in self._ways:
+        for source, _, _ in self._directions:
             with contextlib.suppress(OSError):
                 source.close()
 
 
-def _events(read: bytearray, to_write: bytearray) -> int:
-    """A side is read once its last bytes have gone on."""
-    return (0 if read else selectors.EVENT_READ) | (selectors.EVENT_WRITE if to_write else 0)
+def _select_events(unsent: bytearray, to_write: bytearray) -> int:
+    """Return the selector events for one side. It is read again only after its previous bytes have been forwarded."""
+    return (0 if unsent else selectors.EVENT_READ) | (selectors.EVENT_WRITE if to_write else 0)
 
 
-def _pour(source: socket.socket, waiting: bytearray, sink: socket.socket) -> bool:
-    """Move what can be moved. True when nothing more will come, or nobody takes it."""
+def _forward(source: socket.socket, buffer: bytearray, sink: socket.socket) -> bool:
+    """Forward bytes until a socket would block. Return True if the source has ended or either socket has failed."""
     while True:
         try:
-            while waiting:
-                del waiting[: sink.send(waiting)]
-        except _LATER:
+            while buffer:
+                del buffer[: sink.send(buffer)]
+        except _WOULD_BLOCK_ERRORS:
             return False
         except OSError:
             return True
         try:
-            data = source.recv(BLOCK)
-        except _LATER:
+            data = source.recv(CHUNK_SIZE)
+        except _WOULD_BLOCK_ERRORS:
             return False
         except OSError:
             return True
         if not data:
             return True
-        waiting += data
+        buffer += data

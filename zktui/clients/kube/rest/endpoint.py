@@ -1,4 +1,4 @@
-"""The way to one API server: its address, TLS, and credentials that renew themselves once for everybody."""
+"""The endpoint of one API server: its address, TLS settings and credentials, renewed once for all threads."""
 
 from __future__ import annotations
 
@@ -9,119 +9,125 @@ from contextlib import suppress
 from msgspec import Struct
 
 from zktui.clients.kube.auth.credentials import Credentials
-from zktui.clients.kube.auth.tls import Material, context_of, material_of
-from zktui.clients.kube.kubeconfig.loader import Chosen, choose, lasting
-from zktui.clients.kube.net.proxy import Proxy, proxy_for
+from zktui.clients.kube.auth.tls import TlsMaterial, create_ssl_context, load_tls_material
+from zktui.clients.kube.kubeconfig.loader import ResolvedContext, can_reread, load_context
+from zktui.clients.kube.net.proxy import Proxy, find_proxy
 from zktui.clients.kube.rest.official_client import RestClient
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.util.errors import UsageError, ZktuiError
 
-RENEW_BEFORE = 60.0
-"""Seconds before its end at which a login is renewed, beside the requests that still use it."""
-RENEW_PAUSE = 10.0
-"""Seconds between two renewals that a 401 or a failure asked for."""
-READ_AGAIN = 300.0
-"""Seconds after which a client certificate is read again: a gateway may cut off an old one without a 401."""
+RENEW_MARGIN = 60.0
+"""Seconds before expiry at which credentials are renewed in the background, while requests still use them."""
+MIN_RENEW_INTERVAL = 10.0
+"""The minimum number of seconds between renewals that are triggered by a 401 or a failure."""
+CERTIFICATE_RELOAD_INTERVAL = 300.0
+"""Seconds after which a client certificate is reloaded.
+
+A gateway may drop an outdated one without sending a 401.
+"""
 
 
-class _Session(Struct, frozen=True):
-    """What requests go out with. A renewal makes a new one; connections are kept where TLS stays the same."""
+class _AuthSession(Struct, frozen=True):
+    """The credentials and clients that requests use.
 
-    chosen: Chosen
-    credentials: Credentials
-    material: Material | None
-    client: RestClient
-    upgrade_client: RestClient
-    ends_at: float
-    renew_at: float
-    """Seconds since the epoch, as credentials tell their end."""
-
-    @property
-    def expired(self) -> bool:
-        return time.time() >= self.ends_at
-
-
-class Access:
-    """Credentials and connections to the API server of one context.
-
-    Thread-safe. Not usable before `prepare`, which may run a credential plugin that talks to the user.
+    Each renewal creates a new session, which keeps the connections if the TLS settings are unchanged.
     """
 
-    def __init__(self, chosen: Chosen) -> None:
-        self.place: ClusterContext = chosen.place
-        self.reach: ConnectionFlags = chosen.reach
-        self._chosen = chosen
-        self._renewal = threading.Lock()
-        self._session: _Session | None = None
-        self._tried_at = float("-inf")
+    resolved: ResolvedContext
+    credentials: Credentials
+    material: TlsMaterial | None
+    client: RestClient
+    upgrade_client: RestClient
+    expires_at: float
+    renew_at: float
+    """When to renew. Like `expires_at`, this is in seconds since the epoch, as credentials state their expiry."""
+
+    @property
+    def is_expired(self) -> bool:
+        return time.time() >= self.expires_at
+
+
+class ApiEndpoint:
+    """The credentials for, and connections to, the API server of one context.
+
+    It is thread-safe. Call `prepare` first, which may run a credential plugin that prompts the user.
+    """
+
+    def __init__(self, resolved: ResolvedContext) -> None:
+        self.context: ClusterContext = resolved.context
+        self.connection_flags: ConnectionFlags = resolved.connection_flags
+        self._resolved = resolved
+        self._renewal_lock = threading.Lock()
+        self._session: _AuthSession | None = None
+        self._attempted_at = float("-inf")
         self._failed_at = float("-inf")
         self._failure: ZktuiError | None = None
-        self._stays = ""
-        self._early = threading.Lock()
-        self._used = threading.local()
-        """The session that each thread's last request went out with."""
+        self._reload_error = ""
+        self._background_lock = threading.Lock()
+        self._thread_state = threading.local()
+        """The session that each thread's last request used."""
         self._foreground = True
 
     @classmethod
-    def of(cls, kubeconfig: str | None, context: str | None, namespace: str | None) -> Access:
-        """Raises UsageError."""
-        return cls(choose(kubeconfig, context, namespace))
+    def from_kubeconfig(cls, kubeconfig: str | None, context: str | None, namespace: str | None) -> ApiEndpoint:
+        """Create the endpoint for a kubeconfig context. Raises `UsageError`."""
+        return cls(load_context(kubeconfig, context, namespace))
 
     def prepare(self) -> None:
-        """Fetch credentials, once, before a screen is taken: a plugin may use the terminal until this returns.
+        """Load the credentials once, before the UI starts. A plugin may use the terminal until this returns.
 
-        Raises UsageError, or CredentialsRefused when a plugin fails. Sends nothing to the API server.
+        Nothing is sent to the API server. Raises `UsageError`, or `CredentialsRejectedError` if a plugin fails.
         """
-        self._first()
+        self._ensure_session()
         self._foreground = False
 
     @property
     def server(self) -> str:
-        """The base URL, without a slash at its end."""
-        return self.place.server
+        """The base URL, without a trailing slash."""
+        return self.context.server
 
     @property
     def client(self) -> RestClient:
         """The client for the current credentials. Do not keep it: a renewed certificate replaces it."""
-        return self._current().client
+        return self._get_session().client
 
     @property
     def upgrade_client(self) -> RestClient:
         """Like `client`, for exec and port-forward handshakes."""
-        return self._current().upgrade_client
+        return self._get_session().upgrade_client
 
     @property
     def proxy(self) -> Proxy | None:
-        """The one on the way, if any. Raises UsageError for one that can't be used."""
-        return proxy_for(self.server, self._chosen.cluster.proxy_url)
+        """The proxy for this server, if any. Raises `UsageError` if it is unusable."""
+        return find_proxy(self.server, self._resolved.cluster.proxy_url)
 
     @property
-    def trouble(self) -> str:
-        """Why the last renewal brought nothing new, where that is known."""
-        return str(self._failure) if self._failure is not None else self._stays
+    def renewal_error(self) -> str:
+        """Why the last renewal produced no new credentials, or "" if that is unknown."""
+        return str(self._failure) if self._failure is not None else self._reload_error
 
-    def headers(self) -> list[tuple[str, str]]:
-        """Who asks: Authorization and impersonation. One refresh serves all that wait for it.
+    def build_headers(self) -> list[tuple[str, str]]:
+        """Return the Authorization and impersonation headers. Concurrent callers share one renewal.
 
-        Raises CredentialsRefused when they can't be renewed.
+        Raises `CredentialsRejectedError` if the credentials cannot be renewed.
         """
-        self._used.session = session = self._current()
-        return session.credentials.headers()
+        self._thread_state.session = session = self._get_session()
+        return session.credentials.build_headers()
 
     def renew(self) -> bool:
-        """After a 401: load everything again, the kubeconfig too, at most every RENEW_PAUSE seconds.
+        """Reload the kubeconfig and credentials after a 401, at most once per `MIN_RENEW_INTERVAL`.
 
-        True when asking again may help.
+        Return whether a retry may succeed.
         """
-        refused = getattr(self._used, "session", self._session)
-        with self._renewal:
-            if self._session is not refused:
-                return True  # somebody else has renewed it meanwhile
-            if time.monotonic() - self._tried_at < RENEW_PAUSE:
+        rejected = getattr(self._thread_state, "session", self._session)
+        with self._renewal_lock:
+            if self._session is not rejected:
+                return True  # another thread has already renewed it
+            if time.monotonic() - self._attempted_at < MIN_RENEW_INTERVAL:
                 return False
             try:
-                self._renewed()
+                self._renew_session()
             except ZktuiError:
                 return False
             return True
@@ -130,92 +136,99 @@ class Access:
         if self._session is not None:
             self._session.client.close()
 
-    def _first(self) -> _Session:
-        with self._renewal:
+    def _ensure_session(self) -> _AuthSession:
+        with self._renewal_lock:
             if self._session is None:
-                self._session = self._open(self._chosen, early=0.0)
+                self._session = self._create_session(self._resolved, refresh_margin=0.0)
             return self._session
 
-    def _current(self) -> _Session:
+    def _get_session(self) -> _AuthSession:
         session = self._session
         if session is None:
-            return self._first()
+            return self._ensure_session()
         if time.time() < session.renew_at:
             return session
-        if not session.expired:
-            self._renew_early()
+        if not session.is_expired:
+            self._renew_in_background()
             return session
-        with self._renewal:
+        with self._renewal_lock:
             if self._session is not None and self._session is not session:
                 return self._session
-            if self._failure is not None and time.monotonic() - self._failed_at < RENEW_PAUSE:
+            if self._failure is not None and time.monotonic() - self._failed_at < MIN_RENEW_INTERVAL:
                 raise type(self._failure)(self._failure.message, self._failure.hint)
-            return self._renewed()
+            return self._renew_session()
 
-    def _renew_early(self) -> None:
-        """In a thread of its own, one at a time. If it fails, what is there serves to its end."""
-        if time.monotonic() - self._failed_at < RENEW_PAUSE or not self._early.acquire(blocking=False):
+    def _renew_in_background(self) -> None:
+        """Start a renewal thread, unless one is running.
+
+        If it fails, the current credentials are used until they expire.
+        """
+        if time.monotonic() - self._failed_at < MIN_RENEW_INTERVAL or not self._background_lock.acquire(blocking=False):
             return
 
         def renew() -> None:
             try:
-                with self._renewal, suppress(ZktuiError):
-                    self._renewed()
+                with self._renewal_lock, suppress(ZktuiError):
+                    self._renew_session()
             finally:
-                self._early.release()
+                self._background_lock.release()
 
         threading.Thread(target=renew, name="zktui-login", daemon=True).start()
 
-    def _renewed(self) -> _Session:
-        """All of it again. What raises an error changes nothing. Only with `_renewal` held."""
-        self._tried_at = time.monotonic()
-        self._failure, self._stays = None, ""
-        last = self._session
+    def _renew_session(self) -> _AuthSession:
+        """Reload everything and replace the session, which is kept on error. The caller must hold `_renewal_lock`."""
+        self._attempted_at = time.monotonic()
+        self._failure, self._reload_error = None, ""
+        previous = self._session
         try:
-            self._session = self._open(self._read_again(), early=RENEW_BEFORE)
+            self._session = self._create_session(self._reload_context(), refresh_margin=RENEW_MARGIN)
         except ZktuiError as error:
             self._failure = error
             self._failed_at = time.monotonic()
             raise
-        if last is not None and last.client is not self._session.client:
-            last.client.close()
+        if previous is not None and previous.client is not self._session.client:
+            previous.client.close()
         return self._session
 
-    def _read_again(self) -> Chosen:
-        """The same context as it stands in the kubeconfig now; never another server or user than we began with."""
-        if not self.place.kubeconfig or not lasting(self.place.kubeconfig):  # the first is a pod's service account
-            return self._chosen
+    def _reload_context(self) -> ResolvedContext:
+        """Reload the context from the kubeconfig, but never switch to another server or user."""
+        if not self.context.kubeconfig or not can_reread(self.context.kubeconfig):  # no kubeconfig means in-cluster
+            return self._resolved
         try:
-            found = choose(self.place.kubeconfig, self.place.context, self.place.namespace)
-        except UsageError as error:  # it may be being written
-            self._stays = str(error)
-            return self._chosen
-        now, begun = found.place, self.place
-        if (now.server, now.cluster, now.user) != (begun.server, begun.cluster, begun.user):
-            self._stays = (
-                f"Context {now.context} of the kubeconfig now leads to {now.server} as {now.user or 'nobody'}. "
-                f"This session stays with {begun.server}: start zktui again to go there."
+            reloaded = load_context(self.context.kubeconfig, self.context.context, self.context.namespace)
+        except UsageError as error:  # the file may be partly written
+            self._reload_error = str(error)
+            return self._resolved
+        current, original = reloaded.context, self.context
+        if (current.server, current.cluster, current.user) != (original.server, original.cluster, original.user):
+            self._reload_error = (
+                f"Context {current.context} of the kubeconfig now leads to {current.server} as {current.user or 'nobody'}. "
+                f"This session stays with {original.server}: start zktui again to go there."
             )
-            return self._chosen
-        self._chosen = found
-        return found
+            return self._resolved
+        self._resolved = reloaded
+        return reloaded
 
-    def _open(self, chosen: Chosen, early: float) -> _Session:
-        credentials = Credentials(chosen, foreground=self._foreground, early=early)
-        material = material_of(chosen, credentials.plugin) if chosen.secure else None
-        ends_at = renew_at = float("inf")
-        # Where a new login has ended already, one of the clocks is wrong: a 401 will tell.
-        if credentials.expires_at is not None and (left := credentials.expires_at - time.time()) > 0:
-            ends_at = credentials.expires_at
-            # Half its time is left to one that does not live long, or plugins would run without a break.
-            renew_at = ends_at - min(RENEW_BEFORE, left / 2)
-        if material is not None and material.certificate and credentials.plugin is None:
-            renew_at = min(renew_at, time.time() + READ_AGAIN)
-        last = self._session
-        if last is not None and (last.material, last.chosen.cluster) == (material, chosen.cluster):
-            return _Session(chosen, credentials, material, last.client, last.upgrade_client, ends_at, renew_at)
-        tls = context_of(material, chosen.user_entry, chosen.cluster_entry) if material is not None else None
-        server_name = chosen.cluster.tls_server_name
+    def _create_session(self, resolved: ResolvedContext, refresh_margin: float) -> _AuthSession:
+        credentials = Credentials(resolved, foreground=self._foreground, refresh_margin=refresh_margin)
+        material = load_tls_material(resolved, credentials.plugin_credential) if resolved.uses_tls else None
+        expires_at = renew_at = float("inf")
+        # If new credentials have already expired, one of the clocks is wrong. Use them until a 401.
+        if credentials.expires_at is not None and (remaining := credentials.expires_at - time.time()) > 0:
+            expires_at = credentials.expires_at
+            # Renew short-lived credentials at half of their lifetime, or the plugin would run continuously.
+            renew_at = expires_at - min(RENEW_MARGIN, remaining / 2)
+        if material is not None and material.certificate and credentials.plugin_credential is None:
+            renew_at = min(renew_at, time.time() + CERTIFICATE_RELOAD_INTERVAL)
+        previous = self._session
+        if previous is not None and (previous.material, previous.resolved.cluster) == (material, resolved.cluster):
+            return _AuthSession(
+                resolved, credentials, material, previous.client, previous.upgrade_client, expires_at, renew_at
+            )
+        tls = (
+            create_ssl_context(material, resolved.user_label, resolved.cluster_label) if material is not None else None
+        )
+        server_name = resolved.cluster.tls_server_name
         client = RestClient(self.server, tls, server_name, self.proxy)
         upgrade_client = RestClient(self.server, tls, server_name, self.proxy, upgrade=True)
-        return _Session(chosen, credentials, material, client, upgrade_client, ends_at, renew_at)
+        return _AuthSession(resolved, credentials, material, client, upgrade_client, expires_at, renew_at)

@@ -27,14 +27,14 @@ JSON_PATCH = "application/json-patch+json"
 POOL_SIZE = 32
 
 Timeout = tuple[float, float]
-"""Seconds to connect, and seconds to wait for each read."""
+"""The connect timeout and the per-read timeout, in seconds."""
 
 
 class RestClient:
-    """Sends each request exactly once, and follows no redirect. Thread-safe.
+    """Sends each request exactly once, and follows no redirects. It is thread-safe.
 
     `server_name` is the kubeconfig's tls-server-name. With `upgrade`, the client is for exec and port-forward
-    handshakes: see `handshake`.
+    handshakes (see `net.handshake`).
     """
 
     def __init__(
@@ -52,12 +52,12 @@ class RestClient:
             proxy="",  # None would read the environment, by different rules than kubectl
             no_proxy="",
             connection_pool_maxsize=POOL_SIZE,
-            socket_options=proxy_tunnel.options(),
+            socket_options=proxy_tunnel.build_socket_options(),
         )
         self._client: Any = RESTClientObject(configuration)
         # Configuration accepts client keys only as files, and cannot set verification flags to match kubectl.
         options = {**self._client.pool_manager.connection_pool_kw, "ssl_context": tls}
-        self.pool_manager = self._client.pool_manager = pool.pool_manager(proxy, options, upgrade=upgrade)
+        self.pool_manager = self._client.pool_manager = pool.create_pool_manager(proxy, options, upgrade=upgrade)
 
     def request(
         self, method: str, url: str, headers: urllib3.HTTPHeaderDict, timeout: Timeout | float, body: object = None

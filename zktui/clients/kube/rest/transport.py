@@ -1,8 +1,8 @@
-"""HTTP to the API server: single calls with an outcome that is a value, paged lists, and streams that can be closed.
+"""HTTP to the API server: requests that return their outcome as a value, paged lists, and closable streams.
 
-Every call blocks, and is made from a thread. The client's own retries are off, and a change whose outcome is unknown is
-never sent again. A read is retried after a 401 with renewed credentials, after a pooled connection proves dead, and,
-given a `Patience`, when a busy server asks for a retry.
+Every call blocks, so it must be made from a worker thread. The official client's retries are disabled, and a write with
+an unknown outcome is never resent. A read is retried after a 401 (with renewed credentials), after a pooled connection
+proves dead, and, given a `RetryBudget`, when a busy server asks for a retry.
 """
 
 from __future__ import annotations
@@ -16,81 +16,82 @@ from urllib.parse import quote, urlencode
 import urllib3
 from msgspec import Struct
 from msgspec.structs import replace
-from urllib3 import exceptions as http
+from urllib3 import exceptions as urllib3_errors
 
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest import errors
-from zktui.clients.kube.rest.endpoint import Access
+from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.clients.kube.rest.official_client import Timeout
 from zktui.core.interfaces import Clock, NoResponse, Rejection, Reply, Success
 from zktui.util.errors import ZktuiError
 from zktui.util.redact import redact_secrets
 
 T = TypeVar("T")
-W = TypeVar("W", bound=structs.Object)
-JSON = "application/json"
+W = TypeVar("W", bound=structs.KubeObject)
+JSON_CONTENT_TYPE = "application/json"
 MERGE_PATCH = "application/merge-patch+json"
-PAGE = 500
-"""Objects in a page of a list, as kubectl and client-go ask for."""
-RELISTS = 3
-"""Times that a list starts again because its continue token had expired under it."""
-TRIES = 10
-"""How often a busy server is asked again, as by client-go."""
-PATIENCE = 25.0
-"""Seconds for that."""
+PAGE_SIZE = 500
+"""The number of objects per page of a list, as in kubectl and client-go."""
+MAX_LIST_ATTEMPTS = 3
+"""How many times a list is attempted if its continue token keeps expiring."""
+MAX_RETRIES = 10
+"""How many times a request to a busy server is retried, as in client-go."""
+RETRY_TIMEOUT = 25.0
+"""The total number of seconds allowed for those retries."""
 
 Query = Mapping[str, str | int | bool]
 
 
 class Timeouts(Struct, frozen=True):
-    """Seconds."""
+    """Request timeouts, in seconds."""
 
     connect: float = 5.0
     read: float = 10.0
-    """Silence while waiting for a reply to a question."""
-    change: float = 35.0
-    """Silence after a change: an API server gives its admission webhooks up to 30 s."""
+    """The longest wait for data in response to a read."""
+    write: float = 35.0
+    """The longest wait for data in response to a write. An API server gives its admission webhooks up to 30 s."""
 
 
-class Patience:
-    """For how long a request, with all its pages, waits for a server that has too much to do."""
+class RetryBudget:
+    """Limits how long and how often one request, including all of its pages, is retried against a busy server."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._until = clock.now() + PATIENCE
-        self._gone = threading.Event()
-        self._tries = 0
+        self._deadline = clock.now() + RETRY_TIMEOUT
+        self._cancelled = threading.Event()
+        self._retries = 0
 
-    def end(self) -> None:
-        """Nobody waits for the answer any more. From any thread."""
-        self._gone.set()
+    def cancel(self) -> None:
+        """Stop retrying, because the caller no longer waits for the result. This can be called from any thread."""
+        self._cancelled.set()
 
-    def outlasts(self, reply: Rejection | NoResponse) -> bool:
-        """Wait as long as the server asks for, or a second if the connection was cut: client-go's rules.
+    def wait_for_retry(self, reply: Rejection | NoResponse) -> bool:
+        """Wait before a retry, and return whether to make it.
 
-        False if it asks for nothing, or for too much.
+        As in client-go, the delay is the server's Retry-After, or one second after a broken connection. Return False if
+        the server asks for no retry, the budget is spent, or the request was cancelled.
         """
         if isinstance(reply, NoResponse):
-            seconds = 1.0 if reply.disconnected else None
+            delay = 1.0 if reply.disconnected else None
         else:
-            seconds = reply.retry_after if reply.code == 429 or reply.code >= 500 else None
-        if seconds is None or self._tries == TRIES or self._clock.now() + seconds > self._until:
+            delay = reply.retry_after if reply.code == 429 or reply.code >= 500 else None
+        if delay is None or self._retries == MAX_RETRIES or self._clock.now() + delay > self._deadline:
             return False
-        self._tries += 1
-        return not self._gone.wait(seconds)
+        self._retries += 1
+        return not self._cancelled.wait(delay)
 
 
-class StreamBroken(Exception):
-    """A stream ended other than by its server's will; the message says how. `silent`: nothing came in time."""
+class StreamBrokenError(Exception):
+    """A stream ended without the server closing it. `timed_out` means that no data arrived in time."""
 
-    def __init__(self, why: str, *, silent: bool = False) -> None:
-        super().__init__(why)
-        self.why = why
-        self.silent = silent
+    def __init__(self, reason: str, *, timed_out: bool = False) -> None:
+        super().__init__(reason)
+        self.reason = reason
+        self.timed_out = timed_out
 
 
-class Stream:
-    """A reply's body as it comes. `close` may be called from any thread; it wakes the reader within milliseconds."""
+class ResponseStream:
+    """A streamed response body. `close` can be called from any thread, and wakes the reader within milliseconds."""
 
     def __init__(self, response: urllib3.BaseHTTPResponse, server: str) -> None:
         self._response = response
@@ -98,184 +99,194 @@ class Stream:
         self._closed = threading.Event()
 
     def read(self, limit: int = 65536) -> bytes:
-        """What has come, at least one byte; b"" when the server ended it or `close` was called.
+        """Return at least one byte, or b"" if the server ended the stream or `close` was called.
 
-        Raises StreamBroken.
+        Raises `StreamBrokenError`.
         """
         try:
             return self._response.read1(limit, decode_content=False)
-        except (http.HTTPError, OSError, ValueError, AttributeError) as error:
-            # Besides real cuts: http.client stumbles over its own socket when that is shut under it.
+        except (urllib3_errors.HTTPError, OSError, ValueError, AttributeError) as error:
+            # Apart from real disconnects, http.client raises these when another thread shuts down its socket.
             if self._closed.is_set():
                 return b""
-            silent = isinstance(error, http.ReadTimeoutError)
-            raise StreamBroken(errors.explain(errors.chain_of(error), self._server), silent=silent) from error
+            timed_out = isinstance(error, urllib3_errors.ReadTimeoutError)
+            raise StreamBrokenError(
+                errors.describe_failure(errors.get_error_chain(error), self._server), timed_out=timed_out
+            ) from error
 
     def close(self) -> None:
-        """Wake the reader. The flag comes first: what the reader then sees looks like a cut."""
+        """Wake the reader. The flag is set first, because the shutdown looks like a broken connection to the reader."""
         self._closed.set()
         with contextlib.suppress(OSError, RuntimeError, ValueError):
             self._response.shutdown()
 
     def release(self) -> None:
-        """Close the connection. Only for the thread that reads."""
+        """Close the connection. Only the reading thread may call this."""
         self._closed.set()
-        with contextlib.suppress(OSError, http.HTTPError):
+        with contextlib.suppress(OSError, urllib3_errors.HTTPError):
             self._response.close()
 
 
 class Transport:
-    """Requests to one API server. Thread-safe."""
+    """Sends requests to one API server. It is thread-safe."""
 
-    def __init__(self, access: Access, clock: Clock, timeouts: Timeouts | None = None) -> None:
-        self.access = access
+    def __init__(self, endpoint: ApiEndpoint, clock: Clock, timeouts: Timeouts | None = None) -> None:
+        self.endpoint = endpoint
         self.clock = clock
         self.timeouts = timeouts or Timeouts()
 
     def get(
-        self, path: str, decode: Callable[[bytes], T], query: Query | None = None, patience: Patience | None = None
+        self,
+        path: str,
+        decode: Callable[[bytes], T],
+        query: Query | None = None,
+        retry_budget: RetryBudget | None = None,
     ) -> Reply[T]:
         timeout = self.timeouts.connect, self.timeouts.read
-        return self._ask(path, decode, query, timeout, patience)
+        return self._get_with_retry(path, decode, query, timeout, retry_budget)
 
     def probe(self, path: str, timeout: float) -> Rejection | NoResponse | None:
-        """None when the server answered well within `timeout` seconds."""
-        reply = self._ask(path, bytes, None, (timeout, timeout))
+        """Return None if a GET succeeds within `timeout` seconds, and otherwise the failure."""
+        reply = self._get_with_retry(path, bytes, None, (timeout, timeout))
         return None if isinstance(reply, Success) else reply
 
-    def change(
+    def write(
         self,
         method: str,
         path: str,
         body: object,
         decode: Callable[[bytes], T],
-        content_type: str = JSON,
+        content_type: str = JSON_CONTENT_TYPE,
         query: Query | None = None,
         *,
         retry_unauthorized: bool = False,
     ) -> Reply[T]:
-        """Send a change once. A reply that can't be read is Unanswered: something was done.
+        """Send a write once. An unreadable response gives `NoResponse`, because the write may have been applied.
 
-        With `retry_unauthorized`, a change that was rejected with a 401 is sent again with renewed credentials. Do not
-        use it for a change that stops pods: the checks before it may be out of date once a login has finished.
+        With `retry_unauthorized`, a write that was rejected with a 401 is sent again with renewed credentials. Do not
+        use it for a write that stops pods: the checks before it may be out of date once a login has finished.
         """
-        timeout = self.timeouts.connect, self.timeouts.change
-        at = self.clock.now()
+        timeout = self.timeouts.connect, self.timeouts.write
+        sent_at = self.clock.now()
         try:
             response = self._send(method, path, query, timeout, body=body, content_type=content_type)
             data = response.data
-        except (http.HTTPError, OSError) as error:
-            return errors.unanswered(error, at, self.access.server)
+        except (urllib3_errors.HTTPError, OSError) as error:
+            return errors.to_no_response(error, sent_at, self.endpoint.server)
         except ZktuiError as error:
-            return NoResponse(str(error), at, sent=False)
-        if response.status == 401 and self.access.renew() and retry_unauthorized:
-            return self.change(method, path, body, decode, content_type, query)
-        return self._judge(response, data, decode, at, change=True)
+            return NoResponse(str(error), sent_at, sent=False)
+        if response.status == 401 and self.endpoint.renew() and retry_unauthorized:
+            return self.write(method, path, body, decode, content_type, query)
+        return self._to_reply(response, data, decode, sent_at, is_write=True)
 
-    def insist(
+    def write_with_retry(
         self,
         method: str,
         path: str,
         body: object,
         decode: Callable[[bytes], T],
-        patience: Patience,
-        content_type: str = JSON,
+        retry_budget: RetryBudget,
+        content_type: str = JSON_CONTENT_TYPE,
         query: Query | None = None,
     ) -> Reply[T]:
-        """A change that is sent again as long as the server is too busy to look at it, and once with a renewed login.
-        Not for evictions, whose 429 is their budget's answer."""
+        """Send a write, and retry it while the server responds with 429, and once after a 401 with renewed credentials.
+
+        Do not use this for evictions, where a 429 is the PDB's rejection.
+        """
         renewed = False
-        while isinstance(reply := self.change(method, path, body, decode, content_type, query), Rejection):
-            if reply.code == 401 and not renewed and self.access.renew():
+        while isinstance(reply := self.write(method, path, body, decode, content_type, query), Rejection):
+            if reply.code == 401 and not renewed and self.endpoint.renew():
                 renewed = True
-            elif reply.code != 429 or not patience.outlasts(reply):
+            elif reply.code != 429 or not retry_budget.wait_for_retry(reply):
                 break
         return reply
 
-    def pages(
+    def list_all(
         self,
         path: str,
-        kind: type[W],
-        fact: Callable[[W], T | None],
+        wire_type: type[W],
+        convert: Callable[[W], T | None],
         query: Query | None = None,
-        patience: Patience | None = None,
+        retry_budget: RetryBudget | None = None,
     ) -> Reply[tuple[list[T], str]]:
-        """A whole list with its resourceVersion, read (quorum reads) and turned into facts page by page; what makes no
-        fact is left out.
+        """Return a complete list and its resourceVersion, using quorum reads and converting one page at a time.
 
-        When the continue token expires on the way (410), all is read again: a list of two moments is none.
+        Items that `convert` maps to None are omitted. If the continue token expires (410), the list starts over, so
+        that it never mixes two points in time.
         """
-        decode = structs.decoder(structs.Page[kind]).decode
-        reply: Reply[structs.Page[W]] = NoResponse("never asked", self.clock.now(), sent=False)
-        for _ in range(RELISTS):
+        decode = structs.get_decoder(structs.ListPage[wire_type]).decode
+        reply: Reply[structs.ListPage[W]] = NoResponse("never asked", self.clock.now(), sent=False)
+        for _ in range(MAX_LIST_ATTEMPTS):
             items: list[T] = []
             started: float | None = None
-            asked: dict[str, str | int | bool] = {**(query or {}), "limit": PAGE}
-            while isinstance(reply := self.get(path, decode, asked, patience), Success):
+            page_query: dict[str, str | int | bool] = {**(query or {}), "limit": PAGE_SIZE}
+            while isinstance(reply := self.get(path, decode, page_query, retry_budget), Success):
                 started = reply.at if started is None else started
-                items.extend(made for item in reply.value.items or () if (made := fact(item)) is not None)
+                items.extend(converted for item in reply.value.items or () if (converted := convert(item)) is not None)
                 if not (token := reply.value.metadata.continue_):
                     return Success((items, reply.value.metadata.resource_version), started)
-                asked["continue"] = token
-            if not (isinstance(reply, Rejection) and reply.code == 410 and "continue" in asked):
+                page_query["continue"] = token
+            if not (isinstance(reply, Rejection) and reply.code == 410 and "continue" in page_query):
                 return reply
         return reply
 
-    def stream(
-        self, path: str, query: Query, silence: float, *, opening: float | None = None
-    ) -> Stream | Rejection | NoResponse:
-        """Open a stream whose reader gives up after `silence` seconds without a byte.
+    def open_stream(
+        self, path: str, query: Query, idle_timeout: float, *, open_timeout: float | None = None
+    ) -> ResponseStream | Rejection | NoResponse:
+        """Open a stream whose reads time out after `idle_timeout` seconds without data.
 
-        `opening` bounds the wait for the reply's head where the server sends that at once, as it does for a watch; a
-        log's head comes with its first line.
+        `open_timeout` limits the wait for the response headers where the server sends them at once, as for a watch. A
+        log's headers only arrive with its first line.
         """
-        at = self.clock.now()
-        timeout = self.timeouts.connect, silence if opening is None else opening
+        sent_at = self.clock.now()
+        timeout = self.timeouts.connect, idle_timeout if open_timeout is None else open_timeout
         try:
-            response = self._twice("GET", path, query, timeout)
+            response = self._send_idempotent("GET", path, query, timeout)
             if response.status == 200:
-                _allow_silence(response, silence)
-                return Stream(response, self.access.server)
+                _set_read_timeout(response, idle_timeout)
+                return ResponseStream(response, self.endpoint.server)
             data = response.data
-        except (http.HTTPError, OSError) as error:
-            return errors.unanswered(error, at, self.access.server)
+        except (urllib3_errors.HTTPError, OSError) as error:
+            return errors.to_no_response(error, sent_at, self.endpoint.server)
         except ZktuiError as error:
-            return NoResponse(str(error), at, sent=False)
+            return NoResponse(str(error), sent_at, sent=False)
         response.release_conn()
-        return self._refused(response, data, at, change=False)
+        return self._to_failure(response, data, sent_at, is_write=False)
 
-    def _ask(
+    def _get_with_retry(
         self,
         path: str,
         decode: Callable[[bytes], T],
         query: Query | None,
         timeout: Timeout,
-        patience: Patience | None = None,
+        retry_budget: RetryBudget | None = None,
     ) -> Reply[T]:
-        while not isinstance(reply := self._once(path, decode, query, timeout), Success):
-            if patience is None or not patience.outlasts(reply):
+        while not isinstance(reply := self._get_once(path, decode, query, timeout), Success):
+            if retry_budget is None or not retry_budget.wait_for_retry(reply):
                 break
         return reply
 
-    def _once(self, path: str, decode: Callable[[bytes], T], query: Query | None, timeout: Timeout) -> Reply[T]:
-        at = self.clock.now()
+    def _get_once(self, path: str, decode: Callable[[bytes], T], query: Query | None, timeout: Timeout) -> Reply[T]:
+        sent_at = self.clock.now()
         try:
-            response = self._twice("GET", path, query, timeout)
+            response = self._send_idempotent("GET", path, query, timeout)
             data = response.data
             response.release_conn()
-        except (http.HTTPError, OSError) as error:
-            return errors.unanswered(error, at, self.access.server)
+        except (urllib3_errors.HTTPError, OSError) as error:
+            return errors.to_no_response(error, sent_at, self.endpoint.server)
         except ZktuiError as error:
-            return NoResponse(str(error), at, sent=False)
-        return self._judge(response, data, decode, at, change=False)
+            return NoResponse(str(error), sent_at, sent=False)
+        return self._to_reply(response, data, decode, sent_at, is_write=False)
 
-    def _twice(self, method: str, path: str, query: Query | None, timeout: Timeout) -> urllib3.BaseHTTPResponse:
-        """A read may be repeated: once when a kept connection was dead, once when the credentials had expired."""
+    def _send_idempotent(
+        self, method: str, path: str, query: Query | None, timeout: Timeout
+    ) -> urllib3.BaseHTTPResponse:
+        """Send a read, and repeat it once if a pooled connection was dead, and once if the credentials had expired."""
         try:
             response = self._send(method, path, query, timeout)
-        except http.ProtocolError:
+        except urllib3_errors.ProtocolError:
             response = self._send(method, path, query, timeout)
-        if response.status == 401 and self.access.renew():
+        if response.status == 401 and self.endpoint.renew():
             response.drain_conn()
             response = self._send(method, path, query, timeout)
         return response
@@ -290,52 +301,59 @@ class Transport:
         body: object = None,
         content_type: str = "",
     ) -> urllib3.BaseHTTPResponse:
-        headers = urllib3.HTTPHeaderDict({"Accept": JSON, "User-Agent": "zktui"})
-        for name, value in self.access.headers():
+        headers = urllib3.HTTPHeaderDict({"Accept": JSON_CONTENT_TYPE, "User-Agent": "zktui"})
+        for name, value in self.endpoint.build_headers():
             headers.add(name, value)
         if content_type:
             headers["Content-Type"] = content_type
         elif query is not None and "limit" in query:
-            headers["Accept-Encoding"] = "gzip"  # lists shrink tenfold; the server leaves small replies plain
-        url = self.access.server + path + ("?" + urlencode(_spelled(query)) if query else "")
-        return self.access.client.request(method, url, headers, timeout, body)
+            headers["Accept-Encoding"] = "gzip"  # lists shrink tenfold; the server does not compress small responses
+        url = self.endpoint.server + path + ("?" + urlencode(_stringify_query(query)) if query else "")
+        return self.endpoint.client.request(method, url, headers, timeout, body)
 
-    def _judge(
-        self, response: urllib3.BaseHTTPResponse, data: bytes, decode: Callable[[bytes], T], at: float, *, change: bool
+    def _to_reply(
+        self,
+        response: urllib3.BaseHTTPResponse,
+        data: bytes,
+        decode: Callable[[bytes], T],
+        sent_at: float,
+        *,
+        is_write: bool,
     ) -> Reply[T]:
         if response.status >= 300:
-            return self._refused(response, data, at, change=change)
+            return self._to_failure(response, data, sent_at, is_write=is_write)
         try:
             value = decode(data)
-        except structs.UNREADABLE as error:
-            return NoResponse(f"{self.access.server} sent a reply that can't be read: {error}", at)
-        return Success(value, at, response.status, errors.warnings(response.headers))
+        except structs.DECODE_ERRORS as error:
+            return NoResponse(f"{self.endpoint.server} sent a reply that can't be read: {error}", sent_at)
+        return Success(value, sent_at, response.status, errors.parse_warnings(response.headers))
 
-    def _refused(
-        self, response: urllib3.BaseHTTPResponse, data: bytes, at: float, *, change: bool
+    def _to_failure(
+        self, response: urllib3.BaseHTTPResponse, data: bytes, sent_at: float, *, is_write: bool
     ) -> Rejection | NoResponse:
-        """What goes into journals and reports: a gateway's page may repeat the request, credentials and all.
+        """Convert an error response, and redact secrets, because the result goes into journals and reports.
 
-        After a 401 it says why there are no better credentials, which the server does not know.
+        A gateway's error page may echo the request with its credentials. For a 401, the message explains why the
+        credentials could not be renewed, if that is known.
         """
-        verdict = errors.refused(response.status, response.headers, data, at, change=change)
-        if isinstance(verdict, NoResponse):
-            return replace(verdict, error=redact_secrets(verdict.error))
-        trouble = self.access.trouble if response.status == 401 else ""
-        return replace(verdict, message=redact_secrets(trouble or verdict.message))
+        reply = errors.classify_response(response.status, response.headers, data, sent_at, is_write=is_write)
+        if isinstance(reply, NoResponse):
+            return replace(reply, error=redact_secrets(reply.error))
+        renewal_error = self.endpoint.renewal_error if response.status == 401 else ""
+        return replace(reply, message=redact_secrets(renewal_error or reply.message))
 
 
-def _allow_silence(response: urllib3.BaseHTTPResponse, seconds: float) -> None:
-    """From here on each read may take so long. The socket keeps the timeout of its request otherwise."""
+def _set_read_timeout(response: urllib3.BaseHTTPResponse, seconds: float) -> None:
+    """Set the timeout of later reads. The socket would otherwise keep the timeout of its request."""
     sock = getattr(response.connection, "sock", None)
     if sock is not None:
         sock.settimeout(seconds)
 
 
-def path_of(*segments: Any) -> str:
-    """A request path; each segment is quoted, so that a name never changes what is asked for."""
+def join_path(*segments: Any) -> str:
+    """Join segments into a request path. Each is quoted, so that an object name cannot alter the request."""
     return "/" + "/".join(quote(str(segment), safe="") for segment in segments)
 
 
-def _spelled(query: Query) -> dict[str, str]:
+def _stringify_query(query: Query) -> dict[str, str]:
     return {k: str(v).lower() if isinstance(v, bool) else str(v) for k, v in query.items()}

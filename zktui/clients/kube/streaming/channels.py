@@ -1,6 +1,6 @@
-"""The channels of a port or a command within one connection, whichever protocol carries them.
+"""Multiplexes the channels of a port-forward or an exec over one connection, whichever protocol carries them.
 
-Over a WebSocket each binary message begins with its channel's number. `streams` has the same over SPDY.
+Over a WebSocket, each binary message starts with its channel number. `spdy_channels` has the SPDY equivalent.
 """
 
 from __future__ import annotations
@@ -8,94 +8,108 @@ from __future__ import annotations
 import time
 from typing import Protocol
 
-from zktui.clients.kube.streaming.websocket import BINARY, CLOSE, CONTINUATION, PING, PONG, TEXT, FrameReader, frame
+from zktui.clients.kube.streaming.websocket import (
+    BINARY,
+    CLOSE,
+    CONTINUATION,
+    PING,
+    PONG,
+    TEXT,
+    FrameReader,
+    encode_frame,
+)
 
-MARK = b"?"
-"""What the far end is to send back. Never empty: golang.org/x/net/websocket takes an empty ping for the end."""
+PING_PAYLOAD = b"?"
+"""The payload that the peer echoes.
+
+It must not be empty: golang.org/x/net/websocket treats an empty ping as EOF.
+"""
 
 
-class Channels(Protocol):
-    replies: bytearray
-    """To be sent back; anyone who sends them takes them out."""
+class ChannelCodec(Protocol):
+    """Encodes and decodes the channels of one connection. It does no I/O itself."""
+
+    outgoing: bytearray
+    """Protocol replies to send to the peer. The caller clears the buffer after sending them."""
     ended: bool
-    """The far end has closed all of them in order."""
-    closed: set[int]
-    """The channels that the far end has closed one by one, which only SPDY can do."""
-    confirmed: float | None
-    """When the answer to `ask` came."""
+    """Whether the peer has closed the exchange cleanly."""
+    closed_channels: set[int]
+    """The channels that the peer has closed individually, which only SPDY supports."""
+    pong_at: float | None
+    """The monotonic time at which the reply to `encode_ping` arrived."""
 
-    def begin(self) -> bytes:
-        """What is sent first."""
+    def encode_open(self) -> bytes:
+        """Return the bytes to send first."""
         ...
 
     def feed(self, data: bytes) -> list[tuple[int, bytes]]:
-        """What has come, by channel. Raises BrokenFrame."""
+        """Decode received bytes into (channel, payload) pairs. Raises `FrameError`."""
         ...
 
-    def pack(self, channel: int, data: bytes) -> bytes: ...
+    def encode_data(self, channel: int, data: bytes) -> bytes: ...
 
-    def ask(self) -> bytes:
-        """A question that only the far end of the connection answers."""
+    def encode_ping(self) -> bytes:
+        """Return a ping that only the far end of the connection answers."""
         ...
 
-    def farewell(self) -> bytes: ...
+    def encode_close(self) -> bytes: ...
 
 
-class Messages:
-    """A WebSocket, without what its messages mean."""
+class WebSocketCodec:
+    """Handles WebSocket framing and control frames, without interpreting the messages."""
 
     def __init__(self) -> None:
-        self.replies = bytearray()
+        self.outgoing = bytearray()
         self.ended = False
-        self.closed: set[int] = set()
-        self.confirmed: float | None = None
+        self.closed_channels: set[int] = set()
+        self.pong_at: float | None = None
         self._reader = FrameReader()
 
-    def parts(self, data: bytes) -> list[tuple[bool, bytes]]:
-        """Pieces of messages, each with whether it begins one."""
-        found: list[tuple[bool, bytes]] = []
+    def decode_fragments(self, data: bytes) -> list[tuple[bool, bytes]]:
+        """Return the message fragments in `data`, each with a flag for whether it starts a message."""
+        fragments: list[tuple[bool, bytes]] = []
         for opcode, _, payload in self._reader.feed(data):
             if opcode in (BINARY, TEXT, CONTINUATION):
-                found.append((opcode != CONTINUATION, payload))
+                fragments.append((opcode != CONTINUATION, payload))
             elif opcode == PING:
-                self.replies += frame(PONG, payload)
+                self.outgoing += encode_frame(PONG, payload)
             elif opcode == PONG:
-                self.confirmed = time.monotonic()
+                self.pong_at = time.monotonic()
             elif opcode == CLOSE:
                 self.ended = True
                 break
-        return found
+        return fragments
 
-    def ask(self) -> bytes:
-        return frame(PING, MARK)
+    def encode_ping(self) -> bytes:
+        return encode_frame(PING, PING_PAYLOAD)
 
-    def farewell(self) -> bytes:
-        return frame(CLOSE, b"")
+    def encode_close(self) -> bytes:
+        return encode_frame(CLOSE, b"")
 
 
-class Numbered(Messages):
-    """v4.channel.k8s.io and v5. `announced`: each channel begins with its port, in two bytes."""
+class WebSocketChannels(WebSocketCodec):
+    """The v4 and v5 channel.k8s.io protocols. With `port_prefix`, each channel starts with its two-byte port number."""
 
-    def __init__(self, *, announced: bool = False) -> None:
+    def __init__(self, *, port_prefix: bool = False) -> None:
         super().__init__()
-        self._announced = announced
-        self._known: set[int] = set()
+        self._port_prefix = port_prefix
+        self._started_channels: set[int] = set()
         self._channel = -1
 
-    def begin(self) -> bytes:
+    def encode_open(self) -> bytes:
         return b""
 
     def feed(self, data: bytes) -> list[tuple[int, bytes]]:
-        found: list[tuple[int, bytes]] = []
-        for first, payload in self.parts(data):
-            text = payload
-            if first:
-                self._channel, text = (payload[0], payload[1:]) if payload else (-1, b"")
-            if self._announced and self._channel not in self._known:
-                self._known.add(self._channel)
-                text = text[2:]
-            found.append((self._channel, text))
-        return found
+        chunks: list[tuple[int, bytes]] = []
+        for is_first, payload in self.decode_fragments(data):
+            chunk = payload
+            if is_first:
+                self._channel, chunk = (payload[0], payload[1:]) if payload else (-1, b"")
+            if self._port_prefix and self._channel not in self._started_channels:
+                self._started_channels.add(self._channel)
+                chunk = chunk[2:]
+            chunks.append((self._channel, chunk))
+        return chunks
 
-    def pack(self, channel: int, data: bytes) -> bytes:
-        return frame(BINARY, bytes((channel,)) + data)
+    def encode_data(self, channel: int, data: bytes) -> bytes:
+        return encode_frame(BINARY, bytes((channel,)) + data)

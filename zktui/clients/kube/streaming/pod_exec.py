@@ -1,7 +1,7 @@
-"""Commands in containers: `pods/exec`, read to its end.
+"""Runs commands in containers through `pods/exec`, and collects their output.
 
-The channels are 1 for stdout, 2 for stderr, and 3 for the Status at the end, in whose causes the exit code stands
-(client-go's remotecommand).
+Channel 1 is stdout and 2 is stderr. Channel 3 carries the final Status, whose causes hold the exit code (see
+client-go's remotecommand).
 """
 
 from __future__ import annotations
@@ -18,125 +18,128 @@ import msgspec
 from zktui.clients.kube.api.resources import PODS
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest import errors
-from zktui.clients.kube.rest.endpoint import Access
-from zktui.clients.kube.streaming.channels import Channels, Numbered
-from zktui.clients.kube.streaming.upgrade import Upgrades, Way
-from zktui.clients.kube.streaming.websocket import BrokenFrame
+from zktui.clients.kube.rest.endpoint import ApiEndpoint
+from zktui.clients.kube.streaming.channels import ChannelCodec, WebSocketChannels
+from zktui.clients.kube.streaming.upgrade import UpgradeProtocol, Upgrader
+from zktui.clients.kube.streaming.websocket import FrameError
 from zktui.core.interfaces import Clock, DialError, ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import PodKey
 from zktui.util.concurrency import DaemonThreadPool
 
 STDOUT, STDERR, STATUS = 1, 2, 3
-WAYS = (Way("WebSocket", ("v5.channel.k8s.io", "v4.channel.k8s.io")), Way("SPDY", ("v4.channel.k8s.io",)))
-THREADS = 8
-LONGEST_STATUS = 65536
+PROTOCOLS = (
+    UpgradeProtocol("WebSocket", ("v5.channel.k8s.io", "v4.channel.k8s.io")),
+    UpgradeProtocol("SPDY", ("v4.channel.k8s.io",)),
+)
+EXEC_THREADS = 8
+MAX_STATUS_BYTES = 65536
 
-_READ_STATUS = structs.decoder(structs.Status)
+_STATUS_DECODER = structs.get_decoder(structs.Status)
 
 
-class PodExec:
-    """Fulfils `core.interfaces.Executor`, with threads of its own: a command that hangs holds up no reading."""
+class HttpPodExecutor:
+    """The implementation of `PodExecutor`. It has its own threads, so that a hung command does not delay any read."""
 
-    def __init__(self, access: Access, clock: Clock) -> None:
-        self._upgrades = Upgrades(access, "exec", WAYS)
+    def __init__(self, endpoint: ApiEndpoint, clock: Clock) -> None:
+        self._upgrader = Upgrader(endpoint, "exec", PROTOCOLS)
         self._clock = clock
-        self._workers = DaemonThreadPool("zktui-exec", THREADS)
+        self._workers = DaemonThreadPool("zktui-exec", EXEC_THREADS)
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
     ) -> Reply[ExecResult]:
-        at = self._clock.now()
+        sent_at = self._clock.now()
         query = [("container", container), ("stdout", "true"), ("stderr", "true"), *(("command", c) for c in command)]
-        path = f"{PODS.path(pod.namespace, pod.name)}/exec?{urlencode(query)}"
-        return await self._workers.submit(lambda: self._run(path, timeout, limit, at))
+        path = f"{PODS.build_path(pod.namespace, pod.name)}/exec?{urlencode(query)}"
+        return await self._workers.submit(lambda: self._run(path, timeout, limit, sent_at))
 
     def close(self) -> None:
         self._workers.close()
 
-    def _run(self, path: str, timeout: float, limit: int, at: float) -> Reply[ExecResult]:
+    def _run(self, path: str, timeout: float, limit: int, sent_at: float) -> Reply[ExecResult]:
         deadline = time.monotonic() + timeout
         try:
-            sock, early, way = self._upgrades.open(path, timeout)
+            sock, buffered, protocol = self._upgrader.open(path, timeout)
         except DialError as error:
-            return refusal_of(error, at)
+            return to_failure(error, sent_at)
         with sock:
             try:
-                return _Output(limit, _channels(way)).read(sock, early, deadline, at)
+                return _ExecReader(limit, _create_codec(protocol)).read(sock, buffered, deadline, sent_at)
             except TimeoutError:
-                return NoResponse(f"the command did not end within {timeout:g} s", at)
-            except (OSError, BrokenFrame) as error:
-                return NoResponse(f"the connection to the container was cut ({error})", at)
+                return NoResponse(f"the command did not end within {timeout:g} s", sent_at)
+            except (OSError, FrameError) as error:
+                return NoResponse(f"the connection to the container was cut ({error})", sent_at)
 
 
-def _channels(way: Way) -> Channels:
-    if not way.spdy:
-        return Numbered()
-    from zktui.clients.kube.streaming.spdy_channels import Streams  # noqa: PLC0415 - rare
+def _create_codec(protocol: UpgradeProtocol) -> ChannelCodec:
+    if not protocol.is_spdy:
+        return WebSocketChannels()
+    from zktui.clients.kube.streaming.spdy_channels import SpdyChannels  # noqa: PLC0415 - rarely needed
 
-    return Streams({STATUS: "error", STDOUT: "stdout", STDERR: "stderr"}, {}, STATUS)
+    return SpdyChannels({STATUS: "error", STDOUT: "stdout", STDERR: "stderr"}, {}, STATUS)
 
 
-def refusal_of(error: DialError, at: float) -> Rejection | NoResponse:
-    """A handshake that the server refused carries its HTTP status; without one nobody was reached."""
+def to_failure(error: DialError, sent_at: float) -> Rejection | NoResponse:
+    """Convert a dial error. A rejected handshake has an HTTP status. Without one, the server was not reached."""
     if error.status:
-        return Rejection(error.status, "", str(error), at)
-    return NoResponse(str(error), at, sent=False)
+        return Rejection(error.status, "", str(error), sent_at)
+    return NoResponse(str(error), sent_at, sent=False)
 
 
 @dataclass(slots=True)
-class _Output:
+class _ExecReader:
     limit: int
-    channels: Channels
-    written: dict[int, bytearray] = field(default_factory=dict[int, bytearray])
+    channels: ChannelCodec
+    output: dict[int, bytearray] = field(default_factory=dict[int, bytearray])
     status: bytes = b""
-    cut: bool = False
+    truncated: bool = False
 
-    def read(self, sock: socket.socket, early: bytes, deadline: float, at: float) -> Reply[ExecResult]:
-        """Raises TimeoutError, OSError, BrokenFrame."""
-        sock.sendall(self.channels.begin())
-        data = early
+    def read(self, sock: socket.socket, buffered: bytes, deadline: float, sent_at: float) -> Reply[ExecResult]:
+        """Read until the command ends. Raises `TimeoutError`, `OSError` or `FrameError`."""
+        sock.sendall(self.channels.encode_open())
+        data = buffered
         while True:
             for channel, payload in self.channels.feed(data):
-                if (ended := self._take(channel, payload, at)) is not None:
-                    with contextlib.suppress(OSError):  # the far end may be gone by now
-                        sock.sendall(self.channels.farewell())
-                    return ended
+                if (reply := self._handle_payload(channel, payload, sent_at)) is not None:
+                    with contextlib.suppress(OSError):  # the peer may already have disconnected
+                        sock.sendall(self.channels.encode_close())
+                    return reply
             if self.channels.ended:
                 if self.status:
-                    return NoResponse("how the command ended can't be read", at)
-                return NoResponse("the container's side closed without saying how the command ended", at)
-            if self.channels.replies:
-                sock.sendall(self.channels.replies)
-                self.channels.replies.clear()
-            left = deadline - time.monotonic()
-            if left <= 0:
+                    return NoResponse("how the command ended can't be read", sent_at)
+                return NoResponse("the container's side closed without saying how the command ended", sent_at)
+            if self.channels.outgoing:
+                sock.sendall(self.channels.outgoing)
+                self.channels.outgoing.clear()
+            remaining = deadline - time.monotonic()
+            if remaining <= 0:
                 raise TimeoutError
-            sock.settimeout(left)
+            sock.settimeout(remaining)
             data = sock.recv(65536)
             if not data:
-                return NoResponse("the connection to the container was cut", at)
+                return NoResponse("the connection to the container was cut", sent_at)
 
-    def _take(self, channel: int, payload: bytes, at: float) -> Reply[ExecResult] | None:
+    def _handle_payload(self, channel: int, payload: bytes, sent_at: float) -> Reply[ExecResult] | None:
         if channel in (STDOUT, STDERR):
-            kept = self.written.setdefault(channel, bytearray())
-            room = self.limit - len(kept)
-            self.cut = self.cut or len(payload) > room
-            kept += payload[: max(0, room)]
-        elif channel == STATUS and len(self.status) < LONGEST_STATUS:
+            buffer = self.output.setdefault(channel, bytearray())
+            capacity = self.limit - len(buffer)
+            self.truncated = self.truncated or len(payload) > capacity
+            buffer += payload[: max(0, capacity)]
+        elif channel == STATUS and len(self.status) < MAX_STATUS_BYTES:
             self.status += payload
-            with contextlib.suppress(msgspec.DecodeError):  # it may come in pieces
-                return self._end(_READ_STATUS.decode(self.status), at)
+            with contextlib.suppress(msgspec.DecodeError):  # the Status may arrive in several parts
+                return self._to_reply(_STATUS_DECODER.decode(self.status), sent_at)
         return None
 
-    def _end(self, status: structs.Status, at: float) -> Reply[ExecResult]:
+    def _to_reply(self, status: structs.Status, sent_at: float) -> Reply[ExecResult]:
         if status.status == "Success":
-            return Success(self._executed(0), at)
-        refused = errors.refusal(status, status.code or 500, at)
-        exit_code = next((c.message for c in refused.causes if c.reason == "ExitCode"), "")
+            return Success(self._build_result(0), sent_at)
+        rejection = errors.to_rejection(status, status.code or 500, sent_at)
+        exit_code = next((c.message for c in rejection.causes if c.reason == "ExitCode"), "")
         if exit_code.isdecimal():
-            return Success(self._executed(int(exit_code)), at)
-        return refused  # it was never started: no such program, no such container
+            return Success(self._build_result(int(exit_code)), sent_at)
+        return rejection  # the command never started: no such program or container
 
-    def _executed(self, code: int) -> ExecResult:
-        out, err = (bytes(self.written.get(c, b"")).decode("utf-8", "replace") for c in (STDOUT, STDERR))
-        return ExecResult(out, err, code, self.cut)
+    def _build_result(self, exit_code: int) -> ExecResult:
+        stdout, stderr = (bytes(self.output.get(c, b"")).decode("utf-8", "replace") for c in (STDOUT, STDERR))
+        return ExecResult(stdout, stderr, exit_code, self.truncated)

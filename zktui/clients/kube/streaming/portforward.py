@@ -1,9 +1,9 @@
-"""The way to a pod's port: `pods/portforward`, one thread pumping for all connections.
+"""Connects to pod ports through `pods/portforward`, with one pump thread for all connections.
 
-Channel 0 is for data and 1 for an error's text. There is no half-close. The caller gets one end of a socket pair.
+Channel 0 carries data and channel 1 error messages. There is no half-close. The caller gets one end of a socket pair.
 
-All kubelets speak v4.channel.k8s.io over a WebSocket; kubectl speaks SPDY, since 1.31 within a WebSocket, and so may be
-all that a gateway knows.
+Every kubelet supports v4.channel.k8s.io over a WebSocket. kubectl uses SPDY (inside a WebSocket since 1.31), so a
+gateway may support only that.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from zktui.clients.kube.api.resources import PODS
-from zktui.clients.kube.net.socket_pump import BLOCK, HIGH_WATER, Pump
-from zktui.clients.kube.rest.endpoint import Access
-from zktui.clients.kube.streaming.channels import Channels, Numbered
-from zktui.clients.kube.streaming.upgrade import Upgrades, Way
-from zktui.clients.kube.streaming.websocket import BrokenFrame
+from zktui.clients.kube.net.socket_pump import CHUNK_SIZE, HIGH_WATER_MARK, SocketPump
+from zktui.clients.kube.rest.endpoint import ApiEndpoint
+from zktui.clients.kube.streaming.channels import ChannelCodec, WebSocketChannels
+from zktui.clients.kube.streaming.upgrade import UpgradeProtocol, Upgrader
+from zktui.clients.kube.streaming.websocket import FrameError
 from zktui.core.interfaces import DialError
 from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
@@ -35,11 +35,18 @@ if TYPE_CHECKING:
     from _typeshed import ReadableBuffer, WriteableBuffer
 
 DATA, ERROR = 0, 1
-TUNNEL = Way("WebSocket", ("SPDY/3.1+portforward.k8s.io",))
-WAYS = (Way("WebSocket", ("v4.channel.k8s.io",)), TUNNEL, Way("SPDY", ("portforward.k8s.io",)))
-HEARD = 0.2
-"""Seconds until the pod's side knows that a connection has ended, at most: until then it counts it."""
-ERROR_WAIT = 0.5
+TUNNELED_SPDY = UpgradeProtocol("WebSocket", ("SPDY/3.1+portforward.k8s.io",))
+PROTOCOLS = (
+    UpgradeProtocol("WebSocket", ("v4.channel.k8s.io",)),
+    TUNNELED_SPDY,
+    UpgradeProtocol("SPDY", ("portforward.k8s.io",)),
+)
+CLOSE_DELAY = 0.2
+"""The most seconds until the pod's side notices that a connection has ended.
+
+Until then, it still counts as open.
+"""
+ERROR_STREAM_TIMEOUT = 0.5
 """Seconds to wait for the error stream after an empty data stream was closed.
 
 Over SPDY, containerd closes the data stream first and only then writes "connection refused" to the error stream.
@@ -47,223 +54,225 @@ Over SPDY, containerd closes the data stream first and only then writes "connect
 
 
 @dataclass(slots=True)
-class _Fate:
-    """What became of a connection."""
+class _ForwardState:
+    """The state of one connection, shared between the pump and the caller's socket."""
 
-    why: str = ""
-    """Why it ended before a byte of data had come; empty when data came, or nobody said."""
+    error: str = ""
+    """Why the connection ended before any data arrived. It is empty if data arrived or no reason was given."""
     lost: bool = False
-    """It broke on the way: the pod's side said nothing."""
-    confirmed: float | None = None
-    """When the far end of the WebSocket confirmed that the first data had come."""
+    """Whether the tunnel broke without any response from the pod's side."""
+    acked_at: float | None = None
+    """When the far end of the tunnel acknowledged the first data."""
 
 
 class ForwardedSocket(socket.socket):
-    """The caller's end; fulfils `core.interfaces.zookeeper.Confirming`.
+    """The caller's end of a port-forward. It implements `AckingSocket`.
 
-    Where the port could not be reached at all, `recv` raises DialError, not an end of file: WayLost where the
-    connection broke before the pod's side had said anything. So does `sendall`, in place of a broken pipe.
+    If the port could not be reached, `recv` raises `DialError` instead of returning EOF, and `sendall` raises it
+    instead of a broken pipe. The error is a `TunnelLostError` if the connection broke before the pod's side responded.
     """
 
-    fate: _Fate
+    state: _ForwardState
 
     def get_ack_time(self) -> float | None:
-        return self.fate.confirmed
+        return self.state.acked_at
 
     def sendall(self, data: ReadableBuffer, flags: int = 0, /) -> None:
-        with self._blaming_the_way():
+        with self._translate_errors():
             super().sendall(data, flags)
 
     def recv(self, bufsize: int, flags: int = 0, /) -> bytes:
-        with self._blaming_the_way():
+        with self._translate_errors():
             data = super().recv(bufsize, flags)
         if not data and bufsize:
-            self._complain()
+            self._raise_if_failed()
         return data
 
     def recv_into(self, buffer: WriteableBuffer, nbytes: int = 0, flags: int = 0) -> int:
-        with self._blaming_the_way():
+        with self._translate_errors():
             count = super().recv_into(buffer, nbytes, flags)
         if not count:
-            self._complain()
+            self._raise_if_failed()
         return count
 
     @contextlib.contextmanager
-    def _blaming_the_way(self) -> Generator[None]:
-        """The pump's end of the pair is closed on any error: report that error instead of a broken pipe."""
+    def _translate_errors(self) -> Generator[None]:
+        """Raise the tunnel's error instead of a broken pipe. The pump closes its end of the pair on any error."""
         try:
             yield
         except ConnectionError:
-            self._complain()
+            self._raise_if_failed()
             raise
 
-    def _complain(self) -> None:
-        if self.fate.why:
-            raise (TunnelLostError if self.fate.lost else DialError)(self.fate.why)
+    def _raise_if_failed(self) -> None:
+        if self.state.error:
+            raise (TunnelLostError if self.state.lost else DialError)(self.state.error)
 
 
-class PortForward:
-    """Fulfils `core.interfaces.Dialer`."""
+class PortForwardDialer:
+    """The implementation of `Dialer` over port-forward."""
 
-    def __init__(self, access: Access) -> None:
-        self._upgrades = Upgrades(access, "portforward", WAYS)
-        self._pump = Pump("zktui-portforward")
-        self._held: Counter[tuple[str, int]] = Counter()
-        """By pod UID and port."""
-        self._ended: deque[tuple[float, tuple[str, int]]] = deque()
-        """Still among them, with when they ended."""
+    def __init__(self, endpoint: ApiEndpoint) -> None:
+        self._upgrader = Upgrader(endpoint, "portforward", PROTOCOLS)
+        self._pump = SocketPump("zktui-portforward")
+        self._open_counts: Counter[tuple[str, int]] = Counter()
+        """The number of open connections, by pod UID and port."""
+        self._recently_closed: deque[tuple[float, tuple[str, int]]] = deque()
+        """The closed connections that are still counted, each with its closing time."""
         self._lock = threading.Lock()
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> ForwardedSocket:
-        """Connected to the pod's side, which may still find that nothing listens on the port: then `recv` raises."""
-        path = f"{PODS.path(pod.namespace, pod.name)}/portforward?ports={port}"
-        remote, early, way = self._upgrades.open(path, timeout)
-        near, far = socket.socketpair()
-        fate = _Fate()
+        """Open a tunnel to the pod's port. If nothing listens there, that only shows later, when `recv` raises."""
+        path = f"{PODS.build_path(pod.namespace, pod.name)}/portforward?ports={port}"
+        remote, buffered, protocol = self._upgrader.open(path, timeout)
+        caller_end, relay_end = socket.socketpair()
+        state = _ForwardState()
         remote.setblocking(False)
-        far.setblocking(False)
+        relay_end.setblocking(False)
         with self._lock:
-            self._held[pod.uid, port] += 1
-        link = _Link(remote, far, _channels(way, port), fate, partial(self._end, pod, port))
-        link.take(early)
-        if not self._pump.add(link):
-            near.close()
+            self._open_counts[pod.uid, port] += 1
+        relay = _ForwardRelay(
+            remote, relay_end, _create_codec(protocol, port), state, partial(self._record_close, pod, port)
+        )
+        relay.feed(buffered)
+        if not self._pump.add(relay):
+            caller_end.close()
             raise DialError("zktui is closing its connections")
-        caller = ForwardedSocket(fileno=near.detach())
-        caller.fate = fate
-        return caller
+        sock = ForwardedSocket(fileno=caller_end.detach())
+        sock.state = state
+        return sock
 
     def count_connections(self, pod: PodKey, port: int) -> int:
-        """As `core.interfaces.zookeeper.Holding`."""
+        """Return how many connections to the port the pod may still see as open, as `TrackingDialer` requires."""
         with self._lock:
-            while self._ended and time.monotonic() - self._ended[0][0] > HEARD:
-                _, key = self._ended.popleft()
-                self._held[key] -= 1
-                if not self._held[key]:
-                    del self._held[key]
-            return self._held[pod.uid, port]
+            while self._recently_closed and time.monotonic() - self._recently_closed[0][0] > CLOSE_DELAY:
+                _, key = self._recently_closed.popleft()
+                self._open_counts[key] -= 1
+                if not self._open_counts[key]:
+                    del self._open_counts[key]
+            return self._open_counts[pod.uid, port]
 
-    def _end(self, pod: PodKey, port: int) -> None:
+    def _record_close(self, pod: PodKey, port: int) -> None:
         with self._lock:
-            self._ended.append((time.monotonic(), (pod.uid, port)))
+            self._recently_closed.append((time.monotonic(), (pod.uid, port)))
 
     def close(self) -> None:
-        """End all connections and the pump."""
+        """Close all connections and stop the pump."""
         self._pump.close()
 
 
-def _channels(way: Way, port: int) -> Channels:
-    if way is WAYS[0]:
-        return Numbered(announced=True)
-    from zktui.clients.kube.streaming.spdy_channels import Streams, Tunnelled  # noqa: PLC0415 - rare
+def _create_codec(protocol: UpgradeProtocol, port: int) -> ChannelCodec:
+    if protocol is PROTOCOLS[0]:
+        return WebSocketChannels(port_prefix=True)
+    from zktui.clients.kube.streaming.spdy_channels import SpdyChannels, TunneledSpdyChannels  # noqa: PLC0415 - rarely needed
 
-    streams = Streams({ERROR: "error", DATA: "data"}, {"port": str(port), "requestid": "0"}, DATA, ERROR)
-    return Tunnelled(streams) if way is TUNNEL else streams
+    streams = SpdyChannels({ERROR: "error", DATA: "data"}, {"port": str(port), "requestid": "0"}, DATA, ERROR)
+    return TunneledSpdyChannels(streams) if protocol is TUNNELED_SPDY else streams
 
 
 @dataclass(slots=True, eq=False)
-class _Link:
+class _ForwardRelay:
     remote: socket.socket
     local: socket.socket
-    channels: Channels
-    fate: _Fate
-    on_end: Callable[[], None]
-    """Called once, when it is closed."""
+    channels: ChannelCodec
+    state: _ForwardState
+    on_close: Callable[[], None]
+    """Called once, when the relay is closed."""
     to_local: bytearray = field(default_factory=bytearray)
     to_remote: bytearray = field(default_factory=bytearray)
     had_data: bool = False
-    asked: bool = False
-    """The first data went to the pod, and a ping behind it."""
+    ping_sent: bool = False
+    """Whether the first data has been sent to the pod, followed by a ping."""
     remote_ended: bool = False
     local_ended: bool = False
-    dead: bool = False
+    finished: bool = False
     deadline: float | None = None
     """When to stop waiting for the error stream. It is set only while that stream is awaited."""
 
     def __post_init__(self) -> None:
-        self.to_remote += self.channels.begin()
+        self.to_remote += self.channels.encode_open()
 
-    def serve(self) -> None:
-        self._from_remote()
+    def transfer(self) -> None:
+        self._read_remote()
         if self.deadline is not None and time.monotonic() >= self.deadline:
-            self._end("")
+            self._end_remote("")
         self._flush_local()
-        self._from_local()
+        self._read_local()
         self._flush_remote()
         if self.remote_ended and not self.to_local:
-            self.dead = True
+            self.finished = True
 
-    def wants(self) -> tuple[tuple[socket.socket, int], ...]:
-        remote = selectors.EVENT_READ if len(self.to_local) < HIGH_WATER and not self.remote_ended else 0
-        local = selectors.EVENT_READ if len(self.to_remote) < HIGH_WATER and not self.local_ended else 0
+    def get_interests(self) -> tuple[tuple[socket.socket, int], ...]:
+        remote = selectors.EVENT_READ if len(self.to_local) < HIGH_WATER_MARK and not self.remote_ended else 0
+        local = selectors.EVENT_READ if len(self.to_remote) < HIGH_WATER_MARK and not self.local_ended else 0
         return (
             (self.remote, remote | (selectors.EVENT_WRITE if self.to_remote else 0)),
             (self.local, local | (selectors.EVENT_WRITE if self.to_local else 0)),
         )
 
-    def take(self, data: bytes) -> None:
-        """Bytes from the API server."""
+    def feed(self, data: bytes) -> None:
+        """Process bytes from the API server."""
         try:
-            found = self.channels.feed(data)
-        except BrokenFrame as error:
-            self._end(f"the API server broke the protocol: {error}", lost=True)
+            chunks = self.channels.feed(data)
+        except FrameError as error:
+            self._end_remote(f"the API server broke the protocol: {error}", lost=True)
             return
-        for channel, payload in found:
+        for channel, payload in chunks:
             if channel == DATA and payload:
                 self.to_local += payload
                 self.had_data = True
             elif channel == ERROR and payload:
-                self._end(" ".join(payload.decode("utf-8", "replace").split()))
-        self.to_remote += self.channels.replies
-        self.channels.replies.clear()
-        self.fate.confirmed = self.channels.confirmed
-        if self.channels.ended or (self.had_data and DATA in self.channels.closed):
-            self._end("")
-        elif DATA in self.channels.closed and self.deadline is None and not self.remote_ended:
-            self.deadline = time.monotonic() + ERROR_WAIT
+                self._end_remote(" ".join(payload.decode("utf-8", "replace").split()))
+        self.to_remote += self.channels.outgoing
+        self.channels.outgoing.clear()
+        self.state.acked_at = self.channels.pong_at
+        if self.channels.ended or (self.had_data and DATA in self.channels.closed_channels):
+            self._end_remote("")
+        elif DATA in self.channels.closed_channels and self.deadline is None and not self.remote_ended:
+            self.deadline = time.monotonic() + ERROR_STREAM_TIMEOUT
 
-    def _end(self, why: str, *, lost: bool = False) -> None:
+    def _end_remote(self, reason: str, *, lost: bool = False) -> None:
         self.remote_ended = True
         self.deadline = None
-        if lost and DATA in self.channels.closed:
-            return  # The pod's side had already closed the connection in order.
-        if why and not self.had_data and not self.fate.why:
-            self.fate.why, self.fate.lost = why, lost
+        if lost and DATA in self.channels.closed_channels:
+            return  # The pod's side had already closed the connection cleanly.
+        if reason and not self.had_data and not self.state.error:
+            self.state.error, self.state.lost = reason, lost
 
-    def _from_remote(self) -> None:
-        # Until it would block: bytes that TLS has already decrypted wake no selector.
-        while not self.remote_ended and len(self.to_local) < HIGH_WATER:
+    def _read_remote(self) -> None:
+        # Read until it would block, because bytes that TLS has already decrypted do not wake the selector.
+        while not self.remote_ended and len(self.to_local) < HIGH_WATER_MARK:
             try:
-                data = self.remote.recv(BLOCK)
+                data = self.remote.recv(CHUNK_SIZE)
             except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
                 return
             except OSError as error:
-                self._end(f"the connection to the API server was cut ({error.strerror or error})", lost=True)
+                self._end_remote(f"the connection to the API server was cut ({error.strerror or error})", lost=True)
                 return
             if not data:
-                self._end("the API server closed the connection without a reply", lost=True)
+                self._end_remote("the API server closed the connection without a reply", lost=True)
                 return
-            self.take(data)
+            self.feed(data)
 
-    def _from_local(self) -> None:
-        while not self.local_ended and len(self.to_remote) < HIGH_WATER:
+    def _read_local(self) -> None:
+        while not self.local_ended and len(self.to_remote) < HIGH_WATER_MARK:
             try:
-                data = self.local.recv(BLOCK - 16)
+                data = self.local.recv(CHUNK_SIZE - 16)
             except BlockingIOError:
                 return
             except OSError:
                 data = b""
             if data:
-                self.to_remote += self.channels.pack(DATA, data)
-                if not self.asked:
-                    self.asked = True
-                    self.to_remote += self.channels.ask()
+                self.to_remote += self.channels.encode_data(DATA, data)
+                if not self.ping_sent:
+                    self.ping_sent = True
+                    self.to_remote += self.channels.encode_ping()
             else:
                 self.local_ended = True
-                # Only its writing half may be closed: then it still waits for a reply.
-                if _hung_up(self.local):
+                # The caller may have closed only its write side, and still be waiting for a reply.
+                if _is_hung_up(self.local):
                     self._flush_remote()
-                    self.dead = True
+                    self.finished = True
 
     def _flush_local(self) -> None:
         try:
@@ -272,7 +281,7 @@ class _Link:
         except BlockingIOError:
             return
         except OSError:
-            self.dead = True
+            self.finished = True
 
     def _flush_remote(self) -> None:
         try:
@@ -281,19 +290,19 @@ class _Link:
         except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
             return
         except OSError as error:
-            self._end(f"the connection to the API server was cut ({error.strerror or error})", lost=True)
+            self._end_remote(f"the connection to the API server was cut ({error.strerror or error})", lost=True)
 
     def close(self) -> None:
-        self.on_end()
+        self.on_close()
         with contextlib.suppress(OSError, ValueError):
-            self.remote.send(self.channels.farewell())
+            self.remote.send(self.channels.encode_close())
         for sock in (self.remote, self.local):
             with contextlib.suppress(OSError):
                 sock.close()
 
 
-def _hung_up(sock: socket.socket) -> bool:
-    """The other end of the pair is closed in both directions."""
+def _is_hung_up(sock: socket.socket) -> bool:
+    """Return whether the other end of the pair is closed in both directions."""
     poll = select.poll()
     poll.register(sock, 0)
     return any(events & select.POLLHUP for _, events in poll.poll(0))

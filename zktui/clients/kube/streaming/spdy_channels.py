@@ -1,92 +1,97 @@
-"""The channels of a port or a command as streams of SPDY, on the bare connection or within a WebSocket."""
+"""The channels of a port-forward or an exec as SPDY streams, either directly or inside a WebSocket."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Mapping
 
-from zktui.clients.kube.streaming.channels import Messages
-from zktui.clients.kube.streaming.websocket import BINARY, BrokenFrame, frame
+from zktui.clients.kube.streaming.channels import WebSocketCodec
+from zktui.clients.kube.streaming.websocket import BINARY, FrameError, encode_frame
 from zktui.util import spdy
 
-_PING = 1
-"""A client's pings are odd."""
+_PING_ID = 1
+"""A client's ping IDs are odd."""
 
 
-class Streams:
-    """SPDY/3.1. `kinds` are the streams' types by channel. The exchange ends once all `required` ones are closed."""
+class SpdyChannels:
+    """Channels over SPDY/3.1.
 
-    def __init__(self, kinds: Mapping[int, str], headers: Mapping[str, str], *required: int) -> None:
-        self.replies = bytearray()
+    `stream_types` maps each channel to its stream type. The exchange ends once all `required` channels are closed.
+    """
+
+    def __init__(self, stream_types: Mapping[int, str], headers: Mapping[str, str], *required: int) -> None:
+        self.outgoing = bytearray()
         self.ended = False
-        self.closed: set[int] = set()
-        self.confirmed: float | None = None
+        self.closed_channels: set[int] = set()
+        self.pong_at: float | None = None
         self._framer = spdy.Framer()
         self._headers = headers
-        self._kinds = kinds
-        self._streams = {channel: 2 * place + 1 for place, channel in enumerate(kinds)}
-        self._channels = {stream: channel for channel, stream in self._streams.items()}
+        self._stream_types = stream_types
+        self._stream_ids = {channel: 2 * index + 1 for index, channel in enumerate(stream_types)}
+        self._channels = {stream: channel for channel, stream in self._stream_ids.items()}
         self._required = frozenset(required)
 
-    def begin(self) -> bytes:
+    def encode_open(self) -> bytes:
         return b"".join(
-            self._framer.encode_syn_stream(self._streams[channel], {"streamtype": kind, **self._headers})
-            for channel, kind in self._kinds.items()
+            self._framer.encode_syn_stream(self._stream_ids[channel], {"streamtype": stream_type, **self._headers})
+            for channel, stream_type in self._stream_types.items()
         )
 
     def feed(self, data: bytes) -> list[tuple[int, bytes]]:
-        found: list[tuple[int, bytes]] = []
+        chunks: list[tuple[int, bytes]] = []
         try:
             frames = self._framer.feed(data)
         except spdy.MalformedFrameError as error:
-            raise BrokenFrame(str(error)) from error
-        for each in frames:
-            if each.kind == spdy.PING:
-                if each.stream == _PING:
-                    self.confirmed = time.monotonic()
+            raise FrameError(str(error)) from error
+        for spdy_frame in frames:
+            if spdy_frame.kind == spdy.PING:
+                if spdy_frame.stream == _PING_ID:
+                    self.pong_at = time.monotonic()
                 else:
-                    self.replies += spdy.encode_ping(each.stream)
-            elif each.kind in (spdy.DATA, spdy.SYN_REPLY, spdy.RST_STREAM) and each.stream in self._channels:
-                if each.data:
-                    found.append((self._channels[each.stream], each.data))
-                if each.fin or each.kind == spdy.RST_STREAM:
-                    self.closed.add(self._channels[each.stream])
-                    self.ended = self._required <= self.closed
-        return found
+                    self.outgoing += spdy.encode_ping(spdy_frame.stream)
+            elif (
+                spdy_frame.kind in (spdy.DATA, spdy.SYN_REPLY, spdy.RST_STREAM) and spdy_frame.stream in self._channels
+            ):
+                if spdy_frame.data:
+                    chunks.append((self._channels[spdy_frame.stream], spdy_frame.data))
+                if spdy_frame.fin or spdy_frame.kind == spdy.RST_STREAM:
+                    self.closed_channels.add(self._channels[spdy_frame.stream])
+                    self.ended = self._required <= self.closed_channels
+        return chunks
 
-    def pack(self, channel: int, data: bytes) -> bytes:
-        return spdy.encode_data(self._streams[channel], data)
+    def encode_data(self, channel: int, data: bytes) -> bytes:
+        return spdy.encode_data(self._stream_ids[channel], data)
 
-    def ask(self) -> bytes:
-        return spdy.encode_ping(_PING)
+    def encode_ping(self) -> bytes:
+        return spdy.encode_ping(_PING_ID)
 
-    def farewell(self) -> bytes:
+    def encode_close(self) -> bytes:
         return b""
 
 
-class Tunnelled(Messages):
-    """SPDY within a WebSocket, as kubectl forwards ports since 1.31."""
+class TunneledSpdyChannels(WebSocketCodec):
+    """SPDY inside a WebSocket, which kubectl uses for port-forward since 1.31."""
 
-    def __init__(self, streams: Streams) -> None:
+    def __init__(self, streams: SpdyChannels) -> None:
         super().__init__()
         self._streams = streams
 
-    def begin(self) -> bytes:
-        return frame(BINARY, self._streams.begin())
+    def encode_open(self) -> bytes:
+        return encode_frame(BINARY, self._streams.encode_open())
 
     def feed(self, data: bytes) -> list[tuple[int, bytes]]:
-        found = self._streams.feed(b"".join(payload for _, payload in self.parts(data)))
-        if self._streams.replies:
-            self.replies += frame(BINARY, bytes(self._streams.replies))
-            self._streams.replies.clear()
-        self.confirmed = self._streams.confirmed
-        self.closed = self._streams.closed
+        chunks = self._streams.feed(b"".join(payload for _, payload in self.decode_fragments(data)))
+        if self._streams.outgoing:
+            self.outgoing += encode_frame(BINARY, bytes(self._streams.outgoing))
+            self._streams.outgoing.clear()
+        self.pong_at = self._streams.pong_at
+        self.closed_channels = self._streams.closed_channels
         self.ended = self.ended or self._streams.ended
-        return found
+        return chunks
 
-    def pack(self, channel: int, data: bytes) -> bytes:
-        return frame(BINARY, self._streams.pack(channel, data))
+    def encode_data(self, channel: int, data: bytes) -> bytes:
+        return encode_frame(BINARY, self._streams.encode_data(channel, data))
 
-    def ask(self) -> bytes:
-        """SPDY's own: a WebSocket may end at the API server."""
-        return frame(BINARY, self._streams.ask())
+    def encode_ping(self) -> bytes:
+        """Return a SPDY ping, because the WebSocket may be terminated at the API server."""
+        return encode_frame(BINARY, self._streams.encode_ping())

@@ -1,7 +1,7 @@
-"""Connections that stop speaking HTTP: to a port or a command, by the first protocol that all on the way let through.
+"""Upgrades HTTP connections for exec and port-forward, using the first protocol that every hop allows.
 
-kubectl tries a WebSocket, then SPDY. A gateway may know neither; a role may allow one and not the other, since a
-WebSocket asks for `get` (and since Kubernetes 1.35 for `create` too) and SPDY for `create`.
+kubectl tries a WebSocket, then SPDY. A gateway may support neither. RBAC may allow only one of them, because a
+WebSocket needs `get` (and also `create` since Kubernetes 1.35), while SPDY needs `create`.
 """
 
 from __future__ import annotations
@@ -18,179 +18,193 @@ from urllib3.exceptions import HTTPError
 
 from zktui.clients.kube.net import handshake, http1
 from zktui.clients.kube.rest import errors
-from zktui.clients.kube.rest.endpoint import Access
-from zktui.clients.kube.streaming.websocket import accept_of, new_key
+from zktui.clients.kube.rest.endpoint import ApiEndpoint
+from zktui.clients.kube.streaming.websocket import compute_accept, generate_key
 from zktui.core.interfaces import DialError
 from zktui.util.errors import ZktuiError
 from zktui.util.text import sanitize
 
-IN_VAIN = 30.0
-"""Seconds for which only one protocol is tried where all were refused: a broken pod is asked for each second."""
+NEGOTIATION_COOLDOWN = 30.0
+"""Seconds for which only one protocol is tried after all were rejected. A broken pod is polled every second."""
 MAX_ERROR_BODY = 65536
-_OF_PROTOCOL = re.compile(r"upgrad|protocol|websocket|spdy", re.IGNORECASE)
+_PROTOCOL_ERROR_PATTERN = re.compile(r"upgrad|protocol|websocket|spdy", re.IGNORECASE)
 
 
-class Way(Struct, frozen=True):
-    """A protocol to ask for. `offered` are its versions, the first the best."""
+class UpgradeProtocol(Struct, frozen=True):
+    """A protocol to request. `versions` lists its subprotocols in order of preference."""
 
     name: str
-    offered: tuple[str, ...]
+    versions: tuple[str, ...]
 
     @property
-    def spdy(self) -> bool:
+    def is_spdy(self) -> bool:
         return self.name == "SPDY"
 
 
-class _No(Struct, frozen=True):
-    """Why a way is closed."""
+class _UpgradeRejection(Struct, frozen=True):
+    """The rejection of one protocol."""
 
-    way: Way
+    protocol: UpgradeProtocol
     status: int
-    said: str
+    message: str
     hop: str
-    """Who said so, where it was not the API server."""
+    """The hop that rejected the request, or "" if it was the API server."""
 
     @property
-    def final(self) -> bool:
-        """It is about the pod, the user or the server's load, not about the protocol."""
+    def is_final(self) -> bool:
+        """Whether the cause is the pod, the user or the server's load, so that another protocol would not help."""
         if self.status == 429:
             return True
         if self.hop or self.status == 403:
             return False
-        return not (self.status == 400 and _OF_PROTOCOL.search(self.said))
+        return not (self.status == 400 and _PROTOCOL_ERROR_PATTERN.search(self.message))
 
 
-class Upgrades:
-    """The ways to one subresource of pods. Thread-safe."""
+class Upgrader:
+    """Negotiates and remembers the protocol for one pod subresource. It is thread-safe."""
 
-    def __init__(self, access: Access, subresource: str, ways: Sequence[Way]) -> None:
-        self._access = access
+    def __init__(self, endpoint: ApiEndpoint, subresource: str, protocols: Sequence[UpgradeProtocol]) -> None:
+        self._endpoint = endpoint
         self._subresource = subresource
-        self._ways = tuple(ways)
-        self._worked = self._ways[0]
-        """The one that got through last; before any has, the best."""
-        self._next = self._worked
-        """Where the next search begins: there, or where one that is under way or ran out of time has got to."""
-        self._vain: dict[str, float] = {}
-        """By path, until when."""
+        self._protocols = tuple(protocols)
+        self._last_working = self._protocols[0]
+        """The protocol that last succeeded, or the preferred one if none has yet."""
+        self._next_protocol = self._last_working
+        """Where the next negotiation starts: at `_last_working`, or where a running or timed-out one has got to."""
+        self._cooldowns: dict[str, float] = {}
+        """The monotonic time at which the cooldown ends, by request path."""
 
-    def open(self, path: str, timeout: float) -> tuple[socket.socket, bytes, Way]:
-        """A connected socket, what has come on it already, and the protocol that it speaks from here on.
+    def open(self, path: str, timeout: float) -> tuple[socket.socket, bytes, UpgradeProtocol]:
+        """Return a connected socket, the bytes already received on it, and the negotiated protocol.
 
-        Raises DialError in `timeout` s; its status is that of a refusal.
+        Raises `DialError` within `timeout` seconds. If the request was rejected, the error has the HTTP status.
         """
         deadline = time.monotonic() + timeout
-        search = self._vain.get(path, 0.0) <= time.monotonic()
-        first = self._ways.index(self._next)
-        refusals: list[_No] = []
-        for way in self._ways[first:] + self._ways[:first] if search else (self._worked,):
-            if refusals:
-                # Who asks next begins here, also when our time ends before the answer: a slow network is learned too.
-                self._next = way
+        negotiate = self._cooldowns.get(path, 0.0) <= time.monotonic()
+        first = self._protocols.index(self._next_protocol)
+        rejections: list[_UpgradeRejection] = []
+        for protocol in self._protocols[first:] + self._protocols[:first] if negotiate else (self._last_working,):
+            if rejections:
+                # The next caller starts here even if this attempt times out, so negotiation advances on a slow network.
+                self._next_protocol = protocol
             try:
-                found = self._try(way, path, deadline)
+                result = self._try_protocol(protocol, path, deadline)
             except DialError:
-                if time.monotonic() < deadline:  # the server itself is away: that shows nothing of protocols
-                    self._next = self._worked
+                if time.monotonic() < deadline:  # the server itself is unreachable, which says nothing about protocols
+                    self._next_protocol = self._last_working
                 raise
-            if not isinstance(found, _No):
-                self._next = self._worked = way
-                return (*found, way)
-            refusals.append(found)
-            if found.final:
+            if not isinstance(result, _UpgradeRejection):
+                self._next_protocol = self._last_working = protocol
+                return (*result, protocol)
+            rejections.append(result)
+            if result.is_final:
                 break
-        if search and not refusals[-1].final:
+        if negotiate and not rejections[-1].is_final:
             now = time.monotonic()
-            self._vain = {key: until for key, until in self._vain.items() if until > now} | {path: now + IN_VAIN}
-        self._next = self._worked
-        raise self._error(refusals)
+            self._cooldowns = {key: until for key, until in self._cooldowns.items() if until > now} | {
+                path: now + NEGOTIATION_COOLDOWN
+            }
+        self._next_protocol = self._last_working
+        raise self._make_dial_error(rejections)
 
-    def _try(self, way: Way, path: str, deadline: float) -> tuple[socket.socket, bytes] | _No:
-        found = self._ask(way, path, deadline)
-        if isinstance(found, _No) and found.status == 401 and self._access.renew():
-            return self._ask(way, path, deadline)
-        return found
+    def _try_protocol(
+        self, protocol: UpgradeProtocol, path: str, deadline: float
+    ) -> tuple[socket.socket, bytes] | _UpgradeRejection:
+        result = self._send_handshake(protocol, path, deadline)
+        if isinstance(result, _UpgradeRejection) and result.status == 401 and self._endpoint.renew():
+            return self._send_handshake(protocol, path, deadline)
+        return result
 
-    def _ask(self, way: Way, path: str, deadline: float) -> tuple[socket.socket, bytes] | _No:
-        access, key = self._access, new_key()
-        method = "POST" if way.spdy else "GET"
+    def _send_handshake(
+        self, protocol: UpgradeProtocol, path: str, deadline: float
+    ) -> tuple[socket.socket, bytes] | _UpgradeRejection:
+        endpoint, key = self._endpoint, generate_key()
+        method = "POST" if protocol.is_spdy else "GET"
         try:
-            client, headers = access.upgrade_client, _request_headers(way, key, access.headers())
-            response = client.request(method, access.server + path, headers, http1.left(deadline))
-        except handshake.NoResponse:
-            return _No(way, 0, "it closes the connection", access.server)
+            client, headers = endpoint.upgrade_client, _build_request_headers(protocol, key, endpoint.build_headers())
+            response = client.request(method, endpoint.server + path, headers, http1.get_remaining_time(deadline))
+        except handshake.NoHttpResponseError:
+            return _UpgradeRejection(protocol, 0, "it closes the connection", endpoint.server)
         except (HTTPError, OSError) as error:
-            raise DialError(errors.explain(errors.chain_of(error), access.server)) from error
+            raise DialError(errors.describe_failure(errors.get_error_chain(error), endpoint.server)) from error
         except ZktuiError as error:
             raise DialError(str(error)) from error
         with contextlib.closing(response):
-            if response.status == 101 and _agreed(way, response.headers, key):
+            if response.status == 101 and _is_upgrade_accepted(protocol, response.headers, key):
                 return handshake.take_socket(response)
-            return _refusal(way, response.status, response.headers, _read_error_body(response))
+            return _parse_rejection(protocol, response.status, response.headers, _read_error_body(response))
 
-    def _error(self, refusals: Sequence[_No]) -> DialError:
-        if all(no.status == 401 for no in refusals):  # it is the login, whoever says so
-            text = errors.unauthorized(self._access.trouble or refusals[0].said)
+    def _make_dial_error(self, rejections: Sequence[_UpgradeRejection]) -> DialError:
+        if all(rejection.status == 401 for rejection in rejections):  # a credentials problem, whichever hop reports it
+            text = errors.describe_unauthorized(self._endpoint.renewal_error or rejections[0].message)
         else:
-            text = _told(refusals)
-        if any(no.status == 403 and not no.hop for no in refusals):
+            text = _describe_rejections(rejections)
+        if any(rejection.status == 403 and not rejection.hop for rejection in rejections):
             text += f"; it takes a role with get and create on pods/{self._subresource}"
         error = DialError(text)
-        error.status = next((no.status for no in refusals if not no.hop), refusals[-1].status)
+        error.status = next((rejection.status for rejection in rejections if not rejection.hop), rejections[-1].status)
         return error
 
 
-def _told(refusals: Sequence[_No]) -> str:
-    """What each on the way said, once."""
-    told: dict[tuple[str, str], dict[str, None]] = {}
-    for no in refusals:
-        said = (no.said or "no reason given") + (f" ({no.status})" if no.status else "")
-        told.setdefault((no.hop, said), {})[no.way.name] = None
+def _describe_rejections(rejections: Sequence[_UpgradeRejection]) -> str:
+    """Describe the rejections, listing each distinct message of each hop once."""
+    grouped: dict[tuple[str, str], dict[str, None]] = {}
+    for rejection in rejections:
+        message = (rejection.message or "no reason given") + (f" ({rejection.status})" if rejection.status else "")
+        grouped.setdefault((rejection.hop, message), {})[rejection.protocol.name] = None
     return "; ".join(
-        f"{hop} refuses {' and '.join(names)}: {said}" if hop else said for (hop, said), names in told.items()
+        f"{hop} refuses {' and '.join(names)}: {message}" if hop else message
+        for (hop, message), names in grouped.items()
     )
 
 
-def _request_headers(way: Way, key: str, identity: Sequence[tuple[str, str]]) -> HTTPHeaderDict:
-    own = [("User-Agent", "zktui"), ("Connection", "Upgrade")]
-    if way.spdy:
-        own += [("Upgrade", "SPDY/3.1"), ("Content-Length", "0")]
-        own += [("X-Stream-Protocol-Version", version) for version in way.offered]
+def _build_request_headers(
+    protocol: UpgradeProtocol, key: str, auth_headers: Sequence[tuple[str, str]]
+) -> HTTPHeaderDict:
+    headers = [("User-Agent", "zktui"), ("Connection", "Upgrade")]
+    if protocol.is_spdy:
+        headers += [("Upgrade", "SPDY/3.1"), ("Content-Length", "0")]
+        headers += [("X-Stream-Protocol-Version", version) for version in protocol.versions]
     else:
-        own += [("Upgrade", "websocket"), ("Sec-WebSocket-Version", "13"), ("Sec-WebSocket-Key", key)]
-        own += [("Sec-WebSocket-Protocol", ", ".join(way.offered))]
-    return HTTPHeaderDict([*own, *identity])
+        headers += [("Upgrade", "websocket"), ("Sec-WebSocket-Version", "13"), ("Sec-WebSocket-Key", key)]
+        headers += [("Sec-WebSocket-Protocol", ", ".join(protocol.versions))]
+    return HTTPHeaderDict([*headers, *auth_headers])
 
 
-def _agreed(way: Way, fields: HTTPHeaderDict, key: str) -> bool:
-    if way.spdy:
-        return fields.get("upgrade", "").lower() == "spdy/3.1"
-    chosen = fields.get("sec-websocket-protocol", way.offered[0])
-    return fields.get("sec-websocket-accept") == accept_of(key) and chosen in way.offered
+def _is_upgrade_accepted(protocol: UpgradeProtocol, headers: HTTPHeaderDict, key: str) -> bool:
+    if protocol.is_spdy:
+        return headers.get("upgrade", "").lower() == "spdy/3.1"
+    subprotocol = headers.get("sec-websocket-protocol", protocol.versions[0])
+    return headers.get("sec-websocket-accept") == compute_accept(key) and subprotocol in protocol.versions
 
 
-def _refusal(way: Way, status: int, fields: HTTPHeaderDict, body: bytes) -> _No:
-    """An API server says no with a Status; anything else comes from somebody before or behind it."""
-    said = errors.message_of(body)
-    if (status, said) == (400, "Upgrade request required"):  # we did ask for one
-        return _No(way, status, "it does not pass the Upgrade header on to the API server", "a gateway on the way")
+def _parse_rejection(protocol: UpgradeProtocol, status: int, headers: HTTPHeaderDict, body: bytes) -> _UpgradeRejection:
+    """Parse a rejection.
+
+    The API server responds with a Status, so any other body comes from a gateway or the kubelet.
+    """
+    message = errors.extract_message(body)
+    if (status, message) == (400, "Upgrade request required"):  # the request did ask for an upgrade
+        return _UpgradeRejection(
+            protocol, status, "it does not pass the Upgrade header on to the API server", "a gateway on the way"
+        )
     if errors.is_status(body):
-        return _No(way, status, said or "the API server refused", "")
-    name = sanitize(fields.get("server", "") or fields.get("via", ""))[:40]
+        return _UpgradeRejection(protocol, status, message or "the API server refused", "")
+    name = sanitize(headers.get("server", "") or headers.get("via", ""))[:40]
     hop = f"a gateway on the way ({name})" if name else "a gateway on the way, or the kubelet,"
     if status in (101, 200):
-        said = f"it answers as if no {way.name} had been asked for"
-    plain = " ".join(re.sub(r"<[^>]*>", " ", said).split())
-    return _No(way, status, plain[:200], hop)
+        message = f"it answers as if no {protocol.name} had been asked for"
+    plain = " ".join(re.sub(r"<[^>]*>", " ", message).split())
+    return _UpgradeRejection(protocol, status, plain[:200], hop)
 
 
 def _read_error_body(response: BaseHTTPResponse) -> bytes:
-    """Return as much of a refusal's body as arrives before the deadline."""
+    """Return as much of a rejection's body as arrives before the deadline."""
     closes = response.headers.get("Connection", "").lower() == "close"
     if response.length_remaining is None and not response.chunked and not closes:
         return b""  # nothing marks its end, and the next protocol needs the time
     body = b""
     with contextlib.suppress(HTTPError, OSError):
-        while len(body) < MAX_ERROR_BODY and (more := response.read1(MAX_ERROR_BODY, decode_content=False)):
-            body += more
+        while len(body) < MAX_ERROR_BODY and (chunk := response.read1(MAX_ERROR_BODY, decode_content=False)):
+            body += chunk
     return body

@@ -13,17 +13,17 @@ from typing import cast
 from websocket import ABNF, WebSocketException, frame_buffer
 
 _GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
-_LARGEST_FRAME = 16 * 2**20
+_MAX_FRAME_BYTES = 16 * 2**20
 CONTINUATION, TEXT, BINARY = ABNF.OPCODE_CONT, ABNF.OPCODE_TEXT, ABNF.OPCODE_BINARY
 CLOSE, PING, PONG = ABNF.OPCODE_CLOSE, ABNF.OPCODE_PING, ABNF.OPCODE_PONG
 
 
-class BrokenFrame(Exception):
-    """The peer does not follow the protocol that was agreed on."""
+class FrameError(Exception):
+    """The peer violated the negotiated protocol."""
 
 
 class FrameReader:
-    """Splits what a server sends into frames."""
+    """Splits the bytes that a server sends into frames."""
 
     def __init__(self) -> None:
         self._data = data = bytearray()
@@ -41,42 +41,42 @@ class FrameReader:
     def feed(self, data: bytes) -> list[tuple[int, bool, bytes]]:
         """Return the frames that are now complete, each as (opcode, whether it ends its message, payload).
 
-        Raises BrokenFrame, but only after returning the frames before the invalid one: a command's exit status must not
-        be lost because a gateway follows it with an invalid close code.
+        Raises `FrameError`, but only after returning the frames before the invalid one: a command's exit status must
+        not be lost because a gateway follows it with an invalid close code.
         """
         self._data += data
         frames: list[tuple[int, bool, bytes]] = []
         try:
-            while not self._error and (parsed := self._next()) is not None:
+            while not self._error and (parsed := self._parse_next()) is not None:
                 frames.append((parsed.opcode, bool(parsed.fin), cast("bytes", parsed.data)))
-        except (BrokenFrame, WebSocketException) as error:
+        except (FrameError, WebSocketException) as error:
             self._error = str(error)
         if self._error and not frames:
-            raise BrokenFrame(self._error)
+            raise FrameError(self._error)
         return frames
 
-    def _next(self) -> ABNF | None:
+    def _parse_next(self) -> ABNF | None:
         try:
             parsed = self._parser.recv_frame()
         except BlockingIOError:
-            if (size := self._parser.length or 0) > _LARGEST_FRAME:
-                raise BrokenFrame(f"a frame of {size} bytes") from None
+            if (size := self._parser.length or 0) > _MAX_FRAME_BYTES:
+                raise FrameError(f"a frame of {size} bytes") from None
             return None
         if parsed.mask_value:
-            raise BrokenFrame("a server must not mask its frames")
+            raise FrameError("a server must not mask its frames")
         return parsed
 
 
-def frame(opcode: int, payload: bytes) -> bytes:
+def encode_frame(opcode: int, payload: bytes) -> bytes:
     """Return one whole message for the server, masked as RFC 6455 requires of a client."""
     return ABNF.create_frame(payload, opcode).format()
 
 
-def new_key() -> str:
-    """What a handshake asks with."""
+def generate_key() -> str:
+    """Return a random value for the Sec-WebSocket-Key header."""
     return base64.b64encode(os.urandom(16)).decode()
 
 
-def accept_of(key: str) -> str:
-    """What the server has to answer."""
+def compute_accept(key: str) -> str:
+    """Return the Sec-WebSocket-Accept value that the server must send for this key."""
     return base64.b64encode(hashlib.sha1((key + _GUID).encode()).digest()).decode()  # noqa: S324 - RFC 6455 says SHA-1

@@ -1,6 +1,6 @@
-"""AdminServer: what a server shows over HTTP, of itself and of the voters that it counts.
+"""Queries to the AdminServer, which reports a server's status and voter list over HTTP.
 
-It answers also where `srvr` is out of reach: behind TLS, and at a leader that serves no clients (`leaderServes=no`).
+It also works where `srvr` does not: behind TLS, and on a leader that serves no clients (`leaderServes=no`).
 """
 
 from __future__ import annotations
@@ -9,145 +9,148 @@ import errno
 import socket
 from http.client import HTTPException, HTTPResponse
 
-from zktui.clients.zookeeper.admin.four_letter import is_nobody, line_of
-from zktui.clients.zookeeper.admin.parsers import NOT_SERVING, ServerStatus, format_excerpt, parse_version
-from zktui.clients.zookeeper.connection.endpoints import Approach
+from zktui.clients.zookeeper.admin.four_letter import describe_error, is_connection_refused
+from zktui.clients.zookeeper.admin.parsers import NOT_SERVING_MESSAGE, ServerStatus, format_excerpt, parse_version
+from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import get_mapping, get_objects, get_string, parse_object
 from zktui.core.zookeeper.types import EnsembleConfig, Server, ServerMode, ServerRole, Zxid
 
 SOURCE = "AdminServer"
-_LARGEST = 1_048_576
+_MAX_REPLY_BYTES = 1_048_576
 
 
-class Mute(Exception):
-    """AdminServer tells nothing. The message is one line for people."""
+class AdminServerError(Exception):
+    """The AdminServer gave no usable reply. The message is one line for the user."""
 
 
-def ask(
+def query(
     dialer: Dialer,
     clock: Clock,
     pod: PodKey,
-    approach: Approach,
+    endpoint: Endpoint,
     command: str,
     timeout: float,
     *,
-    patient: bool = True,
+    retry: bool = True,
 ) -> tuple[bytes, float]:
-    """What it answers, and when that was asked on a connection that stood. Blocks. Raises Mute."""
-    if approach.admin is None:
-        raise Mute("there is none")
+    """Run an AdminServer command, and return the reply and the time at which the request was sent.
+
+    The time excludes connecting. Blocks, and raises `AdminServerError`.
+    """
+    if endpoint.admin_port is None:
+        raise AdminServerError("there is none")
     try:
-        told = _ask(dialer, clock, pod, approach, approach.admin, command, timeout)
+        reply = _query_once(dialer, clock, pod, endpoint, endpoint.admin_port, command, timeout)
     except TimeoutError as error:
-        if approach.admin_told or not patient:
-            raise Mute(f"no answer in {timeout:g} s") from error
-        try:  # its first answer may take seconds, and the next none
-            told = _ask(dialer, clock, pod, approach, approach.admin, command, timeout)
-        except TimeoutError as again:
-            raise Mute(f"no answer in {2 * timeout:g} s") from again
-    approach.admin_told = True
-    return told
+        if endpoint.admin_responded or not retry:
+            raise AdminServerError(f"no answer in {timeout:g} s") from error
+        try:  # The first reply can take seconds, while later ones are fast.
+            reply = _query_once(dialer, clock, pod, endpoint, endpoint.admin_port, command, timeout)
+        except TimeoutError as retry_error:
+            raise AdminServerError(f"no answer in {2 * timeout:g} s") from retry_error
+    endpoint.admin_responded = True
+    return reply
 
 
-def _ask(
-    dialer: Dialer, clock: Clock, pod: PodKey, approach: Approach, port: int, command: str, timeout: float
+def _query_once(
+    dialer: Dialer, clock: Clock, pod: PodKey, endpoint: Endpoint, port: int, command: str, timeout: float
 ) -> tuple[bytes, float]:
-    """Raises Mute, and TimeoutError."""
+    """Connect and send one request. Raises `AdminServerError` or `TimeoutError`."""
     try:
         sock = dialer.dial(pod, port, timeout)
-        asked = clock.now()
-        return _put(sock, command, timeout), asked
+        sent_at = clock.now()
+        return _send_request(sock, command, timeout), sent_at
     except TimeoutError:
         raise
     except ConnectionError as error:
-        approach.no_admin(clock.now())
-        raise Mute(line_of(error)) from error
+        endpoint.record_admin_miss(clock.now())
+        raise AdminServerError(describe_error(error)) from error
     except HTTPException as error:
-        approach.no_admin(clock.now())
-        raise Mute(f"port {port} is not AdminServer's") from error
+        endpoint.record_admin_miss(clock.now())
+        raise AdminServerError(f"port {port} is not AdminServer's") from error
     except OSError as error:
-        if error.errno == errno.ECONNREFUSED or is_nobody(str(error)):
-            approach.no_admin(clock.now())
-        raise Mute(line_of(error)) from error
+        if error.errno == errno.ECONNREFUSED or is_connection_refused(str(error)):
+            endpoint.record_admin_miss(clock.now())
+        raise AdminServerError(describe_error(error)) from error
 
 
-def _put(sock: socket.socket, command: str, timeout: float) -> bytes:
-    """One question on a connection that stands, which is closed. Raises OSError and HTTPException."""
+def _send_request(sock: socket.socket, command: str, timeout: float) -> bytes:
+    """Send one request on an open connection, then close it. Raises `OSError` or `HTTPException`."""
     with sock:
         sock.settimeout(timeout)
         sock.sendall(f"GET /commands/{command} HTTP/1.0\r\nHost: localhost\r\n\r\n".encode())
-        with HTTPResponse(sock) as reply:  # The socket stays open for as long as the response is.
-            reply.begin()
-            text = reply.read(_LARGEST)
-    if reply.status != 200:
-        raise HTTPException(f"HTTP {reply.status}")
-    return text
+        with HTTPResponse(sock) as response:  # The socket stays open for as long as the response is.
+            response.begin()
+            body = response.read(_MAX_REPLY_BYTES)
+    if response.status != 200:
+        raise HTTPException(f"HTTP {response.status}")
+    return body
 
 
-def parse_stats(text: bytes) -> ServerStatus:
-    """Read `server_stats`. Whatever it is, the outcome is a status."""
-    found = parse_object(text)
-    if str(found.get("error") or "").startswith(NOT_SERVING):
+def parse_stats(body: bytes) -> ServerStatus:
+    """Parse a reply to `server_stats`. Any input yields a status."""
+    reply = parse_object(body)
+    if str(reply.get("error") or "").startswith(NOT_SERVING_MESSAGE):
         return ServerStatus(ServerMode.LOOKING)
-    stats = get_mapping(found, "server_stats")
+    stats = get_mapping(reply, "server_stats")
     mode = next(
         (m for m in ServerMode if m.is_serving or m is ServerMode.READ_ONLY if m == stats.get("server_state")),
         ServerMode.UNKNOWN,
     )
-    zxid = _count(stats.get("last_processed_zxid"))
-    times = [stats.get(f"{which}_latency") for which in ("min", "avg", "max")]
-    low, average, high = (float(each) if isinstance(each, (int, float)) else None for each in times)
+    zxid = _as_count(stats.get("last_processed_zxid"))
+    latencies = [stats.get(f"{stat}_latency") for stat in ("min", "avg", "max")]
+    low, average, high = (float(latency) if isinstance(latency, (int, float)) else None for latency in latencies)
     return ServerStatus(
         mode,
         zxid=Zxid(zxid) if zxid is not None else None,
-        version=parse_version(str(found.get("version") or "")),
-        connections=_count(stats.get("num_alive_client_connections")),
+        version=parse_version(str(reply.get("version") or "")),
+        connections=_as_count(stats.get("num_alive_client_connections")),
         latency=(low, average, high) if low is not None and average is not None and high is not None else None,
-        outstanding=_count(stats.get("outstanding_requests")),
-        znodes=_count(found.get("node_count")),
+        outstanding=_as_count(stats.get("outstanding_requests")),
+        znodes=_as_count(reply.get("node_count")),
         error=""
         if mode is not ServerMode.UNKNOWN
-        else f"{SOURCE} said: {format_excerpt(text.decode('utf-8', 'replace'))}",
+        else f"{SOURCE} said: {format_excerpt(body.decode('utf-8', 'replace'))}",
     )
 
 
-def parse_client_port(text: bytes) -> int | None:
+def parse_client_port(body: bytes) -> int | None:
     """Return the client port in a reply to `configuration`, or None if it names none."""
-    return _count(parse_object(text).get("client_port"))
+    return _as_count(parse_object(body).get("client_port"))
 
 
-def parse_voting_view(text: bytes) -> EnsembleConfig | str:
-    """Read `voting_view`: the voters alone. A text says why it is not understood."""
-    found = parse_object(text)
-    view = get_mapping(found, "current_config")
+def parse_voting_view(body: bytes) -> EnsembleConfig | str:
+    """Parse a reply to `voting_view`, which lists only the voters. Return an error message if it is not understood."""
+    reply = parse_object(body)
+    view = get_mapping(reply, "current_config")
     if not view:
-        return format_excerpt(str(found["error"])) if found.get("error") else "its answer has no current_config"
+        return format_excerpt(str(reply["error"])) if reply.get("error") else "its answer has no current_config"
     servers: list[Server] = []
     for myid, server in view.items():
         if not myid.isdecimal():
             return f"{format_excerpt(myid)} is no server's id"
-        servers.append(Server(int(myid), _host(server), ServerRole.PARTICIPANT))
+        servers.append(Server(int(myid), _parse_host(server), ServerRole.PARTICIPANT))
     return EnsembleConfig(tuple(sorted(servers, key=lambda server: server.myid)), source=SOURCE)
 
 
-def parse_clients(text: bytes) -> dict[str, str]:
-    """Read a reply to `connections`: session (0x…) to its client's address."""
-    told = parse_object(text)
-    found: dict[str, str] = {}
+def parse_clients(body: bytes) -> dict[str, str]:
+    """Parse a reply to `connections` into a map from session id (0x…) to client address."""
+    reply = parse_object(body)
+    addresses: dict[str, str] = {}
     for kind in ("connections", "secure_connections"):
-        for client in get_objects(told, kind):
+        for client in get_objects(reply, kind):
             session, address = client.get("session_id"), client.get("remote_socket_address")
             if isinstance(session, int) and isinstance(address, str):
-                # As Java writes it: a name, if one is known, a slash, and the address with its port.
-                found[f"0x{session & 0xFFFF_FFFF_FFFF_FFFF:x}"] = address.rpartition("/")[2]
-    return found
+                # Java's format is an optional host name, a slash, and the address with its port.
+                addresses[f"0x{session & 0xFFFF_FFFF_FFFF_FFFF:x}"] = address.rpartition("/")[2]
+    return addresses
 
 
-def _host(server: object) -> str:
+def _parse_host(server: object) -> str:
     return get_string(server, "server_addresses", 0).rpartition(":")[0].strip("[]")
 
 
-def _count(value: object) -> int | None:
+def _as_count(value: object) -> int | None:
     return value if isinstance(value, int) and not isinstance(value, bool) and value >= 0 else None

@@ -1,4 +1,4 @@
-"""Asking a server a four-letter word: the connection, the question, and the end of an answer that has no mark."""
+"""Sends a four-letter word to a server, and detects the end of the reply, which has no terminator."""
 
 from __future__ import annotations
 
@@ -15,229 +15,240 @@ from zktui.core.interfaces import Dialer, DialError
 from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
 from zktui.core.kube.objects import PodKey
 
-MAX_REPLY = 4 * 1024 * 1024
-"""Bytes. `mntr` has 17 to 19 kB; what is longer than this is no ZooKeeper."""
-RETRY_PAUSE = 0.1
-"""Seconds for a probe to finish that may have taken the server's last connection."""
+MAX_REPLY_BYTES = 4 * 1024 * 1024
+"""A reply to `mntr` is 17 to 19 kB. A reply above this limit does not come from ZooKeeper."""
+RETRY_DELAY = 0.1
+"""Seconds to wait for a probe that may hold the server's last free connection."""
 
-_NOBODY = re.compile(r"connection refused|failed to connect to localhost", re.IGNORECASE)
-_COMPLETE = {
+_REFUSED_PATTERN = re.compile(r"connection refused|failed to connect to localhost", re.IGNORECASE)
+_COMPLETE_PATTERNS = {
     "srvr": re.compile(rb"\nNode count: \d+\r?\n"),
     "conf": re.compile(rb"\nversion=0\s*\Z"),
     "": re.compile(rb"is not executed because it is not in the whitelist\.|is not currently serving requests"),
 }
-"""What makes a reply whole, by word; "" for every word. See `ask`. A leader's `srvr` says more behind its node count
-(sizes of proposals), of which nothing is needed. `conf` ends with the membership's version, a hexadecimal number: of
-those that begin with 0, as it is where the membership never changed, there is one."""
-_LAST = {
+"""The patterns that mark a reply as complete, by word. The key "" applies to every word. See `exchange`.
+
+A leader's `srvr` continues after the node count with proposal sizes, which are not needed. `conf` ends with the
+membership's version in hexadecimal. That is 0 if the membership never changed, and no other version starts with 0.
+"""
+_POSSIBLE_END_PATTERNS = {
     "mntr": re.compile(rb"\n\Z"),
     "cons": re.compile(rb"\)\n\n\Z"),
     "dump": re.compile(rb"\n\Z"),
     "conf": re.compile(rb"\nversion=[0-9a-f]+\s*\Z"),
 }
-"""How a reply without a certain end may end: any line of `mntr`, on which no decision rests; the membership's version
-in `conf`. Silence after it ends the reply."""
-_QUIET = 0.2
-"""Seconds of that silence."""
-_LOOK = 0.05
-"""Seconds from look to look whether a slow way has confirmed the question."""
-_REST = 3.0
-"""Seconds in which the rest of a reply is read that nobody waits for."""
+"""The possible endings of replies that have no definite end. Silence after a match ends the reply.
+
+For `mntr`, on which no decision depends, this is any line. For `conf` it is the membership's version.
+"""
+_QUIET_PERIOD = 0.2
+"""Seconds of silence that end a reply after a possible ending."""
+_ACK_POLL_INTERVAL = 0.05
+"""Seconds between checks of whether a slow tunnel has acknowledged the request."""
+_DRAIN_TIMEOUT = 3.0
+"""Seconds for which the unneeded remainder of a reply is read in the background."""
 
 
-class NoAnswer(Exception):
-    """The question got through, and a whole reply did not come. The message is one line for people."""
+class NoReplyError(Exception):
+    """The request was delivered, but no complete reply arrived. The message is one line for the user."""
 
 
-class Ended(NoAnswer):
-    """The connection was closed before a byte of an answer had come."""
+class ClosedWithoutReplyError(NoReplyError):
+    """The connection was closed before the first byte of a reply arrived."""
 
 
-def ask(
-    dialer: Dialer, pod: PodKey, port: int, word: str, timeout: float, enough: Callable[[str], bool] | None = None
+def send_word(
+    dialer: Dialer, pod: PodKey, port: int, word: str, timeout: float, is_enough: Callable[[str], bool] | None = None
 ) -> str:
-    """The reply to a four-letter word, as `exchange` has it. Blocks; for worker threads.
+    """Connect, send a four-letter word, and return the reply as `exchange` does. Blocks, so use a worker thread.
 
-    Raises DialError when the way to the port could not be had or was lost, and NoAnswer as `exchange` does. A server
-    at its connection limit closes without an answer, so the word is sent once more in that case.
+    Raises `DialError` if the tunnel to the port could not be opened or was lost, and `NoReplyError` as `exchange` does.
+    A server at its connection limit closes without a reply, so the word is sent once more in that case.
     """
-    with contextlib.suppress(Ended):
-        return exchange(dialer.dial(pod, port, timeout), word, timeout, enough)
-    time.sleep(RETRY_PAUSE)
-    return exchange(dialer.dial(pod, port, timeout), word, timeout, enough)
+    with contextlib.suppress(ClosedWithoutReplyError):
+        return exchange(dialer.dial(pod, port, timeout), word, timeout, is_enough)
+    time.sleep(RETRY_DELAY)
+    return exchange(dialer.dial(pod, port, timeout), word, timeout, is_enough)
 
 
 def exchange(
     sock: socket.socket,
     word: str,
     timeout: float,
-    enough: Callable[[str], bool] | None = None,
+    is_enough: Callable[[str], bool] | None = None,
     *,
-    latest: float = 0.0,
+    max_wait: float = 0.0,
 ) -> str:
-    """Put one word on a connection that stands, and close it. The whole reply, in at most `timeout` seconds.
+    """Send one word on an open connection, return the full reply within `timeout` seconds, and close the socket.
 
-    With `enough`, which is given the whole lines that have come, those alone as soon as it is true of them. Where the
-    way is slow, the server has its `timeout` from when the question had got there, as long as that is over within
-    `latest` seconds.
+    `is_enough` receives the complete lines read so far. As soon as it returns True, only those lines are returned. On a
+    slow tunnel, `timeout` counts from the delivery of the request, up to a total of `max_wait` seconds.
 
-    The server closes the connection after it. Through the API server that is not heard until a second later: when the
-    pod's side has closed, containerd waits one second for the client's to close too (sandbox_portforward_linux.go),
-    and a port-forward has no way to close one direction. So a reply that is known to be whole is not waited upon, and
-    of one that may go on the rest is read in the background: a server whose client closes while it sends logs an error
-    with its stack trace (ServerCnxn.sendBufferSync).
+    The server closes the connection after its reply, but through the API server the close arrives a second late. When
+    the pod's side has closed, containerd waits one second for the client's side (sandbox_portforward_linux.go), and a
+    port-forward cannot be half-closed. A reply that is known to be complete is therefore returned at once. If a reply
+    may continue, the remainder is drained in the background, because a server whose client closes during a send logs an
+    error with a stack trace (ServerCnxn.sendBufferSync).
 
-    Raises NoAnswer when the reply did not come or was cut, and DialError when that may be the way's fault.
+    Raises `NoReplyError` if the reply is missing or truncated, and `DialError` if the tunnel may be at fault.
     """
-    patience = _Patience(sock, timeout, latest)
-    over = True
+    deadline = _ReplyDeadline(sock, timeout, max_wait)
+    finished = True
     try:
-        sock.settimeout(patience.left())
+        sock.settimeout(deadline.get_remaining())
         sock.sendall(word.encode("ascii"))
-        text, over = _reply(sock, word, patience, enough)
+        text, finished = _read_reply(sock, word, deadline, is_enough)
     except TimeoutError:
-        if not patience.heard:
-            raise DialError(f"the way to it is slow or broken: nothing came back in {patience.spent:.1f} s") from None
-        raise NoAnswer(f"no answer in {timeout:g} s") from None
-    except _Cut as cut:
-        raise NoAnswer(f"only {cut.size} bytes of an answer in {timeout:g} s") from None
+        if not deadline.is_server_silent:
+            raise DialError(f"the way to it is slow or broken: nothing came back in {deadline.elapsed:.1f} s") from None
+        raise NoReplyError(f"no answer in {timeout:g} s") from None
+    except _TruncatedReplyError as truncated:
+        raise NoReplyError(f"only {truncated.size} bytes of an answer in {timeout:g} s") from None
     except TunnelLostError:
         raise
-    except DialError as error:  # a forwarded port: what the pod's side found comes with the reply
-        raise (Ended if is_reset(error) else NoAnswer)(_refused(str(error))) from error
+    except DialError as error:  # A port-forward reports the pod side's error in place of the reply.
+        raise (ClosedWithoutReplyError if is_reset(error) else NoReplyError)(_shorten_error(str(error))) from error
     except ConnectionError as error:
-        raise Ended(f"the connection was lost: {error.strerror or error}") from error
+        raise ClosedWithoutReplyError(f"the connection was lost: {error.strerror or error}") from error
     except OSError as error:
-        raise NoAnswer(f"the connection was lost: {error.strerror or error}") from error
+        raise NoReplyError(f"the connection was lost: {error.strerror or error}") from error
     finally:
-        if over or not _read_out(sock):
+        if finished or not _drain_in_background(sock):
             sock.close()
     return text
 
 
-class _Patience:
-    """How long an answer is awaited on this connection."""
+class _ReplyDeadline:
+    """The deadline for a reply on one connection, extended while a slow tunnel delivers the request."""
 
-    def __init__(self, sock: socket.socket, timeout: float, latest: float) -> None:
-        self._way = sock if isinstance(sock, AckingSocket) else None
-        self._began = time.monotonic()
+    def __init__(self, sock: socket.socket, timeout: float, max_wait: float) -> None:
+        self._tunnel = sock if isinstance(sock, AckingSocket) else None
+        self._started_at = time.monotonic()
         self._timeout = timeout
-        self._latest = max(timeout, latest)
+        self._max_wait = max(timeout, max_wait)
 
     @property
-    def spent(self) -> float:
-        return time.monotonic() - self._began
+    def elapsed(self) -> float:
+        return time.monotonic() - self._started_at
 
     @property
-    def heard(self) -> bool:
-        """The server has had the question for long enough to call it silent."""
-        if self._way is None:
+    def is_server_silent(self) -> bool:
+        """Whether the server has had the request for long enough to count as unresponsive."""
+        if self._tunnel is None:
             return True
-        confirmed = self._way.get_ack_time()
-        return confirmed is not None and time.monotonic() - confirmed >= self._timeout / 2
+        acked_at = self._tunnel.get_ack_time()
+        return acked_at is not None and time.monotonic() - acked_at >= self._timeout / 2
 
-    def left(self) -> float:
-        """Seconds until it is over, or to be asked for again. Raises TimeoutError when there is none."""
-        confirmed = self._began if self._way is None else self._way.get_ack_time()
-        if confirmed is not None:
-            left = min(self._latest, confirmed - self._began + self._timeout) - self.spent
-        elif self.spent < self._timeout:
-            left = self._timeout - self.spent
+    def get_remaining(self) -> float:
+        """Return the seconds until the deadline or the next check. Raises `TimeoutError` if no time is left."""
+        acked_at = self._started_at if self._tunnel is None else self._tunnel.get_ack_time()
+        if acked_at is not None:
+            remaining = min(self._max_wait, acked_at - self._started_at + self._timeout) - self.elapsed
+        elif self.elapsed < self._timeout:
+            remaining = self._timeout - self.elapsed
         else:
-            left = min(_LOOK, self._latest - self.spent)
-        if left <= 0:
+            remaining = min(_ACK_POLL_INTERVAL, self._max_wait - self.elapsed)
+        if remaining <= 0:
             raise TimeoutError
-        return left
+        return remaining
 
 
-class _Cut(Exception):
-    """The deadline came in the middle of a reply, after `size` bytes."""
+class _TruncatedReplyError(Exception):
+    """The deadline passed in the middle of a reply, after `size` bytes."""
 
     def __init__(self, size: int) -> None:
         super().__init__(size)
         self.size = size
 
 
-def _reply(
-    sock: socket.socket, word: str, patience: _Patience, enough: Callable[[str], bool] | None
+def _read_reply(
+    sock: socket.socket, word: str, deadline: _ReplyDeadline, is_enough: Callable[[str], bool] | None
 ) -> tuple[str, bool]:
-    """What is wanted of a reply, and whether nothing can come behind it."""
-    parts: list[bytes] = []
+    """Return the needed part of the reply, and whether the reply is certain to have ended."""
+    chunks: list[bytes] = []
     size = 0
-    over = False
-    while not over and not _whole_reply(word, parts):
+    at_eof = False
+    while not at_eof and not _is_complete(word, chunks):
         try:
-            part = _receive(sock, word, parts, patience)
+            chunk = _receive_chunk(sock, word, chunks, deadline)
         except TimeoutError:
             if size:
-                raise _Cut(size) from None
+                raise _TruncatedReplyError(size) from None
             raise
-        if part is None:
+        if chunk is None:
             break
-        over = not part
-        parts.append(part)
-        size += len(part)
-        if size > MAX_REPLY:
-            raise NoAnswer(f"the answer to {word} does not end: this is not a ZooKeeper server")
-        if enough is not None and enough(lines := _lines(parts)):
+        at_eof = not chunk
+        chunks.append(chunk)
+        size += len(chunk)
+        if size > MAX_REPLY_BYTES:
+            raise NoReplyError(f"the answer to {word} does not end: this is not a ZooKeeper server")
+        if is_enough is not None and is_enough(lines := _decode_complete_lines(chunks)):
             return lines, False
     if not size:
-        raise Ended("the connection was closed without an answer")
-    return b"".join(parts).decode("utf-8", "replace"), over or word not in _LAST
+        raise ClosedWithoutReplyError("the connection was closed without an answer")
+    return b"".join(chunks).decode("utf-8", "replace"), at_eof or word not in _POSSIBLE_END_PATTERNS
 
 
-def _read_out(sock: socket.socket) -> bool:
-    """Read in the background until the server closes, a few seconds at most, and close. False where no thread is."""
+def _drain_in_background(sock: socket.socket) -> bool:
+    """Read and discard in a thread until the server closes or a few seconds pass, then close the socket.
 
-    def read() -> None:
-        deadline = time.monotonic() + _REST
+    Return False if no thread can be started.
+    """
+
+    def drain() -> None:
+        deadline = time.monotonic() + _DRAIN_TIMEOUT
         with sock, contextlib.suppress(OSError):
-            while (left := deadline - time.monotonic()) > 0:
-                sock.settimeout(left)
+            while (remaining := deadline - time.monotonic()) > 0:
+                sock.settimeout(remaining)
                 if not sock.recv(65536):
                     return
 
     try:
-        threading.Thread(target=read, name="zk-rest", daemon=True).start()
+        threading.Thread(target=drain, name="zk-rest", daemon=True).start()
     except RuntimeError:
         return False
     return True
 
 
-def _whole_reply(word: str, parts: list[bytes]) -> bool:
-    text = b"".join(parts[-2:])  # an end that was cut in two
-    return any(_COMPLETE[key].search(text) for key in (word, "") if key in _COMPLETE)
+def _is_complete(word: str, chunks: list[bytes]) -> bool:
+    tail = b"".join(chunks[-2:])  # The ending may be split across two chunks.
+    return any(_COMPLETE_PATTERNS[key].search(tail) for key in (word, "") if key in _COMPLETE_PATTERNS)
 
 
-def _lines(parts: list[bytes]) -> str:
-    """What has come, without a last line that may be cut."""
-    return b"".join(parts).rpartition(b"\n")[0].decode("utf-8", "replace")
+def _decode_complete_lines(chunks: list[bytes]) -> str:
+    """Return the received text without the last line, which may be incomplete."""
+    return b"".join(chunks).rpartition(b"\n")[0].decode("utf-8", "replace")
 
 
-def _receive(sock: socket.socket, word: str, parts: list[bytes], patience: _Patience) -> bytes | None:
-    """The next part; empty at the end of the connection, None when it is silent after what may be the last line."""
-    # An end that was cut in two.
-    quiet = _QUIET if word in _LAST and _LAST[word].search(b"".join(parts[-2:])) else None
+def _receive_chunk(sock: socket.socket, word: str, chunks: list[bytes], deadline: _ReplyDeadline) -> bytes | None:
+    """Return the next chunk, b"" at the end of the connection, or None after silence at a possible ending."""
+    # The ending may be split across two chunks.
+    quiet_period = (
+        _QUIET_PERIOD
+        if word in _POSSIBLE_END_PATTERNS and _POSSIBLE_END_PATTERNS[word].search(b"".join(chunks[-2:]))
+        else None
+    )
     while True:
-        left = patience.left()
-        sock.settimeout(left if quiet is None else min(left, quiet))
+        remaining = deadline.get_remaining()
+        sock.settimeout(remaining if quiet_period is None else min(remaining, quiet_period))
         try:
             return sock.recv(65536)
-        except TimeoutError:  # by now the way may have told that the question got through
-            if quiet is not None and quiet < left:
+        except TimeoutError:  # The tunnel may have acknowledged the request in the meantime.
+            if quiet_period is not None and quiet_period < remaining:
                 return None
 
 
-def is_nobody(told: str) -> bool:
-    """Nothing listens on that port of the pod."""
-    return _NOBODY.search(told) is not None
+def is_connection_refused(message: str) -> bool:
+    """Return whether an error message means that nothing listens on the pod's port."""
+    return _REFUSED_PATTERN.search(message) is not None
 
 
-def _refused(told: str) -> str:
-    """The kubelet's sentence names its sandbox and its addresses; what matters is that nothing listens."""
-    return "connection refused" if is_nobody(told) else format_excerpt(told, 160)
+def _shorten_error(message: str) -> str:
+    """Shorten an error message. The kubelet's text for a refused connection also names its sandbox and addresses."""
+    return "connection refused" if is_connection_refused(message) else format_excerpt(message, 160)
 
 
-def line_of(error: Exception) -> str:
-    told = (error.strerror or str(error)) if isinstance(error, OSError) else str(error)
-    return _refused(told) or type(error).__name__
+def describe_error(error: Exception) -> str:
+    """Return a connection error as one short line for the user."""
+    message = (error.strerror or str(error)) if isinstance(error, OSError) else str(error)
+    return _shorten_error(message) or type(error).__name__

@@ -1,6 +1,7 @@
-"""Four-letter words over TLS, and whether a port speaks it at all.
+"""Sends four-letter words over TLS, and detects whether a port speaks TLS.
 
-The way leads through the API server into the very pod, so no certificate is looked at: it proves nothing more.
+The tunnel leads through the API server into the pod itself. The server's certificate would prove nothing more, so it is
+not verified.
 """
 
 from __future__ import annotations
@@ -9,67 +10,74 @@ import socket
 import ssl
 import time
 
-from zktui.clients.zookeeper.admin.four_letter import MAX_REPLY, NoAnswer, is_nobody, line_of
+from zktui.clients.zookeeper.admin.four_letter import (
+    MAX_REPLY_BYTES,
+    NoReplyError,
+    describe_error,
+    is_connection_refused,
+)
 from zktui.core.interfaces import DialError
 
 
-class NoTls(Exception):
-    """What answers there does not speak it, or nothing has answered so far as to tell."""
+class NoTlsError(Exception):
+    """The port does not speak TLS, or the handshake did not get far enough to show that it does."""
 
 
-class CertificateWanted(Exception):
-    """It speaks TLS, and not with us."""
+class ClientCertRequiredError(Exception):
+    """The port speaks TLS, but rejects a client without a certificate."""
 
 
 def exchange(sock: socket.socket, word: str, timeout: float) -> str:
-    """Put one word on a connection that stands, and close it. Blocks for `timeout` seconds at most.
+    """Send one word on an open connection, return the reply, and close it. Blocks for at most `timeout` seconds.
 
-    Raises NoTls, CertificateWanted, NoAnswer where the word got through and no answer came, and DialError where nobody
-    listens.
+    Raises `NoTlsError`, `ClientCertRequiredError`, `NoReplyError` if the word was delivered but not answered, and
+    `DialError` if nothing listens.
     """
     deadline = time.monotonic() + timeout
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
-    coming, going = ssl.MemoryBIO(), ssl.MemoryBIO()
-    tls = context.wrap_bio(coming, going)
-    spoke = False
+    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    tls = context.wrap_bio(incoming, outgoing)
+    word_sent = False
     reply = bytearray()
     with sock:
         try:
             while True:
                 try:
-                    if not spoke:
+                    if not word_sent:
                         tls.do_handshake()
                         tls.write(word.encode("ascii"))
-                        spoke = True
-                    while part := tls.read(65536):
-                        reply += part
+                        word_sent = True
+                    while chunk := tls.read(65536):
+                        reply += chunk
                     break
                 except ssl.SSLWantReadError:
                     pass
-                if len(reply) > MAX_REPLY:
+                if len(reply) > MAX_REPLY_BYTES:
                     break
                 sock.settimeout(max(0.001, deadline - time.monotonic()))
-                if going.pending:
-                    sock.sendall(going.read())
-                if not (came := sock.recv(65536)):
+                if outgoing.pending:
+                    sock.sendall(outgoing.read())
+                if not (received := sock.recv(65536)):
                     break
-                coming.write(came)
+                incoming.write(received)
         except ssl.SSLError as error:
             if not reply:
-                raise (NoTls if _is_plain(error) else CertificateWanted)(line_of(error)) from error
+                raise (NoTlsError if _is_plaintext_error(error) else ClientCertRequiredError)(
+                    describe_error(error)
+                ) from error
         except TimeoutError as error:
-            raise (NoAnswer if spoke else NoTls)(f"no answer in {timeout:g} s") from error
+            raise (NoReplyError if word_sent else NoTlsError)(f"no answer in {timeout:g} s") from error
         except OSError as error:
-            if is_nobody(line_of(error)):
+            if is_connection_refused(describe_error(error)):
                 raise DialError(error.errno, "connection refused") from error
-            raise (CertificateWanted if spoke else NoTls)(line_of(error)) from error
+            raise (ClientCertRequiredError if word_sent else NoTlsError)(describe_error(error)) from error
     if not reply:
-        # By TLS 1.3 a server looks at the client's certificate when the client takes the handshake for done.
-        raise (CertificateWanted if spoke else NoTls)("the connection was closed without an answer")
+        # In TLS 1.3 the server checks the client's certificate only after the client considers the handshake complete.
+        raise (ClientCertRequiredError if word_sent else NoTlsError)("the connection was closed without an answer")
     return reply.decode("utf-8", "replace")
 
 
-def _is_plain(error: ssl.SSLError) -> bool:
+def _is_plaintext_error(error: ssl.SSLError) -> bool:
     return error.reason in ("WRONG_VERSION_NUMBER", "UNEXPECTED_MESSAGE", "PACKET_LENGTH_TOO_LONG", "HTTP_REQUEST")

@@ -1,4 +1,4 @@
-"""One look at one member: `srvr`, and `mntr` where it is open; by AdminServer, where clients can't be served so."""
+"""Polls one member with `srvr`, and with `mntr` if it is enabled. Falls back to the AdminServer where those fail."""
 
 from __future__ import annotations
 
@@ -10,240 +10,275 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver, four_letter_tls
-from zktui.clients.zookeeper.admin.four_letter import Ended, NoAnswer, ask, exchange, is_nobody, line_of
+from zktui.clients.zookeeper.admin.four_letter import (
+    ClosedWithoutReplyError,
+    NoReplyError,
+    describe_error,
+    exchange,
+    is_connection_refused,
+    send_word,
+)
 from zktui.clients.zookeeper.admin.parsers import (
-    Monitor,
+    MntrReply,
     ServerStatus,
-    closed,
+    disabled_reason,
     format_excerpt,
+    has_all_mntr_keys,
     is_zookeeper,
     parse_mntr,
     parse_srvr,
-    told_all,
 )
-from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Approach
-from zktui.clients.zookeeper.connection.predial import Ahead
+from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Endpoint
+from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import Clock, DialError
 from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, ServerMode
 
-TIMEOUT = 1.5
-"""Seconds that a server has for its answer, unless the caller says so."""
-_MNTR_AGAIN = 300.0
-"""Seconds until a server that has `mntr` closed is asked again: an upgrade or a new command line may open it."""
-_HANDED_OVER = EVIDENCE_MAX_AGE / 2
-"""Seconds after its question by which a report is there, without details where those would take longer: evidence that
-is 2 s old is none."""
-_SLOW = 0.2
-"""Seconds for a connection from which on an answer may be on its way for longer than a server near by takes."""
-_FAR = 1.0
-"""Seconds for a connection from which on that is a part of why nothing is known."""
-_ASIDE = 0.8
-"""Seconds for AdminServer where `srvr` has answered: that answer grows old meanwhile."""
-_KNOCK = 0.2
-"""Seconds for a refusal to come back."""
-_TLS_AGAIN = 30.0
+DEFAULT_TIMEOUT = 1.5
+"""Seconds that a server has to reply, unless the caller passes a timeout."""
+_MNTR_RETRY_INTERVAL = 300.0
+"""Seconds until a disabled `mntr` is tried again. An upgrade or a new command line may enable it."""
+_REPORT_DEADLINE = EVIDENCE_MAX_AGE / 2
+"""Seconds from the request until the report must be ready.
+
+Details that would take longer are skipped, because a report that is 2 s old does not count as evidence.
+"""
+_SLOW_DIAL_SECONDS = 0.2
+"""The dial time from which a reply is given longer than a nearby server needs."""
+_REPORTED_DIAL_SECONDS = 1.0
+"""The dial time from which the error message mentions how long connecting takes."""
+_LEADER_CHECK_TIMEOUT = 0.8
+"""Seconds that the AdminServer has after `srvr` has replied. It is short because that reply ages meanwhile."""
+_REFUSAL_TIMEOUT = 0.2
+"""Seconds to wait for a refused connection to be reported."""
+_TLS_RETRY_INTERVAL = 30.0
 """Seconds between TLS handshakes with a server that has never answered, once the quick retries are used up."""
-REFUSED = "connection refused"
-NO_CLIENTS = "it leads, and serves no clients by itself (leaderServes=no)"
-# Failures of a dial by which the pod was reached; after any other one can't know.
-_THEIRS = frozenset({errno.ECONNREFUSED, errno.ECONNRESET})
+REFUSED_MESSAGE = "connection refused"
+LEADER_NOT_SERVING_NOTE = "it leads, and serves no clients by itself (leaderServes=no)"
+# Dial errors that prove that the pod was reached. After any other error, that is unknown.
+_POD_SIDE_ERRNOS = frozenset({errno.ECONNREFUSED, errno.ECONNRESET})
 
 
-class Look(NamedTuple):
-    """A report, and whether the question came as far as the pod: when it came to none, that says nothing of them."""
+class PollOutcome(NamedTuple):
+    """A member's report, and whether the request reached the pod.
+
+    If no request reached any pod, the reports are no evidence about the members.
+    """
 
     report: MemberReport
     reached: bool
 
 
-class Looker:
-    """Blocks; for worker threads."""
+class MemberPoller:
+    """Polls one member's status. All methods block, so call them from worker threads."""
 
-    def __init__(self, ahead: Ahead, clock: Clock) -> None:
-        self._ahead = ahead
+    def __init__(self, pool: PredialPool, clock: Clock) -> None:
+        self._pool = pool
         self._clock = clock
-        self._mntr_closed: dict[str, float] = {}
+        self._mntr_disabled_until: dict[str, float] = {}
         self._lock = threading.Lock()
 
-    def look(self, approach: Approach, pod: PodKey, timeout: float | None, detail: bool) -> Look:
-        """A report is as old as the moment at which the question left, on a connection that stood.
+    def poll(self, endpoint: Endpoint, pod: PodKey, timeout: float | None, detail: bool) -> PollOutcome:
+        """Poll a member. The report's time is when the request was sent on an established connection.
 
-        Without a `timeout` a connection is waited for as long as it is known to take; with one, the next look finds it.
+        Without a `timeout`, wait for a connection as long as dialing is known to take. With one, a late connection is
+        left for the next poll.
 
-        Mode SILENT: the server had the question and said nothing, or nobody listens. UNKNOWN with an empty `source`:
-        the question may not have got there.
+        Mode SILENT means that the server received the request and did not reply, or that nothing listens. UNKNOWN with
+        an empty `source` means that the request may not have arrived.
         """
-        if approach.known:
-            return self._look(approach, pod, timeout, detail)
-        with approach.first:
-            return self._look(approach, pod, timeout, detail)
+        if endpoint.identified:
+            return self._poll(endpoint, pod, timeout, detail)
+        with endpoint.discovery_lock:
+            return self._poll(endpoint, pod, timeout, detail)
 
-    def _look(self, approach: Approach, pod: PodKey, timeout: float | None, detail: bool) -> Look:
-        began, port = self._clock.now(), approach.port
-        if approach.stranger:
-            return Look(MemberReport(pod, began, error=approach.stranger, source="srvr"), reached=True)
-        if approach.bound:  # A port-forward would be refused again; `pod_address` takes over.
-            return Look(MemberReport(pod, began, ServerMode.UNREACHABLE, error=REFUSED), reached=True)
-        if approach.secured:
-            return self._secured(approach, pod, timeout or TIMEOUT)
+    def _poll(self, endpoint: Endpoint, pod: PodKey, timeout: float | None, detail: bool) -> PollOutcome:
+        started_at, port = self._clock.now(), endpoint.port
+        if endpoint.foreign_reason:
+            return PollOutcome(
+                MemberReport(pod, started_at, error=endpoint.foreign_reason, source="srvr"), reached=True
+            )
+        if endpoint.bound:  # A port-forward would be refused again; `pod_address` takes over.
+            return PollOutcome(
+                MemberReport(pod, started_at, ServerMode.UNREACHABLE, error=REFUSED_MESSAGE), reached=True
+            )
+        if endpoint.tls_only:
+            return self._poll_tls_only(endpoint, pod, timeout or DEFAULT_TIMEOUT)
         try:
             try:
-                text, asked = self._ask(port, pod, timeout or TIMEOUT, patient=timeout is None)
-            except _Outlived:
-                text, asked = self._ask(port, pod, timeout or TIMEOUT, fresh=True)
+                text, sent_at = self._send_srvr(port, pod, timeout or DEFAULT_TIMEOUT, wait_for_dial=timeout is None)
+            except _StaleConnectionError:
+                text, sent_at = self._send_srvr(port, pod, timeout or DEFAULT_TIMEOUT, fresh=True)
         except DialError as error:
-            theirs = error.errno in _THEIRS
-            report = self._unheard(pod, began, ServerMode.UNREACHABLE if theirs else ServerMode.UNKNOWN, error)
-            if (took := self._ahead.took(pod, port)) >= _FAR:
-                report = replace(report, error=f"{report.error}; it takes {took:.1f} s to connect to it")
-            return Look(report, reached=theirs)
-        except (NoAnswer, OSError) as error:
-            if not (approach.known or is_nobody(str(error))) and self._speaks_tls(approach, pod, timeout or TIMEOUT):
-                return self._secured(approach, pod, timeout or TIMEOUT)
-            return Look(self._unheard(pod, began, ServerMode.UNREACHABLE, error), reached=True)
+            reached = error.errno in _POD_SIDE_ERRNOS
+            report = self._build_failure_report(
+                pod, started_at, ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN, error
+            )
+            if (dial_time := self._pool.get_dial_time(pod, port)) >= _REPORTED_DIAL_SECONDS:
+                report = replace(report, error=f"{report.error}; it takes {dial_time:.1f} s to connect to it")
+            return PollOutcome(report, reached=reached)
+        except (NoReplyError, OSError) as error:
+            if not (endpoint.identified or is_connection_refused(str(error))) and self._detect_tls(
+                endpoint, pod, timeout or DEFAULT_TIMEOUT
+            ):
+                return self._poll_tls_only(endpoint, pod, timeout or DEFAULT_TIMEOUT)
+            return PollOutcome(self._build_failure_report(pod, started_at, ServerMode.UNREACHABLE, error), reached=True)
         if is_zookeeper(text):
-            approach.known = True
-        elif not approach.known:
-            approach.stranger = f"what answers on port {port} is no ZooKeeper server: {format_excerpt(text, 60)}"
-            return Look(MemberReport(pod, asked, error=approach.stranger, source="srvr"), reached=True)
-        report = self._report(port, pod, asked, timeout or TIMEOUT, text, detail)
-        leads = self._leads(approach, pod, timeout or TIMEOUT) if report.mode is ServerMode.LOOKING else None
-        approach.aloof = leads is not None
-        return Look(leads or report, reached=True)
+            endpoint.identified = True
+        elif not endpoint.identified:
+            endpoint.foreign_reason = f"what answers on port {port} is no ZooKeeper server: {format_excerpt(text, 60)}"
+            return PollOutcome(MemberReport(pod, sent_at, error=endpoint.foreign_reason, source="srvr"), reached=True)
+        report = self._build_detailed_report(port, pod, sent_at, timeout or DEFAULT_TIMEOUT, text, detail)
+        leader_report = (
+            self._check_leader(endpoint, pod, timeout or DEFAULT_TIMEOUT) if report.mode is ServerMode.LOOKING else None
+        )
+        endpoint.non_serving_leader = leader_report is not None
+        return PollOutcome(leader_report or report, reached=True)
 
-    def _leads(self, approach: Approach, pod: PodKey, timeout: float) -> MemberReport | None:
-        """With `leaderServes=no` a leader tells clients that it does not serve. AdminServer tells that it leads."""
+    def _check_leader(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberReport | None:
+        """Return the AdminServer's report if it shows a leader, else None.
+
+        With `leaderServes=no`, a leader replies to `srvr` that it is not serving.
+        """
         try:
-            report = self._by_admin(approach, pod, min(timeout, _ASIDE), patient=False)
-        except adminserver.Mute:
+            report = self._query_admin(endpoint, pod, min(timeout, _LEADER_CHECK_TIMEOUT), retry=False)
+        except adminserver.AdminServerError:
             return None
-        return replace(report, note=NO_CLIENTS) if report.mode is ServerMode.LEADER else None
+        return replace(report, note=LEADER_NOT_SERVING_NOTE) if report.mode is ServerMode.LEADER else None
 
-    def _speaks_tls(self, approach: Approach, pod: PodKey, timeout: float) -> bool:
-        """Tried where nobody has answered yet: to a word without TLS such a port says nothing."""
-        if self._clock.now() < approach.tls_due:
+    def _detect_tls(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> bool:
+        """Return whether a port that has never replied speaks TLS. Such a port ignores a plaintext word."""
+        if self._clock.now() < endpoint.tls_due:
             return False
         try:
-            self._by_tls(approach, pod, timeout)
-        except four_letter_tls.CertificateWanted:
-            approach.certificates = True
-        except NoAnswer:
+            self._query_over_tls(endpoint, pod, timeout)
+        except four_letter_tls.ClientCertRequiredError:
+            endpoint.needs_client_cert = True
+        except NoReplyError:
             pass  # The handshake succeeded, and only the reply is late.
-        except (four_letter_tls.NoTls, OSError):
-            approach.tls_failures += 1
-            if approach.tls_failures > QUICK_RETRIES:
-                approach.tls_due = self._clock.now() + _TLS_AGAIN
+        except (four_letter_tls.NoTlsError, OSError):
+            endpoint.tls_failures += 1
+            if endpoint.tls_failures > QUICK_RETRIES:
+                endpoint.tls_due = self._clock.now() + _TLS_RETRY_INTERVAL
             return False
-        approach.secured = True
+        endpoint.tls_only = True
         return True
 
-    def _by_tls(self, approach: Approach, pod: PodKey, timeout: float) -> MemberReport:
-        """Raises as `secured.exchange` does."""
-        sock = self._ahead.dial(pod, approach.port, timeout)
-        asked = self._clock.now()
-        return self.told(pod, asked, four_letter_tls.exchange(sock, "srvr", timeout))
+    def _query_over_tls(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberReport:
+        """Send `srvr` over TLS. Raises as `four_letter_tls.exchange` does."""
+        sock = self._pool.dial(pod, endpoint.port, timeout)
+        sent_at = self._clock.now()
+        return self.parse_report(pod, sent_at, four_letter_tls.exchange(sock, "srvr", timeout))
 
-    def told(self, pod: PodKey, asked: float, text: str) -> MemberReport:
-        """What a server has answered to `srvr`, by whatever way."""
-        return self._made(pod, asked, parse_srvr(text), "srvr")
+    def parse_report(self, pod: PodKey, sent_at: float, text: str) -> MemberReport:
+        """Build a report from a reply to `srvr`, regardless of the route by which it arrived."""
+        return self._build_report(pod, sent_at, parse_srvr(text), "srvr")
 
-    def ask_admin_server(self, approach: Approach, pod: PodKey, timeout: float) -> MemberReport:
-        """Return the status of a server whose client port refuses connections. Raises Mute.
+    def query_admin_fallback(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberReport:
+        """Return the status of a server whose client port refuses connections. Raises `AdminServerError`.
 
-        The server may still be starting, so a failure does not mark AdminServer as absent.
+        The server may still be starting, so a failure does not mark the AdminServer as absent.
         """
-        trial = Approach(approach.port, approach.admin, approach.admin_told)
-        if not (approach.admin_told or approach.secured):
+        scratch_endpoint = Endpoint(endpoint.port, endpoint.admin_port, endpoint.admin_responded)
+        if not (endpoint.admin_responded or endpoint.tls_only):
             # With hostNetwork, the AdminServer on this port can be another server's.
-            reply, _ = adminserver.ask(self._ahead, self._clock, pod, trial, "configuration", timeout)
-            if (port := adminserver.parse_client_port(reply)) not in (None, approach.port):
-                raise adminserver.Mute(f"its client port is {port}")
-        report = self._by_admin(trial, pod, timeout)
+            reply, _ = adminserver.query(self._pool, self._clock, pod, scratch_endpoint, "configuration", timeout)
+            if (port := adminserver.parse_client_port(reply)) not in (None, endpoint.port):
+                raise adminserver.AdminServerError(f"its client port is {port}")
+        report = self._query_admin(scratch_endpoint, pod, timeout)
         if report.mode is ServerMode.UNKNOWN:
-            raise adminserver.Mute(report.error)
-        approach.admin_told = True
+            raise adminserver.AdminServerError(report.error)
+        endpoint.admin_responded = True
         return report
 
-    def _secured(self, approach: Approach, pod: PodKey, timeout: float) -> Look:
-        look = self._ask_tls_only(approach, pod, timeout)
-        return look._replace(report=replace(look.report, tls_only=True))
+    def _poll_tls_only(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> PollOutcome:
+        outcome = self._query_tls_only(endpoint, pod, timeout)
+        return outcome._replace(report=replace(outcome.report, tls_only=True))
 
-    def _ask_tls_only(self, approach: Approach, pod: PodKey, timeout: float) -> Look:
-        began = self._clock.now()
+    def _query_tls_only(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> PollOutcome:
+        started_at = self._clock.now()
         try:
-            report = self._by_admin(approach, pod, timeout)
-            approach.known = True
-            return Look(replace(report, note=approach.only_tls), reached=True)
-        except adminserver.Mute as mute:
-            why = f"{approach.only_tls}, and {adminserver.SOURCE} does not tell: {mute}"
+            report = self._query_admin(endpoint, pod, timeout)
+            endpoint.identified = True
+            return PollOutcome(replace(report, note=endpoint.tls_note), reached=True)
+        except adminserver.AdminServerError as admin_error:
+            reason = f"{endpoint.tls_note}, and {adminserver.SOURCE} does not tell: {admin_error}"
         try:
-            if approach.certificates:
-                self._knock(approach, pod)
+            if endpoint.needs_client_cert:
+                self._check_listening(endpoint, pod)
             else:
-                return Look(replace(self._by_tls(approach, pod, timeout), note=approach.only_tls), reached=True)
-        except four_letter_tls.CertificateWanted:
-            approach.certificates = True
-        except four_letter_tls.NoTls as error:
-            return Look(self._unheard(pod, began, ServerMode.UNREACHABLE, error), reached=True)
-        except (NoAnswer, OSError) as error:
-            theirs = not isinstance(error, DialError) or error.errno in _THEIRS or is_nobody(str(error))
-            return Look(
-                self._unheard(pod, began, ServerMode.UNREACHABLE if theirs else ServerMode.UNKNOWN, error),
-                reached=theirs,
+                return PollOutcome(
+                    replace(self._query_over_tls(endpoint, pod, timeout), note=endpoint.tls_note), reached=True
+                )
+        except four_letter_tls.ClientCertRequiredError:
+            endpoint.needs_client_cert = True
+        except four_letter_tls.NoTlsError as error:
+            return PollOutcome(self._build_failure_report(pod, started_at, ServerMode.UNREACHABLE, error), reached=True)
+        except (NoReplyError, OSError) as error:
+            reached = (
+                not isinstance(error, DialError) or error.errno in _POD_SIDE_ERRNOS or is_connection_refused(str(error))
             )
-        return Look(
-            MemberReport(pod, began, error=why, source="srvr", duration=self._clock.now() - began), reached=True
+            return PollOutcome(
+                self._build_failure_report(
+                    pod, started_at, ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN, error
+                ),
+                reached=reached,
+            )
+        return PollOutcome(
+            MemberReport(pod, started_at, error=reason, source="srvr", duration=self._clock.now() - started_at),
+            reached=True,
         )
 
-    def _knock(self, approach: Approach, pod: PodKey) -> None:
-        """Whether anybody listens where we have no certificate. Raises OSError where nobody does."""
-        with self._ahead.dial(pod, approach.port, TIMEOUT) as sock:
-            sock.settimeout(_KNOCK)
+    def _check_listening(self, endpoint: Endpoint, pod: PodKey) -> None:
+        """Raise `OSError` if nothing listens on a port for which zktui has no client certificate."""
+        with self._pool.dial(pod, endpoint.port, DEFAULT_TIMEOUT) as sock:
+            sock.settimeout(_REFUSAL_TIMEOUT)
             with contextlib.suppress(TimeoutError):
                 sock.recv(1)
 
-    def _by_admin(self, approach: Approach, pod: PodKey, timeout: float, *, patient: bool = True) -> MemberReport:
-        """Raises Mute."""
-        told, asked = adminserver.ask(self._ahead, self._clock, pod, approach, "server_stats", timeout, patient=patient)
-        return self._made(pod, asked, adminserver.parse_stats(told), adminserver.SOURCE)
+    def _query_admin(self, endpoint: Endpoint, pod: PodKey, timeout: float, *, retry: bool = True) -> MemberReport:
+        """Build a report from the AdminServer's `server_stats`. Raises `AdminServerError`."""
+        reply, sent_at = adminserver.query(self._pool, self._clock, pod, endpoint, "server_stats", timeout, retry=retry)
+        return self._build_report(pod, sent_at, adminserver.parse_stats(reply), adminserver.SOURCE)
 
-    def _ask(
-        self, port: int, pod: PodKey, timeout: float, *, patient: bool = False, fresh: bool = False
+    def _send_srvr(
+        self, port: int, pod: PodKey, timeout: float, *, wait_for_dial: bool = False, fresh: bool = False
     ) -> tuple[str, float]:
-        """The answer to `srvr`, and when that was asked."""
-        taken = self._ahead.take(pod, port, timeout, patient=patient, fresh=fresh)
-        asked = self._clock.now()
-        # Only a way that is known to be slow gets more: waiting for this one lets the others' answers grow old.
-        latest = EVIDENCE_MAX_AGE if self._ahead.took(pod, port) >= _SLOW else timeout
+        """Return the reply to `srvr`, and the time at which the request was sent."""
+        connection = self._pool.acquire(pod, port, timeout, wait_for_dial=wait_for_dial, fresh=fresh)
+        sent_at = self._clock.now()
+        # Only a tunnel known to be slow gets extra time, because the other members' replies age during the wait.
+        max_wait = EVIDENCE_MAX_AGE if self._pool.get_dial_time(pod, port) >= _SLOW_DIAL_SECONDS else timeout
         try:
-            return exchange(taken.sock, "srvr", timeout, latest=latest), asked
-        except (Ended, TunnelLostError) as ended:
-            if taken.kept:
-                raise _Outlived from ended
+            return exchange(connection.sock, "srvr", timeout, max_wait=max_wait), sent_at
+        except (ClosedWithoutReplyError, TunnelLostError) as error:
+            if connection.predialed:
+                raise _StaleConnectionError from error
             raise
 
-    def _unheard(self, pod: PodKey, began: float, mode: ServerMode, error: Exception) -> MemberReport:
-        return MemberReport(pod, began, mode, error=line_of(error), duration=self._clock.now() - began)
+    def _build_failure_report(self, pod: PodKey, started_at: float, mode: ServerMode, error: Exception) -> MemberReport:
+        return MemberReport(pod, started_at, mode, error=describe_error(error), duration=self._clock.now() - started_at)
 
-    def _report(self, port: int, pod: PodKey, asked: float, timeout: float, text: str, detail: bool) -> MemberReport:
+    def _build_detailed_report(
+        self, port: int, pod: PodKey, sent_at: float, timeout: float, text: str, detail: bool
+    ) -> MemberReport:
         status = parse_srvr(text)
-        report = self._made(pod, asked, status, "srvr")
-        shut = bool(closed(text))
-        if not (detail or shut) or status.mode is ServerMode.LOOKING:
+        report = self._build_report(pod, sent_at, status, "srvr")
+        srvr_disabled = bool(disabled_reason(text))
+        if not (detail or srvr_disabled) or status.mode is ServerMode.LOOKING:
             return report
-        if not shut and self._ahead.expected(pod, port) + 2 * report.duration > _HANDED_OVER:
+        if not srvr_disabled and self._pool.estimate_wait(pod, port) + 2 * report.duration > _REPORT_DEADLINE:
             return report
-        monitor = self._mntr(port, pod, asked + timeout - self._clock.now())
-        if monitor is not None and shut:
-            return replace(report, mode=monitor.mode, version=monitor.version, detail=monitor.detail, source="mntr")
-        return replace(report, detail=monitor.detail) if monitor is not None else report
+        mntr = self._query_mntr(port, pod, sent_at + timeout - self._clock.now())
+        if mntr is not None and srvr_disabled:
+            return replace(report, mode=mntr.mode, version=mntr.version, detail=mntr.detail, source="mntr")
+        return replace(report, detail=mntr.detail) if mntr is not None else report
 
-    def _made(self, pod: PodKey, asked: float, status: ServerStatus, source: str) -> MemberReport:
+    def _build_report(self, pod: PodKey, sent_at: float, status: ServerStatus, source: str) -> MemberReport:
         return MemberReport(
             pod,
-            asked,
+            sent_at,
             status.mode,
             status.zxid,
             status.version,
@@ -253,27 +288,27 @@ class Looker:
             status.znodes,
             source=source,
             error=status.error,
-            duration=self._clock.now() - asked,
+            duration=self._clock.now() - sent_at,
         )
 
-    def _mntr(self, port: int, pod: PodKey, timeout: float) -> Monitor | None:
+    def _query_mntr(self, port: int, pod: PodKey, timeout: float) -> MntrReply | None:
         now = self._clock.now()
-        if self._mntr_closed.get(pod.uid, 0.0) > now or timeout <= 0:
+        if self._mntr_disabled_until.get(pod.uid, 0.0) > now or timeout <= 0:
             return None
         try:
-            text = ask(self._ahead, pod, port, "mntr", timeout, told_all)
-        except (NoAnswer, OSError):
-            return None  # srvr has answered: the report stands without it
-        if closed(text):
-            self._remember_closed(pod.uid, now)
+            text = send_word(self._pool, pod, port, "mntr", timeout, has_all_mntr_keys)
+        except (NoReplyError, OSError):
+            return None  # `srvr` has replied, so the report is valid without `mntr`.
+        if disabled_reason(text):
+            self._mark_mntr_disabled(pod.uid, now)
             return None
         return parse_mntr(text)
 
-    def _remember_closed(self, uid: str, now: float) -> None:
+    def _mark_mntr_disabled(self, uid: str, now: float) -> None:
         with self._lock:
-            self._mntr_closed = {u: until for u, until in self._mntr_closed.items() if until > now}
-            self._mntr_closed[uid] = now + _MNTR_AGAIN
+            self._mntr_disabled_until = {u: until for u, until in self._mntr_disabled_until.items() if until > now}
+            self._mntr_disabled_until[uid] = now + _MNTR_RETRY_INTERVAL
 
 
-class _Outlived(Exception):
-    """A connection that was kept had lost its server: the one that runs now is to be asked."""
+class _StaleConnectionError(Exception):
+    """A pre-dialed connection had lost its server. The caller retries with a new connection."""

@@ -15,30 +15,30 @@ from functools import partial
 from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver
-from zktui.clients.zookeeper.admin.four_letter import NoAnswer, is_nobody
-from zktui.clients.zookeeper.admin.member_poll import REFUSED, TIMEOUT, Look, Looker
+from zktui.clients.zookeeper.admin.four_letter import NoReplyError, is_connection_refused
+from zktui.clients.zookeeper.admin.member_poll import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import format_excerpt, is_zookeeper
-from zktui.clients.zookeeper.admin.via_exec import Inside
-from zktui.clients.zookeeper.connection.endpoints import Approach, Approaches
+from zktui.clients.zookeeper.admin.via_exec import TlsExecClient
+from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache
 from zktui.core.interfaces import Clock, PodExecutor, Rejection, Success, failure_reason
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.util.concurrency import DaemonThreadPool
 
-_BASH = (
+_BASH_SCRIPT = (
     'LC_ALL=C; exec 3<>"/dev/tcp/$1/$2" || exit 1; printf %s "$3" >&3; '
     'IFS= read -r -d "" -t "$4" reply <&3; printf %s "$reply"'
 )
-"""Sends one four-letter word. `read -t` ends the command even if the server hangs."""
+"""A script that sends one four-letter word. `read -t` ends it even if the server hangs."""
 _EXEC_OVERHEAD = 2.0
 """Seconds that an exec may take beyond the wait for the server's reply."""
-_RETRY_DOWN = 2.0
+_DOWN_RETRY_INTERVAL = 2.0
 """Seconds until a server is asked by exec again after it was found down."""
-_RETRY_UNAVAILABLE = 15.0
+_UNAVAILABLE_RETRY_INTERVAL = 15.0
 """Seconds until exec is tried again where it is forbidden or the container lacks the tools."""
 
 
-class Inconclusive(Exception):
+class InconclusiveError(Exception):
     """A fallback did not show whether the server is up. The message is the cause, in one line."""
 
     def __init__(self, cause: str, retry_after: float = 0.0) -> None:
@@ -51,139 +51,151 @@ class PodAddressFallback:
 
     def __init__(
         self,
-        looker: Looker,
+        poller: MemberPoller,
         clock: Clock,
         threads: DaemonThreadPool,
-        approaches: Approaches,
+        endpoints: EndpointCache,
         executor: PodExecutor | None,
-        inside: Inside | None,
+        tls_exec: TlsExecClient | None,
     ) -> None:
-        """Every command that `executor` is given opens one connection to the member's client port."""
-        self._looker = looker
+        """Every command that runs through `executor` opens one connection to the member's client port."""
+        self._poller = poller
         self._clock = clock
         self._threads = threads
-        self._approaches = approaches
+        self._endpoints = endpoints
         self._executor = executor
-        self._inside = inside
+        self._tls_exec = tls_exec
 
-    async def recheck(self, ensemble: Ensemble, pod: Pod, look: Look, timeout: float | None = None) -> Look:
-        """Return `look`, unless its port-forward was refused and the server may be listening on another address."""
-        approach = self._approaches.to(ensemble, pod)
-        if not _is_refused(look):
-            approach.on_localhost |= bool(look.report.source) and look.report.source != adminserver.SOURCE
-            return look
-        if approach.on_localhost or not pod.ip or pod.get_start_time(ensemble.container) is None:
-            return look
-        if not (pod.ready or approach.is_bound_by_config) and self._approaches.has_peer_on_localhost(ensemble):
-            return look  # An ordinary member that is still starting is not worth an exec.
+    async def recheck(
+        self, ensemble: Ensemble, pod: Pod, outcome: PollOutcome, timeout: float | None = None
+    ) -> PollOutcome:
+        """Return `outcome`, unless its port-forward was refused and the server may be listening on another address."""
+        endpoint = self._endpoints.get(ensemble, pod)
+        if not _is_refused(outcome):
+            endpoint.on_localhost |= bool(outcome.report.source) and outcome.report.source != adminserver.SOURCE
+            return outcome
+        if endpoint.on_localhost or not pod.ip or pod.get_start_time(ensemble.container) is None:
+            return outcome
+        if not (pod.ready or endpoint.is_bound_by_config) and self._endpoints.has_peer_on_localhost(ensemble):
+            return outcome  # An ordinary member that is still starting is not worth an exec.
         try:
-            report = await self._read_status(ensemble, pod, approach, timeout or TIMEOUT)
-        except NoAnswer as error:
-            return Look(replace(look.report, error=str(error)), reached=True)
-        except Inconclusive as error:
-            return self._judge_without_reply(ensemble, pod, approach, look, str(error))
-        if not approach.bound:
+            report = await self._read_status(ensemble, pod, endpoint, timeout or DEFAULT_TIMEOUT)
+        except NoReplyError as error:
+            return PollOutcome(replace(outcome.report, error=str(error)), reached=True)
+        except InconclusiveError as error:
+            return self._infer_outcome(ensemble, pod, endpoint, outcome, str(error))
+        if not endpoint.bound:
             # The server may simply have finished starting since the port-forward was refused.
-            again = await self._threads.run(partial(self._looker.look, approach, pod.key, timeout, False))
-            if not _is_refused(again):
-                return again if again.report.source else Look(report, reached=True)
-            approach.bound = approach.known = True
-        return Look(replace(report, note=approach.bound_note, tls_only=approach.secured), reached=True)
+            second_outcome = await self._threads.run(partial(self._poller.poll, endpoint, pod.key, timeout, False))
+            if not _is_refused(second_outcome):
+                return second_outcome if second_outcome.report.source else PollOutcome(report, reached=True)
+            endpoint.bound = endpoint.identified = True
+        return PollOutcome(replace(report, note=endpoint.bound_note, tls_only=endpoint.tls_only), reached=True)
 
     async def is_bound(self, ensemble: Ensemble, pod: Pod) -> bool:
         """Return whether a server that has just refused a port-forward answers through a fallback."""
-        refused = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=REFUSED)
-        await self.recheck(ensemble, pod, Look(refused, reached=True))
-        return self._approaches.to(ensemble, pod).bound
+        refused = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=REFUSED_MESSAGE)
+        await self.recheck(ensemble, pod, PollOutcome(refused, reached=True))
+        return self._endpoints.get(ensemble, pod).bound
 
-    async def ask(self, ensemble: Ensemble, pod: Pod, word: str, timeout: float) -> Success[str]:
+    async def send_word(self, ensemble: Ensemble, pod: Pod, word: str, timeout: float) -> Success[str]:
         """Send a four-letter word to the pod's IP from inside its container.
 
-        Raises NoAnswer if the server is down or hangs, and Inconclusive if the word could not be sent.
+        Raises `NoReplyError` if the server is down or hangs, and `InconclusiveError` if the word could not be sent.
         """
-        approach = self._approaches.to(ensemble, pod)
-        if approach.exec_failure is not None and time.monotonic() < approach.exec_due:
-            raise approach.exec_failure.with_traceback(None)
+        endpoint = self._endpoints.get(ensemble, pod)
+        if endpoint.exec_failure is not None and time.monotonic() < endpoint.exec_due:
+            raise endpoint.exec_failure.with_traceback(None)
         try:
-            return await self._run_client(ensemble, pod, approach, word, math.ceil(timeout))
-        except (NoAnswer, Inconclusive) as error:
-            pause = error.retry_after if isinstance(error, Inconclusive) else _RETRY_DOWN
-            approach.exec_failure, approach.exec_due = error, time.monotonic() + pause
+            return await self._run_client(ensemble, pod, endpoint, word, math.ceil(timeout))
+        except (NoReplyError, InconclusiveError) as error:
+            delay = error.retry_after if isinstance(error, InconclusiveError) else _DOWN_RETRY_INTERVAL
+            endpoint.exec_failure, endpoint.exec_due = error, time.monotonic() + delay
             raise
 
-    async def _read_status(self, ensemble: Ensemble, pod: Pod, approach: Approach, timeout: float) -> MemberReport:
-        """Ask AdminServer, then the server itself. Raises as `ask` does."""
+    async def _read_status(self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, timeout: float) -> MemberReport:
+        """Query the AdminServer, then the server itself. Raises as `send_word` does."""
         try:
-            return await self._threads.run(partial(self._looker.ask_admin_server, approach, pod.key, timeout))
-        except adminserver.Mute as error:
-            if approach.admin_told and is_nobody(str(error)):
-                raise NoAnswer(REFUSED) from error  # Both ports have closed, so the process has exited.
-            admin_cause = f"{adminserver.SOURCE}: {'disabled' if approach.admin is None else error}"
+            return await self._threads.run(partial(self._poller.query_admin_fallback, endpoint, pod.key, timeout))
+        except adminserver.AdminServerError as error:
+            if endpoint.admin_responded and is_connection_refused(str(error)):
+                raise NoReplyError(REFUSED_MESSAGE) from error  # Both ports have closed, so the process has exited.
+            admin_cause = f"{adminserver.SOURCE}: {'disabled' if endpoint.admin_port is None else error}"
         try:
-            reply = await self._ask_srvr(ensemble, pod, approach, timeout)
-        except Inconclusive as error:
-            raise Inconclusive(f"{admin_cause}; exec: {error}") from error
-        return self._looker.told(pod.key, reply.at, reply.value)
+            reply = await self._send_srvr(ensemble, pod, endpoint, timeout)
+        except InconclusiveError as error:
+            raise InconclusiveError(f"{admin_cause}; exec: {error}") from error
+        return self._poller.parse_report(pod.key, reply.at, reply.value)
 
-    async def _ask_srvr(self, ensemble: Ensemble, pod: Pod, approach: Approach, timeout: float) -> Success[str]:
-        if not approach.secured:
-            reply = await self.ask(ensemble, pod, "srvr", timeout)
+    async def _send_srvr(self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, timeout: float) -> Success[str]:
+        if not endpoint.tls_only:
+            reply = await self.send_word(ensemble, pod, "srvr", timeout)
             if not is_zookeeper(reply.value):
-                raise Inconclusive(f"the reply is not ZooKeeper's: {format_excerpt(reply.value, 60)}")
+                raise InconclusiveError(f"the reply is not ZooKeeper's: {format_excerpt(reply.value, 60)}")
             return reply
-        over_tls = await self._inside.ask(ensemble, pod, approach, timeout, pod.ip) if self._inside else None
-        if over_tls is None:
-            raise Inconclusive("no reply through openssl")
-        return Success(*over_tls)
+        tls_reply = await self._tls_exec.send_srvr(ensemble, pod, endpoint, timeout, pod.ip) if self._tls_exec else None
+        if tls_reply is None:
+            raise InconclusiveError("no reply through openssl")
+        return Success(*tls_reply)
 
-    async def _run_client(self, ensemble: Ensemble, pod: Pod, approach: Approach, word: str, wait: int) -> Success[str]:
-        """Use bash, else nc, whichever the container has. Raises as `ask` does."""
+    async def _run_client(
+        self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, word: str, wait_seconds: int
+    ) -> Success[str]:
+        """Send the word with bash or nc, whichever the container has. Raises as `send_word` does."""
         address = _parse_ip(pod.ip)
         if self._executor is None or address is None or not word.isalpha():
-            raise Inconclusive("not available")
+            raise InconclusiveError("not available")
         commands = {
-            "bash": ("bash", "-c", _BASH, "zktui", address, str(approach.port), word, str(wait)),
-            "nc": ("sh", "-c", f"printf {word} | nc -w {wait} {address} {approach.port}"),
+            "bash": ("bash", "-c", _BASH_SCRIPT, "zktui", address, str(endpoint.port), word, str(wait_seconds)),
+            "nc": ("sh", "-c", f"printf {word} | nc -w {wait_seconds} {address} {endpoint.port}"),
         }
-        for tool in sorted(commands, key=lambda name: name != approach.exec_tool):
+        for tool in sorted(commands, key=lambda name: name != endpoint.exec_tool):
             sent_at = self._clock.now()
-            reply = await self._executor.run(pod.key, ensemble.container, commands[tool], timeout=wait + _EXEC_OVERHEAD)
+            reply = await self._executor.run(
+                pod.key, ensemble.container, commands[tool], timeout=wait_seconds + _EXEC_OVERHEAD
+            )
             if isinstance(reply, Rejection) and reply.is_forbidden:
-                raise Inconclusive(format_excerpt(failure_reason(reply), 160), _RETRY_UNAVAILABLE)
+                raise InconclusiveError(format_excerpt(failure_reason(reply), 160), _UNAVAILABLE_RETRY_INTERVAL)
             if isinstance(reply, Rejection):
                 continue  # The container has no such program.
             if not isinstance(reply, Success):
-                raise Inconclusive(format_excerpt(failure_reason(reply), 160))
+                raise InconclusiveError(format_excerpt(failure_reason(reply), 160))
             result = reply.value
             # Without -v, nc reports a refused connection by its exit code alone.
-            refused = is_nobody(result.stderr) or (tool == "nc" and result.exit_code == 1 and not result.stderr)
+            refused = is_connection_refused(result.stderr) or (
+                tool == "nc" and result.exit_code == 1 and not result.stderr
+            )
             if not (result.stdout or refused or result.exit_code == 0):
                 continue
-            approach.exec_tool = tool
+            endpoint.exec_tool = tool
             if result.stdout:
                 return Success(result.stdout, sent_at)
-            if self._clock.now() - sent_at >= wait:
-                raise NoAnswer(f"no answer in {wait} s")
+            if self._clock.now() - sent_at >= wait_seconds:
+                raise NoReplyError(f"no answer in {wait_seconds} s")
             if not refused:
-                raise Inconclusive("the server closed the connection without a reply")
-            if _parse_ip(approach.address) not in (None, address):
-                raise Inconclusive(f"the server is bound to {approach.address}, not the pod's IP", _RETRY_UNAVAILABLE)
-            raise NoAnswer(REFUSED)
-        raise Inconclusive("neither bash nor nc runs in the container", _RETRY_UNAVAILABLE)
+                raise InconclusiveError("the server closed the connection without a reply")
+            if _parse_ip(endpoint.bind_address) not in (None, address):
+                raise InconclusiveError(
+                    f"the server is bound to {endpoint.bind_address}, not the pod's IP", _UNAVAILABLE_RETRY_INTERVAL
+                )
+            raise NoReplyError(REFUSED_MESSAGE)
+        raise InconclusiveError("neither bash nor nc runs in the container", _UNAVAILABLE_RETRY_INTERVAL)
 
-    def _judge_without_reply(self, ensemble: Ensemble, pod: Pod, approach: Approach, look: Look, cause: str) -> Look:
+    def _infer_outcome(
+        self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, outcome: PollOutcome, cause: str
+    ) -> PollOutcome:
         """Report unknown if the server is bound, or may be: its pod is Ready and no peer listens on localhost."""
-        if approach.bound or approach.is_bound_by_config:
-            state = approach.bound_note
-        elif pod.ready and not self._approaches.has_peer_on_localhost(ensemble):
-            state = f"the pod is Ready, but port {approach.port} refuses port-forward (is clientPortAddress set?)"
+        if endpoint.bound or endpoint.is_bound_by_config:
+            state = endpoint.bound_note
+        elif pod.ready and not self._endpoints.has_peer_on_localhost(ensemble):
+            state = f"the pod is Ready, but port {endpoint.port} refuses port-forward (is clientPortAddress set?)"
         else:
-            return look
-        return Look(replace(look.report, mode=ServerMode.UNKNOWN, error=f"{state}; {cause}"), reached=True)
+            return outcome
+        return PollOutcome(replace(outcome.report, mode=ServerMode.UNKNOWN, error=f"{state}; {cause}"), reached=True)
 
 
-def _is_refused(look: Look) -> bool:
-    return look.report.mode is ServerMode.UNREACHABLE and is_nobody(look.report.error)
+def _is_refused(outcome: PollOutcome) -> bool:
+    return outcome.report.mode is ServerMode.UNREACHABLE and is_connection_refused(outcome.report.error)
 
 
 def _parse_ip(text: str) -> str | None:

@@ -1,4 +1,4 @@
-"""Which server of its ensemble a member is, by what it has told itself."""
+"""A server's id within its ensemble, as the server itself reports it."""
 
 from __future__ import annotations
 
@@ -11,39 +11,40 @@ from zktui.core.kube.unstructured import get_int
 from zktui.core.zookeeper.types import Server
 
 
-class Identity(Struct, frozen=True):
-    """What one start of a server has told of its id."""
+class ServerIdentity(Struct, frozen=True):
+    """The id that a server has reported since its container started, in full or in part."""
 
     myid: int | None = None
-    low: int | None = None
-    """The id's lowest byte: a server begins the ids of the sessions that it opens with it."""
+    low_byte: int | None = None
+    """The lowest byte of the id. A server uses it as the first byte of the session ids that it creates."""
 
-    def among(self, servers: Iterable[Server]) -> int | None:
-        """Its id. The byte alone counts only where it can mean one of these servers alone."""
-        if self.myid is not None or self.low is None:
+    def resolve(self, servers: Iterable[Server]) -> int | None:
+        """Return the server's id, or None. The low byte is enough only if it matches exactly one of `servers`."""
+        if self.myid is not None or self.low_byte is None:
             return self.myid
-        found = {server.myid for server in servers if server.myid & 0xFF == self.low}
-        return found.pop() if len(found) == 1 else None
+        candidates = {server.myid for server in servers if server.myid & 0xFF == self.low_byte}
+        return candidates.pop() if len(candidates) == 1 else None
 
-    def over(self, before: Identity) -> Identity:
-        """With what it had told before, where it says less now."""
-        return Identity(
-            self.myid if self.myid is not None else before.myid, self.low if self.low is not None else before.low
+    def with_fallback(self, previous: ServerIdentity) -> ServerIdentity:
+        """Return this identity with its missing parts taken from `previous`."""
+        return ServerIdentity(
+            self.myid if self.myid is not None else previous.myid,
+            self.low_byte if self.low_byte is not None else previous.low_byte,
         )
 
 
-UNTOLD = Identity()
+UNKNOWN_IDENTITY = ServerIdentity()
 
 
-def of_session(session: int) -> Identity:
-    """`session`: the id of one that was opened again through that very server, signed or not."""
-    return Identity(low=session >> 56 & 0xFF)
+def identity_from_session(session_id: int) -> ServerIdentity:
+    """Extract a server's identity from the id, signed or unsigned, of a session that it created itself."""
+    return ServerIdentity(low_byte=session_id >> 56 & 0xFF)
 
 
-def parse_configuration(text: bytes) -> Identity:
-    """Read AdminServer's `configuration`. Whatever it is, the outcome is an Identity."""
+def parse_configuration(body: bytes) -> ServerIdentity:
+    """Parse the server id from the AdminServer's `configuration`. Any input yields an identity."""
     try:
-        found: object = json.loads(text)
+        reply: object = json.loads(body)
     except ValueError:
-        return UNTOLD
-    return Identity(get_int(found, "server_id"))
+        return UNKNOWN_IDENTITY
+    return ServerIdentity(get_int(reply, "server_id"))

@@ -1,7 +1,7 @@
-"""A server's `srvr` asked within its own container: clients need certificates, and it has one of its own.
+"""Sends `srvr` from inside a server's container, using its own keystore where the port requires client certificates.
 
-OpenSSL does that there, as most images have it. Neither key nor password leaves the container: they go from program to
-program. What comes back is what the server says at that moment, as to any client.
+The script uses OpenSSL, which most images have. The key and its password pass only between programs in the container.
+The result is the server's live reply, as any client would get it.
 """
 
 from __future__ import annotations
@@ -9,16 +9,16 @@ from __future__ import annotations
 import time
 
 from zktui.clients.zookeeper.admin.parsers import is_zookeeper
-from zktui.clients.zookeeper.admin.zoo_cfg import WrittenMembership
-from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Approach
+from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
+from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Endpoint
 from zktui.core.interfaces import Clock, NoResponse, PodExecutor, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 
-_AGAIN = 15.0
-"""Seconds until it is tried again after that has failed."""
+_RETRY_INTERVAL = 15.0
+"""Seconds until a failed exec is tried again."""
 
-SCRIPT = r"""
+OPENSSL_SCRIPT = r"""
 set -- "$1" "$2" "$(cat "$3"; tr '\0' '\n' < "/proc/$4/cmdline" | sed 's/^-Dzookeeper\.//')"
 of() { printf '%s\n' "$3" | sed -n "s/^[[:space:]]*ssl\.keyStore\.$4[[:space:]]*=[[:space:]]*//p" | head -n 1; }
 store=$(of "$@" location) word=$(of "$@" password) file=$(of "$@" passwordPath)
@@ -35,45 +35,45 @@ fi
 """
 
 
-class Inside:
-    """Takes `pods/exec`."""
+class TlsExecClient:
+    """Sends `srvr` over TLS by exec in the server's container. Requires the `pods/exec` permission."""
 
-    def __init__(self, clock: Clock, executor: PodExecutor, written: WrittenMembership) -> None:
+    def __init__(self, clock: Clock, executor: PodExecutor, zoo_cfg: ZooCfgReader) -> None:
         self._clock = clock
         self._executor = executor
-        self._written = written
+        self._zoo_cfg = zoo_cfg
 
-    async def ask(
-        self, ensemble: Ensemble, pod: Pod, approach: Approach, timeout: float, host: str = "127.0.0.1"
+    async def send_srvr(
+        self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, timeout: float, host: str = "127.0.0.1"
     ) -> tuple[str, float] | None:
-        """What it answers, and when that was asked. None: it can't be asked so, or gave no answer in time."""
+        """Return the reply and the time of the request, or None if this route is unavailable or the reply is late."""
         now = time.monotonic()
-        if not approach.inside and now < approach.inside_due:
+        if not endpoint.tls_exec_responded and now < endpoint.tls_exec_due:
             return None
-        approach.inside_due = now + _AGAIN
-        if approach.process is None:
-            found = await self._written.server(ensemble, pod)
-            if isinstance(found, str):
+        endpoint.tls_exec_due = now + _RETRY_INTERVAL
+        if endpoint.process is None:
+            process = await self._zoo_cfg.find_process(ensemble, pod)
+            if isinstance(process, str):
                 return None
-            approach.process = found
-        server = approach.process
-        address = f"[{host}]:{approach.port}" if ":" in host else f"{host}:{approach.port}"
+            endpoint.process = process
+        server = endpoint.process
+        address = f"[{host}]:{endpoint.port}" if ":" in host else f"{host}:{endpoint.port}"
         command = (
             "sh",
             "-c",
-            SCRIPT,
+            OPENSSL_SCRIPT,
             "zktui",
             "srvr",
             address,
             server.resolve_path(server.config_file),
             str(server.pid),
         )
-        asked = self._clock.now()
-        ran = await self._executor.run(pod.key, ensemble.container, command, timeout=timeout)
-        if isinstance(ran, NoResponse) and approach.inside_timeouts < QUICK_RETRIES:
-            approach.inside_timeouts += 1
-            approach.inside_due = now
-        if not isinstance(ran, Success) or not is_zookeeper(ran.value.stdout):
+        sent_at = self._clock.now()
+        reply = await self._executor.run(pod.key, ensemble.container, command, timeout=timeout)
+        if isinstance(reply, NoResponse) and endpoint.tls_exec_timeouts < QUICK_RETRIES:
+            endpoint.tls_exec_timeouts += 1
+            endpoint.tls_exec_due = now
+        if not isinstance(reply, Success) or not is_zookeeper(reply.value.stdout):
             return None
-        approach.inside = True
-        return ran.value.stdout, asked
+        endpoint.tls_exec_responded = True
+        return reply.value.stdout, sent_at

@@ -1,7 +1,7 @@
-"""The membership that a server was started with, from its zoo.cfg: for servers that tell it otherwise to nobody.
+"""Reads the membership that a server was started with from its zoo.cfg, for servers that report it nowhere else.
 
-ZooKeeper 3.4 reads that file when it starts, has no dynamic configuration, and answers neither `/zookeeper/config` nor
-a `conf` with server lines (its Administrator's Guide).
+ZooKeeper 3.4 reads that file at startup and has no dynamic configuration. It has neither `/zookeeper/config` nor server
+lines in `conf` (see its Administrator's Guide).
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ import re
 
 from msgspec.structs import replace
 
-from zktui.clients.zookeeper.admin.parsers import Unreadable, named, parse_config
-from zktui.clients.zookeeper.admin.server_id import UNTOLD, Identity
+from zktui.clients.zookeeper.admin.parsers import ConfigParseError, parse_config, with_own_host
+from zktui.clients.zookeeper.admin.server_id import UNKNOWN_IDENTITY, ServerIdentity
 from zktui.core.discovery.client_ports import ListenPorts, parse_listen_ports
 from zktui.core.interfaces import NoResponse, PodExecutor, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.objects import Pod
@@ -26,100 +26,108 @@ from zktui.core.zookeeper.timing import parse_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 
 SOURCE = "zoo.cfg"
-TIMEOUT = 4.0
+EXEC_TIMEOUT = 4.0
 """Seconds for each command in a container."""
-WRITTEN_LATE = 30.0
-"""Seconds after its container's start within which a start script writes the file. Later it was changed, as a mounted
-ConfigMap is, and the server has not read it."""
+STARTUP_WRITE_WINDOW = 30.0
+"""Seconds after the container's start within which a startup script writes the file.
 
-_DATA = re.compile(r"^\s*dataDir\s*=\s*(?P<path>/\S+)\s*$", re.MULTILINE)
-_DYNAMIC = re.compile(r"^\s*dynamicConfigFile\s*=\s*(?P<path>/\S+)\s*$", re.MULTILINE)
+A later change, such as an update of a mounted ConfigMap, has not been read by the server.
+"""
+
+_DATA_DIR_PATTERN = re.compile(r"^\s*dataDir\s*=\s*(?P<path>/\S+)\s*$", re.MULTILINE)
+_DYNAMIC_FILE_PATTERN = re.compile(r"^\s*dynamicConfigFile\s*=\s*(?P<path>/\S+)\s*$", re.MULTILINE)
 
 
-class WrittenMembership:
-    """Reads zoo.cfg in a container, which takes `pods/exec`."""
+class ZooCfgReader:
+    """Reads zoo.cfg in a container. Requires the `pods/exec` permission."""
 
     def __init__(self, executor: PodExecutor) -> None:
         self._executor = executor
 
-    async def read(
-        self, ensemble: Ensemble, pod: Pod, started: float | None, who: Identity = UNTOLD
+    async def read_membership(
+        self, ensemble: Ensemble, pod: Pod, started_at: float | None, identity: ServerIdentity = UNKNOWN_IDENTITY
     ) -> EnsembleConfig | str:
-        """Or why not. With the server's id from its file `myid`, where `who` does not tell it."""
-        server = await self.server(ensemble, pod)
+        """Return the membership in zoo.cfg, or an error message.
+
+        If `identity` does not determine the server's id, it is read from the `myid` file.
+        """
+        server = await self.find_process(ensemble, pod)
         if isinstance(server, str):
             return f"{SOURCE}: {server}"
-        text = await self._text(ensemble, pod, server.resolve_path(server.config_file), started)
-        data = _DATA.search(text.value) if isinstance(text, Success) else None
-        timing = parse_timing(text.value).with_defaults() if isinstance(text, Success) else None
-        if isinstance(text, Success) and (dynamic := _DYNAMIC.search(text.value)) is not None:
-            # The server keeps this one up to date itself: it is what it counts by, whenever it was written.
-            text = await self._text(ensemble, pod, dynamic["path"], None)
-        if not isinstance(text, Success):
-            return f"{SOURCE}: {failure_reason(text)}"
+        content = await self._read_file(ensemble, pod, server.resolve_path(server.config_file), started_at)
+        data_dir = _DATA_DIR_PATTERN.search(content.value) if isinstance(content, Success) else None
+        timing = parse_timing(content.value).with_defaults() if isinstance(content, Success) else None
+        if isinstance(content, Success) and (dynamic := _DYNAMIC_FILE_PATTERN.search(content.value)) is not None:
+            # The server keeps the dynamic file up to date, so it is the voter list in use regardless of its age.
+            content = await self._read_file(ensemble, pod, dynamic["path"], None)
+        if not isinstance(content, Success):
+            return f"{SOURCE}: {failure_reason(content)}"
         try:
-            config = replace(parse_config(text.value), timing=timing)
-        except Unreadable as error:
+            config = replace(parse_config(content.value), timing=timing)
+        except ConfigParseError as error:
             return f"{SOURCE}: {error}"
         if not config.servers:
             return f"{SOURCE}: it has no server lines"
         ids: dict[str, int] = {}
-        if who.among(config.servers) is None and data is not None:
-            myid = await self._text(ensemble, pod, f"{data['path']}/myid", started)
+        if identity.resolve(config.servers) is None and data_dir is not None:
+            myid = await self._read_file(ensemble, pod, f"{data_dir['path']}/myid", started_at)
             if isinstance(myid, Success) and myid.value.strip().isdecimal():
                 ids[pod.uid] = int(myid.value)
-        return replace(named(config, pod), source=SOURCE, server_ids=ids)
+        return replace(with_own_host(config, pod), source=SOURCE, server_ids=ids)
 
-    async def ports(self, ensemble: Ensemble, pod: Pod) -> ListenPorts | None:
-        """Where its server listens, by zoo.cfg and the JVM's options. None where that can't be read."""
-        server = await self.server(ensemble, pod)
+    async def read_ports(self, ensemble: Ensemble, pod: Pod) -> ListenPorts | None:
+        """Return the server's ports according to zoo.cfg and the JVM options, or None if they cannot be read."""
+        server = await self.find_process(ensemble, pod)
         if isinstance(server, str):
             return None
-        text = await self._run(ensemble, pod, "cat", server.resolve_path(server.config_file))
-        return parse_listen_ports(f"{text.value}\n{server.command}") if isinstance(text, Success) else None
+        content = await self._run(ensemble, pod, "cat", server.resolve_path(server.config_file))
+        return parse_listen_ports(f"{content.value}\n{server.command}") if isinstance(content, Success) else None
 
     async def read_config_file(self, ensemble: Ensemble, pod: Pod) -> str:
         """Return the zoo.cfg that the server was started with, or "" if it cannot be read or has changed since."""
-        server = await self.server(ensemble, pod)
+        server = await self.find_process(ensemble, pod)
         if isinstance(server, str):
             return ""
-        text = await self._text(
+        content = await self._read_file(
             ensemble, pod, server.resolve_path(server.config_file), pod.get_start_time(ensemble.container)
         )
-        return text.value if isinstance(text, Success) else ""
+        return content.value if isinstance(content, Success) else ""
 
-    async def server(self, ensemble: Ensemble, pod: Pod) -> Process | str:
-        """The process that names its zoo.cfg; or why there is none."""
-        listed = await self._run(ensemble, pod, *PS_COMMAND)
-        if not isinstance(listed, Success) and not _forbidden(listed):
-            listed = await self._run(ensemble, pod, *PROC_LISTING_COMMAND)
-        if not isinstance(listed, Success):
-            return failure_reason(listed)
+    async def find_process(self, ensemble: Ensemble, pod: Pod) -> Process | str:
+        """Return the server process whose command line names a zoo.cfg, or an error message."""
+        listing = await self._run(ensemble, pod, *PS_COMMAND)
+        if not isinstance(listing, Success) and not _is_forbidden(listing):
+            listing = await self._run(ensemble, pod, *PROC_LISTING_COMMAND)
+        if not isinstance(listing, Success):
+            return failure_reason(listing)
         server = next(
-            (each for each in filter_server_processes(parse_processes(listed.value)) if each.config_file), None
+            (process for process in filter_server_processes(parse_processes(listing.value)) if process.config_file),
+            None,
         )
         return server or "no server among its processes names one"
 
-    async def _text(self, ensemble: Ensemble, pod: Pod, path: str, started: float | None) -> Reply[str]:
-        """The file, if it is the one that the server has read."""
-        if started is not None:
-            changed = await self._run(ensemble, pod, "stat", "-L", "-c", "%Y", path)
-            if not isinstance(changed, Success):
-                return changed
-            if not changed.value.strip().isdecimal():
-                return NoResponse("when it was written is not known", changed.at)
-            if int(changed.value) > started + WRITTEN_LATE:
-                return NoResponse("it was changed after the server had read it", changed.at)
+    async def _read_file(self, ensemble: Ensemble, pod: Pod, path: str, started_at: float | None) -> Reply[str]:
+        """Read a file. If `started_at` is given, fail unless the file is unchanged since the server read it."""
+        if started_at is not None:
+            mtime = await self._run(ensemble, pod, "stat", "-L", "-c", "%Y", path)
+            if not isinstance(mtime, Success):
+                return mtime
+            if not mtime.value.strip().isdecimal():
+                return NoResponse("when it was written is not known", mtime.at)
+            if int(mtime.value) > started_at + STARTUP_WRITE_WINDOW:
+                return NoResponse("it was changed after the server had read it", mtime.at)
         return await self._run(ensemble, pod, "cat", path)
 
     async def _run(self, ensemble: Ensemble, pod: Pod, *command: str) -> Reply[str]:
-        ran = await self._executor.run(pod.key, ensemble.container, command, timeout=TIMEOUT)
-        if not isinstance(ran, Success):
-            return ran
-        if ran.value.exit_code != 0:
-            return NoResponse(ran.value.stderr.strip() or f"{command[0]} ended with {ran.value.exit_code}", ran.at)
-        return Success(ran.value.stdout, ran.at)
+        reply = await self._executor.run(pod.key, ensemble.container, command, timeout=EXEC_TIMEOUT)
+        if not isinstance(reply, Success):
+            return reply
+        if reply.value.exit_code != 0:
+            return NoResponse(
+                reply.value.stderr.strip() or f"{command[0]} ended with {reply.value.exit_code}", reply.at
+            )
+        return Success(reply.value.stdout, reply.at)
 
 
-def _forbidden(reply: Reply[str]) -> bool:
+def _is_forbidden(reply: Reply[str]) -> bool:
     return isinstance(reply, Rejection) and reply.is_forbidden

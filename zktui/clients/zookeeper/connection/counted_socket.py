@@ -17,17 +17,17 @@ LINGER_ANSWERED = 0.02
 """Seconds for which a server may still count a connection after its last answer. It closes that one by itself."""
 LINGER_CUT = 1.1
 """Seconds for which a server may still count a connection that zktui cut: containerd closes its side a second later."""
-QUIET = 0.1
+QUIET_PERIOD = 0.1
 """Seconds of silence that end the reply to a four-letter command.
 
 The server has closed the connection by then, but a port-forward reports that a second late.
 """
-_CONF_PREFIX = 16384
+_CONF_PREFIX_BYTES = 16384
 """Bytes of a reply to `conf` that are searched for the limit."""
 
 
 class CountedSocket:
-    """Delegates to a socket, and tracks who spoke last. A reply to `conf` updates the member's limit."""
+    """A socket wrapper that tracks which side sent last. A reply to `conf` updates the member's limit."""
 
     def __init__(self, sock: socket.socket, member: MemberSlots, slot: Slot) -> None:
         self._sock = sock
@@ -81,8 +81,8 @@ class CountedSocket:
         finally:
             self._release()
 
-    def cut(self) -> None:
-        """End the connection under its holder, who then sees it as lost."""
+    def abort(self) -> None:
+        """Shut down the connection while it is in use. Its holder then sees it as lost."""
         with contextlib.suppress(OSError):
             self.shutdown(socket.SHUT_RDWR)
 
@@ -91,7 +91,7 @@ class CountedSocket:
         self._release()
 
     def _release(self) -> None:
-        """Give the slot back. A cut connection is waited out only if a limit is known or a probe can fail."""
+        """Release the slot. An aborted connection lingers only if a limit is known or a probe can fail."""
         limit = self._member.limit
         self._slot.release(self._linger if limit.value is not None or limit.exec_probes else LINGER_ANSWERED)
 
@@ -99,7 +99,7 @@ class CountedSocket:
         if self._command is None:
             self._command = bytes(data) if len(data) == 4 else b""
             if self._command:
-                self._slot.asked_at = time.monotonic()
+                self._slot.sent_at = time.monotonic()
         self._linger = LINGER_CUT
         try:
             return write(data)
@@ -110,8 +110,8 @@ class CountedSocket:
     def _note_data(self, data: bytes) -> None:
         self._has_data, self._linger = True, LINGER_ANSWERED
         if self._command and not self._slot.released:
-            self._slot.asked_at, self._slot.free_at = math.inf, time.monotonic() + QUIET
-        if self._command == b"conf" and len(self._conf) < _CONF_PREFIX:
+            self._slot.sent_at, self._slot.free_at = math.inf, time.monotonic() + QUIET_PERIOD
+        if self._command == b"conf" and len(self._conf) < _CONF_PREFIX_BYTES:
             self._conf += data
             self._member.note_conf(self._conf.decode("utf-8", "replace"))
 
@@ -120,33 +120,33 @@ class CountedSocket:
             self._note_end(rejected=is_reset(error))
 
     def _note_end(self, *, rejected: bool) -> None:
-        """The pod's side has ended the connection."""
+        """Record that the pod's side has ended the connection."""
         if self._slot.released:
             return
         if rejected and not self._has_data:
             self._member.rejected_at = time.monotonic()
-        self._slot.asked_at = math.inf
+        self._slot.sent_at = math.inf
         self._slot.release(0.0)
 
 
-class _ConfirmingSocket(CountedSocket):
-    """Declares `confirmed`, because a runtime protocol check does not see delegated attributes."""
+class _CountedAckingSocket(CountedSocket):
+    """Declares the method of `AckingSocket`, because a runtime protocol check does not see delegated attributes."""
 
     def get_ack_time(self) -> float | None:
         return cast("AckingSocket", self._sock).get_ack_time()
 
 
-def count_socket(sock: socket.socket, member: MemberSlots, slot: Slot) -> CountedSocket:
+def wrap_socket(sock: socket.socket, member: MemberSlots, slot: Slot) -> CountedSocket:
     if not isinstance(sock, AckingSocket):
         return CountedSocket(sock, member, slot)
-    counted = _ConfirmingSocket(sock, member, slot)
+    counted = _CountedAckingSocket(sock, member, slot)
     slot.is_delivered = lambda: counted.get_ack_time() is not None
     return counted
 
 
-_RESET = re.compile(r"connection reset|broken pipe", re.IGNORECASE)
+_RESET_PATTERN = re.compile(r"connection reset|broken pipe", re.IGNORECASE)
 
 
 def is_reset(error: OSError) -> bool:
     """Return whether the server closed a connection with unread input. A port-forward reports that as text."""
-    return not isinstance(error, TunnelLostError) and _RESET.search(str(error)) is not None
+    return not isinstance(error, TunnelLostError) and _RESET_PATTERN.search(str(error)) is not None

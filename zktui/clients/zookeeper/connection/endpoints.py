@@ -1,7 +1,7 @@
-"""How each server is asked: on which port, and what has turned out there.
+"""The port and protocol by which each server is queried.
 
-It holds for one start of its container, and is learned once: `srvr` costs a Kafka broker eleven lines in its log, and a
-TLS port an error line and our patience.
+They are discovered once per container start, because wrong attempts are costly. `srvr` makes a Kafka broker log eleven
+lines, and on a TLS port it causes an error line and a timeout.
 """
 
 from __future__ import annotations
@@ -16,40 +16,38 @@ from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 
-Start = tuple[str, int, float | None]
-"""One start of a server: its pod's UID, how often that restarted, and when its container began."""
-_ONCE = 1.0
-"""Seconds after which AdminServer is there if it will be: the client port opens a moment earlier."""
+ServerStart = tuple[str, int, float | None]
+"""One start of a server: its pod's UID, the restart count, and the container's start time."""
+_ADMIN_STARTUP_GRACE = 1.0
+"""Seconds within which the AdminServer starts if it is enabled. The client port opens a moment earlier."""
 QUICK_RETRIES = 2
 """How often a first TLS contact that failed is repeated at once. A JVM's first handshakes are its slowest."""
 
 
-def start_of(ensemble: Ensemble, pod: Pod) -> Start:
+def get_server_start(ensemble: Ensemble, pod: Pod) -> ServerStart:
     return pod.uid, pod.restarts, pod.get_start_time(ensemble.container)
 
 
 @dataclass(eq=False)
-class Approach:
-    """To one start of a server."""
+class Endpoint:
+    """The port and protocol that work for one server, cached until its container restarts."""
 
     port: int
-    """Where it serves clients."""
-    admin: int | None = DEFAULT_ADMIN_PORT
-    """AdminServer's; None where there is none."""
-    admin_told: bool = False
-    """AdminServer has answered."""
-    secured: bool = False
-    """Clients are served by TLS alone."""
-    certificates: bool = False
-    """And it wants theirs."""
-    inside: bool = False
-    """It has answered within its own container, where it has a certificate."""
-    inside_due: float = 0.0
-    """When that may be tried again, where it has not."""
-    inside_timeouts: int = 0
+    """The client port."""
+    admin_port: int | None = DEFAULT_ADMIN_PORT
+    """The AdminServer's port, or None if there is no AdminServer."""
+    admin_responded: bool = False
+    tls_only: bool = False
+    """Whether the server accepts only TLS clients."""
+    needs_client_cert: bool = False
+    tls_exec_responded: bool = False
+    """Whether the server has replied to a TLS query from its own container, where a certificate is available."""
+    tls_exec_due: float = 0.0
+    """When that query may be retried if it has never succeeded."""
+    tls_exec_timeouts: int = 0
     """How many of those attempts have timed out."""
-    address: str = ""
-    """The `clientPortAddress` in its manifest or zoo.cfg, if that excludes localhost."""
+    bind_address: str = ""
+    """The `clientPortAddress` in the manifest or zoo.cfg, if that excludes localhost."""
     on_localhost: bool = False
     """The client port has answered a port-forward, so a refusal means that the server is down."""
     bound: bool = False
@@ -60,117 +58,125 @@ class Approach:
     """The outcome of the last such exec that failed. It stands until `exec_due`."""
     exec_due: float = 0.0
     process: Process | None = None
-    """The server's, once that was looked for."""
-    aloof: bool = False
-    """It leads now, and serves no clients meanwhile."""
-    stranger: str = ""
-    """What answers on the port is no ZooKeeper server: in words. It is not asked again."""
-    known: bool = False
-    """It has answered as a ZooKeeper server."""
+    """The server's process, once it has been looked up."""
+    non_serving_leader: bool = False
+    """Whether the server is currently a leader that serves no clients."""
+    foreign_reason: str = ""
+    """The error message if something other than ZooKeeper replies on the port. The port is then not queried again."""
+    identified: bool = False
+    """Whether the port has replied as a ZooKeeper server."""
     tls_failures: int = 0
     """How many TLS handshakes have failed. A slow server, or one at its connection limit, may speak TLS after all."""
     tls_due: float = 0.0
     """When the next handshake may be tried."""
-    read_due: float = 0.0
-    """When zoo.cfg may be read for its ports, while nobody answers on these."""
-    first: threading.Lock = field(default_factory=threading.Lock)
-    """Of who asks while nothing is known of it: the others wait for what comes of that."""
-    _missed: float | None = None
+    ports_read_due: float = 0.0
+    """When zoo.cfg may next be read for the ports, while the current ones do not respond."""
+    discovery_lock: threading.Lock = field(default_factory=threading.Lock)
+    """Held by the thread that queries an unidentified port. Other threads wait for its result."""
+    _admin_missed_at: float | None = None
 
     @property
-    def only_tls(self) -> str:
-        """For people, where it is so."""
-        return f"clients are served by TLS only, on port {self.port}" if self.secured else ""
+    def tls_note(self) -> str:
+        """A note for the user if the server accepts only TLS clients, else ""."""
+        return f"clients are served by TLS only, on port {self.port}" if self.tls_only else ""
 
     @property
     def is_bound_by_config(self) -> bool:
         """Whether the configuration names an address that excludes localhost, and nothing has disproved that."""
-        return bool(self.address) and not self.on_localhost
+        return bool(self.bind_address) and not self.on_localhost
 
     @property
     def bound_note(self) -> str:
         """The reason why a server that is bound to its pod's address is out of reach."""
         return f"port {self.port} is bound to the pod's address (clientPortAddress), which port-forward cannot reach"
 
-    def learn(self, found: ListenPorts) -> bool:
-        """What its zoo.cfg and its JVM's options say of its ports. Whether that is new."""
-        self.address = found.address
-        port = found.client or found.secure or self.port
-        secured = found.client is None and found.secure is not None
-        if (port, found.admin, secured) == (self.port, self.admin, self.secured):
+    def update_ports(self, ports: ListenPorts) -> bool:
+        """Apply the ports from zoo.cfg and the JVM options, and return whether they changed."""
+        self.bind_address = ports.address
+        port = ports.client or ports.secure or self.port
+        tls_only = ports.client is None and ports.secure is not None
+        if (port, ports.admin, tls_only) == (self.port, self.admin_port, self.tls_only):
             return False
-        self.port, self.admin, self.secured = port, found.admin, secured
-        self.certificates, self.tls_failures, self.tls_due = False, 0, 0.0
+        self.port, self.admin_port, self.tls_only = port, ports.admin, tls_only
+        self.needs_client_cert, self.tls_failures, self.tls_due = False, 0, 0.0
         return True
 
-    def no_admin(self, now: float) -> None:
-        """Nobody listens there, or somebody else. Where clients need TLS it is the best witness, and is asked again."""
-        if self.secured:
+    def record_admin_miss(self, now: float) -> None:
+        """Record that the AdminServer's port is closed or used by another program.
+
+        On a TLS-only server the AdminServer is the best source, so it is never given up.
+        """
+        if self.tls_only:
             return
-        if self._missed is not None and now - self._missed >= _ONCE:
-            self.admin = None
-        self._missed = now if self._missed is None else self._missed
+        if self._admin_missed_at is not None and now - self._admin_missed_at >= _ADMIN_STARTUP_GRACE:
+            self.admin_port = None
+        self._admin_missed_at = now if self._admin_missed_at is None else self._admin_missed_at
 
 
-class NoClients(DialError):
-    """On this port the server does not speak with clients like us."""
+class UnusablePortError(DialError):
+    """The port does not accept plaintext ZooKeeper sessions through a port-forward."""
 
 
-class Approaches:
-    """Of pods by UID, as long as they are asked."""
+class EndpointCache:
+    """The endpoints of the pods that are being queried, keyed by pod UID."""
 
     def __init__(self) -> None:
-        self._known: dict[str, tuple[tuple[Start, int], Approach]] = {}
+        self._entries: dict[str, tuple[tuple[ServerStart, int], Endpoint]] = {}
         self._owners: dict[str, EnsembleKey] = {}
 
-    def to(self, ensemble: Ensemble, pod: Pod) -> Approach:
-        told = start_of(ensemble, pod), ensemble.client_port
-        known = self._known.get(pod.uid)
-        if known is None or known[0] != told:
-            known = self._known[pod.uid] = told, _first(ensemble, pod)
+    def get(self, ensemble: Ensemble, pod: Pod) -> Endpoint:
+        """Return the pod's endpoint. A new one is created if the container restarted or the client port changed."""
+        version = get_server_start(ensemble, pod), ensemble.client_port
+        entry = self._entries.get(pod.uid)
+        if entry is None or entry[0] != version:
+            entry = self._entries[pod.uid] = version, _endpoint_from_manifest(ensemble, pod)
             self._owners[pod.uid] = ensemble.key
-        return known[1]
+        return entry[1]
 
     def has_peer_on_localhost(self, ensemble: Ensemble) -> bool:
         """Return whether any server of this owner has answered a port-forward to its client port."""
-        return any(known.on_localhost for uid, (_, known) in self._known.items() if self._owners[uid] == ensemble.key)
+        return any(
+            endpoint.on_localhost for uid, (_, endpoint) in self._entries.items() if self._owners[uid] == ensemble.key
+        )
 
-    def of(self, uid: str, port: int) -> Approach | None:
-        """To the start of this pod's server that was asked last, on this port."""
-        known = self._known.get(uid)
-        return known[1] if known is not None and known[1].port == port else None
+    def find(self, uid: str, port: int) -> Endpoint | None:
+        """Return the cached endpoint of the pod's most recently queried start if it has this port, else None."""
+        entry = self._entries.get(uid)
+        return entry[1] if entry is not None and entry[1].port == port else None
 
     def forget(self, uids: frozenset[str]) -> None:
-        """These pods are gone."""
+        """Drop the endpoints of deleted pods."""
         for uid in uids:
-            self._known.pop(uid, None)
+            self._entries.pop(uid, None)
             self._owners.pop(uid, None)
 
 
-class ForSessions:
-    """A `Dialer` over another one, for which a server has to be a ZooKeeper that serves without TLS."""
+class SessionDialer:
+    """A `Dialer` wrapper that rejects ports on which a plaintext ZooKeeper session cannot work."""
 
-    def __init__(self, dialer: Dialer, approaches: Approaches) -> None:
+    def __init__(self, dialer: Dialer, endpoints: EndpointCache) -> None:
         self._dialer = dialer
-        self._approaches = approaches
+        self._endpoints = endpoints
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        approach = self._approaches.of(pod.uid, port)
-        if approach is not None and (why := approach.stranger or approach.only_tls):
-            raise NoClients(why)
-        if approach is not None and approach.bound:
-            raise NoClients(approach.bound_note)
+        endpoint = self._endpoints.find(pod.uid, port)
+        if endpoint is not None and (reason := endpoint.foreign_reason or endpoint.tls_note):
+            raise UnusablePortError(reason)
+        if endpoint is not None and endpoint.bound:
+            raise UnusablePortError(endpoint.bound_note)
         return self._dialer.dial(pod, port, timeout)
 
 
-def _first(ensemble: Ensemble, pod: Pod) -> Approach:
-    """What the manifest says of it."""
+def _endpoint_from_manifest(ensemble: Ensemble, pod: Pod) -> Endpoint:
+    """Return the initial endpoint, based on the pod's manifest."""
     port = ensemble.client_port
     containers = (*pod.spec.containers, *pod.spec.sidecars)
-    container = next((each for each in containers if each.name == ensemble.container), None)
+    container = next((c for c in containers if c.name == ensemble.container), None)
     if container is None:
-        return Approach(port)
-    found = infer_listen_ports(container)
-    others = {number for each in containers if each is not container for _, number in each.ports}
-    admin = None if found.admin in others else found.admin
-    return Approach(port, admin, secured=found.client is None and found.secure == port, address=found.address)
+        return Endpoint(port)
+    ports = infer_listen_ports(container)
+    other_ports = {number for c in containers if c is not container for _, number in c.ports}
+    admin_port = None if ports.admin in other_ports else ports.admin
+    return Endpoint(
+        port, admin_port, tls_only=ports.client is None and ports.secure == port, bind_address=ports.address
+    )

@@ -9,21 +9,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import cast
 
-from zktui.clients.zookeeper.connection.counted_socket import LINGER_CUT, CountedSocket, count_socket
-from zktui.clients.zookeeper.connection.endpoints import Approach
-from zktui.clients.zookeeper.connection.slots import MemberSlots, NoSlot, Purpose, Slot
+from zktui.clients.zookeeper.connection.counted_socket import LINGER_CUT, CountedSocket, wrap_socket
+from zktui.clients.zookeeper.connection.endpoints import Endpoint
+from zktui.clients.zookeeper.connection.slots import MemberSlots, NoSlotError, Slot, SlotPurpose
 from zktui.core.interfaces import Dialer, ExecResult, NoResponse, PodExecutor, Reply
 from zktui.core.interfaces.zookeeper import TrackingDialer
 from zktui.core.kube.objects import PodKey
 
-_FORGET_AFTER = 600.0
+_RECORD_TTL = 600.0
 """Seconds after which an unused pod's record is dropped."""
 
 
 @dataclass(eq=False)
-class _Record:
+class _PodRecord:
     slots: MemberSlots = field(default_factory=MemberSlots)
-    approach: Approach | None = None
+    endpoint: Endpoint | None = None
     used_at: float = 0.0
 
 
@@ -32,32 +32,32 @@ class ConnectionLimiter:
 
     def __init__(self, dialer: Dialer) -> None:
         self._dialer = dialer
-        self._records: dict[str, _Record] = {}
+        self._records: dict[str, _PodRecord] = {}
         self._lock = threading.Lock()
 
     def get_slots(self, pod: PodKey) -> MemberSlots:
         return self._get_record(pod).slots
 
-    def set_approach(self, pod: PodKey, approach: Approach) -> None:
+    def set_endpoint(self, pod: PodKey, endpoint: Endpoint) -> None:
         """Record the pod's ports. Every port but AdminServer's is counted."""
-        self._get_record(pod).approach = approach
+        self._get_record(pod).endpoint = endpoint
 
     def get_client_port(self, pod: PodKey) -> int:
-        approach = self._get_record(pod).approach
-        return approach.port if approach is not None else 0
+        endpoint = self._get_record(pod).endpoint
+        return endpoint.port if endpoint is not None else 0
 
     def is_counted(self, pod: PodKey, port: int) -> bool:
-        approach = self._get_record(pod).approach
-        return approach is None or port == approach.port or port != approach.admin
+        endpoint = self._get_record(pod).endpoint
+        return endpoint is None or port == endpoint.port or port != endpoint.admin_port
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
         """Wait up to `timeout` seconds for a slot, and as long again for the connection. Raises DialError."""
         if not self.is_counted(pod, port):
             return self._dialer.dial(pod, port, timeout)
-        return self.dial_in(Slot(port, Purpose.BRIEF), pod, timeout)
+        return self.dial_in_slot(Slot(port, SlotPurpose.BRIEF), pod, timeout)
 
-    def dial_in(self, slot: Slot, pod: PodKey, timeout: float) -> socket.socket:
-        """Dial as `dial` does, in a slot that says what the connection is for."""
+    def dial_in_slot(self, slot: Slot, pod: PodKey, timeout: float) -> socket.socket:
+        """Dial as `dial` does, in a slot that states the connection's purpose."""
         self.get_slots(pod).acquire(slot, timeout)
         return self.connect(slot, pod, timeout)
 
@@ -68,40 +68,40 @@ class ConnectionLimiter:
         except BaseException:
             slot.release(0.0)
             raise
-        counted = count_socket(sock, self.get_slots(pod), slot)
-        if slot.purpose is not Purpose.USER:
-            slot.evict = counted.cut
+        counted = wrap_socket(sock, self.get_slots(pod), slot)
+        if slot.purpose is not SlotPurpose.USER:
+            slot.evict = counted.abort
         return cast("socket.socket", counted)
 
     def count_connections(self, pod: PodKey, port: int) -> int:
-        """Implement `core.interfaces.zookeeper.Holding`."""
+        """Return the number of zktui's own connections to the port. Implements `TrackingDialer`."""
         return self._dialer.count_connections(pod, port) if isinstance(self._dialer, TrackingDialer) else 0
 
-    def _get_record(self, pod: PodKey) -> _Record:
+    def _get_record(self, pod: PodKey) -> _PodRecord:
         now = time.monotonic()
         with self._lock:
             if pod.uid not in self._records:
-                for uid, old in list(self._records.items()):
-                    if now - old.used_at > _FORGET_AFTER and old.slots.is_idle():
+                for uid, candidate in list(self._records.items()):
+                    if now - candidate.used_at > _RECORD_TTL and candidate.slots.is_idle():
                         del self._records[uid]
-                self._records[pod.uid] = _Record()
+                self._records[pod.uid] = _PodRecord()
             record = self._records[pod.uid]
             record.used_at = now
             return record
 
 
 class BackgroundDialer:
-    """A Dialer for sessions that zktui keeps for itself. It raises NoSlot where the limit has no room for one."""
+    """A `Dialer` for sessions that zktui keeps for itself. It raises `NoSlotError` if the limit has no room for one."""
 
     def __init__(self, limiter: ConnectionLimiter) -> None:
         self._limiter = limiter
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        return self._limiter.dial_in(Slot(port, Purpose.BACKGROUND), pod, timeout)
+        return self._limiter.dial_in_slot(Slot(port, SlotPurpose.BACKGROUND), pod, timeout)
 
 
 class CountedExecutor:
-    """An Executor for commands that connect to the client port from inside the pod. Each one takes a slot."""
+    """A `PodExecutor` for commands that connect to the client port from inside the pod. Each command takes a slot."""
 
     def __init__(self, executor: PodExecutor, limiter: ConnectionLimiter) -> None:
         self._executor = executor
@@ -110,10 +110,10 @@ class CountedExecutor:
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
     ) -> Reply[ExecResult]:
-        slot = Slot(self._limiter.get_client_port(pod), Purpose.BRIEF)
+        slot = Slot(self._limiter.get_client_port(pod), SlotPurpose.BRIEF)
         try:
             await self._limiter.get_slots(pod).acquire_async(slot, timeout)
-        except NoSlot as error:
+        except NoSlotError as error:
             return NoResponse(str(error), time.monotonic(), sent=False)
         try:
             reply = await self._executor.run(pod, container, command, timeout=timeout, limit=limit)

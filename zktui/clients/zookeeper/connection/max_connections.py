@@ -13,19 +13,19 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import Container
 
-DEFAULT = 60
+DEFAULT_LIMIT = 60
 """ZooKeeper's limit where zoo.cfg sets none."""
-RESERVED = 2
+RESERVED_FOR_PROBES = 2
 """Connections that are left for a liveness and a readiness probe that coincide."""
 
-_IN_CONFIG = re.compile(r"^[ \t]*maxClientCnxns[ \t]*[=: \t][ \t]*(\d{1,9})\s", re.MULTILINE)
-_IN_JSON = re.compile(rb'"max_client_cnxns"\s*:\s*(\d{1,9})\b')
-_IN_SPEC = re.compile(r"""max[_-]?client[_-]?cnxns['"]?\s*[=:\s]\s*['"]?(\d{1,9})\b""", re.IGNORECASE)
-_COMMENT = re.compile(r"^\s*#.*$", re.MULTILINE)
+_CONFIG_PATTERN = re.compile(r"^[ \t]*maxClientCnxns[ \t]*[=: \t][ \t]*(\d{1,9})\s", re.MULTILINE)
+_JSON_PATTERN = re.compile(rb'"max_client_cnxns"\s*:\s*(\d{1,9})\b')
+_SPEC_PATTERN = re.compile(r"""max[_-]?client[_-]?cnxns['"]?\s*[=:\s]\s*['"]?(\d{1,9})\b""", re.IGNORECASE)
+_COMMENT_PATTERN = re.compile(r"^\s*#.*$", re.MULTILINE)
 
 
 class ConnectionLimit(Struct, frozen=True):
-    """What is known about one server's limit."""
+    """One server's connection limit, as far as it is known."""
 
     value: int | None = None
     """The limit, or None if it is unknown. 0 means unlimited."""
@@ -38,12 +38,12 @@ class ConnectionLimit(Struct, frozen=True):
         """The number of connections that zktui may have open at once."""
         if self.value is None and (self.exec_probes or not self.looked_up):
             return 1
-        limit = DEFAULT if self.value is None else self.value
-        return max(1, min(limit // 2, limit - RESERVED)) if limit else sys.maxsize
+        limit = DEFAULT_LIMIT if self.value is None else self.value
+        return max(1, min(limit // 2, limit - RESERVED_FOR_PROBES)) if limit else sys.maxsize
 
     @property
     def reason(self) -> str:
-        """Why zktui is restricted to one connection. It is empty if it is not, and before the lookup."""
+        """The reason why zktui is restricted to one connection, or "" if it is not or the lookup is pending."""
         if self.capacity > 1:
             return ""
         if self.value is not None:
@@ -61,18 +61,18 @@ class ConnectionLimit(Struct, frozen=True):
 
 def parse_config_limit(text: str) -> int | None:
     """Return the limit in a zoo.cfg or a reply to `conf`. The last setting wins, and its line must be complete."""
-    values = _IN_CONFIG.findall(text)
+    values = _CONFIG_PATTERN.findall(text)
     return int(values[-1]) if values else None
 
 
 def parse_admin_limit(reply: bytes) -> int | None:
     """Return the limit in AdminServer's `configuration`."""
-    match = _IN_JSON.search(reply)
+    match = _JSON_PATTERN.search(reply)
     return int(match[1]) if match is not None else None
 
 
 def find_declared_limit(container: Container) -> int | None:
     """Return the limit that a container's command or environment sets, or the strictest if there are several."""
     text = "\n".join((*container.command, *(f"{name}={value}" for name, value in container.env)))
-    values = [int(value) for value in _IN_SPEC.findall(_COMMENT.sub("", text))]
+    values = [int(value) for value in _SPEC_PATTERN.findall(_COMMENT_PATTERN.sub("", text))]
     return min(values, key=lambda value: value or sys.maxsize, default=None)

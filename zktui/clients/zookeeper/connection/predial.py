@@ -1,10 +1,10 @@
-"""Connections to members, dialled before they are wanted.
+"""A pool that dials connections to members before they are needed.
 
 A port-forward takes three to four round trips to the API server before the first byte, and a server closes the
-connection after each four-letter word. Where that takes long, the next connection is opened while the last one is in
-use: then a question costs one round trip, and its answer is as old as the moment at which it left.
+connection after each four-letter word. If dialing is slow, the next connection is opened while the previous one is in
+use. A request then costs one round trip, and its reply dates from the moment the request was sent.
 
-Nothing is dialled ahead while a member's connection limit is unknown or leaves no room for that.
+Nothing is pre-dialed while a member's connection limit is unknown or too low.
 """
 
 from __future__ import annotations
@@ -19,137 +19,145 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from zktui.clients.zookeeper.connection.limiter import ConnectionLimiter
-from zktui.clients.zookeeper.connection.slots import Purpose, Slot
+from zktui.clients.zookeeper.connection.slots import Slot, SlotPurpose
 from zktui.core.interfaces import Clock, Dialer, DialError
 from zktui.core.interfaces.zookeeper import TrackingDialer
 from zktui.core.kube.objects import PodKey
 
-KEPT = 7.0
-"""Seconds for which a connection may wait: ZooKeeper closes one that says nothing after 10 s at the earliest
-(zookeeper.nio.sessionlessCnxnTimeout), and the question still has to get there."""
-WORTH_IT = 0.05
-"""Seconds. What is dialled faster is dialled when it is wanted: servers log each connection that ends unused."""
-DIALLING = 8.0
-"""Seconds after which a dial is given up. Whoever asked may have left long before; the next one finds it open."""
-PATIENCE = 4.0
-"""Seconds that a question waits for a connection at most, where dialling is known to take so long."""
-MOST = 4
-"""Connections to one port that are kept or dialled for questions to come."""
-MOST_DIALS = 5
-_UNSPARED = 3
-"""Connections within a member's limit that are never dialled ahead: for a question, the probe and the user."""
-_LATE = 1.0
-_FIRST_LATE = 3.0
-"""Seconds after which a dial may be hanging, and another is begun beside it; the second while nobody knows how long
-one takes."""
-_EARLY = 0.2
-"""Seconds by which a connection is to stand before its question comes."""
-_LOOK = 0.3
-"""Seconds from look to look whether a dial takes so long that the next question needs one, too."""
-_FORGOTTEN = 60.0
+MAX_IDLE_SECONDS = 7.0
+"""Seconds for which a connection may wait in the pool.
+
+ZooKeeper closes an idle connection after 10 s at the earliest (zookeeper.nio.sessionlessCnxnTimeout), and the request
+needs time to arrive.
+"""
+PREDIAL_THRESHOLD = 0.05
+"""The dial time in seconds below which nothing is pre-dialed, because servers log each connection that ends unused."""
+DIAL_TIMEOUT = 8.0
+"""Seconds after which a dial is abandoned. If its caller gives up earlier, the next caller gets the connection."""
+MAX_DIAL_WAIT = 4.0
+"""The most seconds that a request waits for a connection where dialing is known to be slow."""
+MAX_SPARES = 4
+"""The most connections to one port that are pooled or being dialed for future requests."""
+MAX_CONCURRENT_DIALS = 5
+_RESERVED_SLOTS = 3
+"""Connections within a member's limit that are never pre-dialed: one each for a request, the probe and the user."""
+_HEDGE_DELAY = 1.0
+_INITIAL_HEDGE_DELAY = 3.0
+"""Seconds after which a dial may be hanging, and a second one is started.
+
+The initial value applies until the dial time is known.
+"""
+_LEAD_TIME = 0.2
+"""Seconds by which a connection should be ready before its request."""
+_RECHECK_INTERVAL = 0.3
+"""Seconds between checks of whether a dial is so slow that the next request needs one started too."""
+_PORT_STATE_TTL = 60.0
 
 
-class Taken(NamedTuple):
+class PooledConnection(NamedTuple):
     sock: socket.socket
-    kept: bool
-    """It was open before it was asked for: its server may have ended since."""
+    predialed: bool
+    """Whether the connection was open before it was requested. If so, its server may have exited since."""
 
 
-class _Spare(NamedTuple):
+class _SpareConnection(NamedTuple):
     sock: socket.socket
-    since: float
+    opened_at: float
 
 
 @dataclass(eq=False)
-class _Way:
-    """To one port of one pod. Guarded by the pool's lock."""
+class _PortState:
+    """The connections and dial statistics for one port of one pod. Guarded by the pool's lock."""
 
-    spares: deque[_Spare] = field(default_factory=deque[_Spare])
+    spares: deque[_SpareConnection] = field(default_factory=deque[_SpareConnection])
     dials: dict[int, float] = field(default_factory=dict[int, float])
-    """When each dial that is under way began, by its number."""
-    begun: int = 0
-    """The number of the newest dial."""
+    """The start time of each dial in progress, by dial number."""
+    last_dial_number: int = 0
     waiting: int = 0
-    took: float = math.nan
-    """Seconds for a dial recently; NaN before the first."""
-    asked: float = -math.inf
-    pause: float = 1.0
-    """Seconds from question to question."""
-    failed: tuple[int, DialError] | None = None
-    """The dial that failed last, and why."""
+    dial_time: float = math.nan
+    """The moving average of the dial time in seconds, or NaN before the first dial."""
+    requested_at: float = -math.inf
+    request_interval: float = 1.0
+    """The moving average of the seconds between requests."""
+    last_failure: tuple[int, DialError] | None = None
+    """The number and the error of the last dial that failed."""
 
-    def ahead(self, now: float) -> int:
-        """How many connections the questions need that come while one is dialled."""
-        took = self.took if self.dialled else now - min(self.dials.values(), default=now)
-        return math.ceil((took + _EARLY) / self.pause) if took >= WORTH_IT else 0
+    def count_spares_needed(self, now: float) -> int:
+        """Return how many requests are expected to arrive during one dial."""
+        dial_time = self.dial_time if self.has_dialed else now - min(self.dials.values(), default=now)
+        return math.ceil((dial_time + _LEAD_TIME) / self.request_interval) if dial_time >= PREDIAL_THRESHOLD else 0
 
-    def wanted(self, now: float, most: int) -> int:
-        """Dials to begin now; `most`: for questions that are still to come."""
-        late = max(_LATE, 2 * self.took) if self.dialled else _FIRST_LATE
-        lively = sum(1 for began in self.dials.values() if now - began < late)
-        missing = self.waiting + min(most, self.ahead(now)) - len(self.spares) - lively
-        return max(0, min(missing, MOST_DIALS - len(self.dials)))
+    def count_dials_needed(self, now: float, max_spares: int) -> int:
+        """Return how many dials to start now. At most `max_spares` connections are for future requests."""
+        hedge_delay = max(_HEDGE_DELAY, 2 * self.dial_time) if self.has_dialed else _INITIAL_HEDGE_DELAY
+        active = sum(1 for started_at in self.dials.values() if now - started_at < hedge_delay)
+        missing = self.waiting + min(max_spares, self.count_spares_needed(now)) - len(self.spares) - active
+        return max(0, min(missing, MAX_CONCURRENT_DIALS - len(self.dials)))
 
-    def note_dial(self, seconds: float) -> None:
-        self.took = (self.took + seconds) / 2 if self.dialled else seconds
+    def record_dial(self, seconds: float) -> None:
+        self.dial_time = (self.dial_time + seconds) / 2 if self.has_dialed else seconds
 
     @property
-    def dialled(self) -> bool:
-        return not math.isnan(self.took)
+    def has_dialed(self) -> bool:
+        return not math.isnan(self.dial_time)
 
 
-class Ahead:
-    """Fulfils `core.interfaces.Dialer` over another one. Thread-safe; `close` ends what is open and unused."""
+class PredialPool:
+    """A `Dialer` wrapper that opens connections in advance. Thread-safe. `close` closes the unused connections."""
 
-    def __init__(self, dialer: Dialer, clock: Clock, most: int = MOST) -> None:
-        """With `most` = 0 nothing is dialled ahead: only the patience follows what dialling takes."""
+    def __init__(self, dialer: Dialer, clock: Clock, max_spares: int = MAX_SPARES) -> None:
+        """With `max_spares=0` nothing is pre-dialed, and only the timeout adapts to the dial time."""
         self._dialer = dialer
         self._limiter = dialer if isinstance(dialer, ConnectionLimiter) else None
-        self._most = most
+        self._max_spares = max_spares
         self._now = clock.now
-        self._ways: dict[tuple[PodKey, int], _Way] = {}
+        self._states: dict[tuple[PodKey, int], _PortState] = {}
         self._changed = threading.Condition()
         self._closed = False
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        return self.take(pod, port, timeout, patient=True).sock
+        return self.acquire(pod, port, timeout, wait_for_dial=True).sock
 
-    def take(self, pod: PodKey, port: int, timeout: float, *, patient: bool = False, fresh: bool = False) -> Taken:
-        """A connection; `fresh`: dialled from now on.
+    def acquire(
+        self, pod: PodKey, port: int, timeout: float, *, wait_for_dial: bool = False, fresh: bool = False
+    ) -> PooledConnection:
+        """Return a connection. With `fresh`, the pooled connections are discarded first.
 
-        Raises DialError after `timeout` seconds, or as many as dialling is known to take, up to `PATIENCE`. Only who is
-        `patient` waits so long for a port that was never reached, or again.
+        Raises `DialError` after `timeout` seconds, extended by the known dial time up to `MAX_DIAL_WAIT`. For a fresh
+        connection or a port that was never reached, the timeout is extended only with `wait_for_dial`.
         """
         if self._limiter is not None and self._count_spare_room(pod, port) <= 0:
-            return Taken(self._dial_now(self._limiter, pod, port, timeout, patient, fresh), kept=False)
-        began = self._now()
+            return PooledConnection(
+                self._dial_now(self._limiter, pod, port, timeout, wait_for_dial, fresh), predialed=False
+            )
+        started_at = self._now()
         with self._changed:
-            way = self._way(pod, port, began)
-            while fresh and way.spares:
-                way.spares.pop().sock.close()
-            way.waiting += 1
+            state = self._record_request(pod, port, started_at)
+            while fresh and state.spares:
+                state.spares.pop().sock.close()
+            state.waiting += 1
             try:
-                taken = self._await(pod, port, way, began + timeout, patient, fresh)
+                connection = self._wait_for_connection(pod, port, state, started_at + timeout, wait_for_dial, fresh)
             finally:
-                way.waiting -= 1
-            self._dial(pod, port, way)
-        return taken
+                state.waiting -= 1
+            self._start_dials(pod, port, state)
+        return connection
 
-    def held(self, pod: PodKey, port: int) -> int:
-        """Connections to the port that are this program's own, whoever in it has opened them; 0 where nobody counts."""
+    def count_connections(self, pod: PodKey, port: int) -> int:
+        """Return the number of connections that any part of zktui holds to the port, or 0 if they are not tracked."""
         return self._dialer.count_connections(pod, port) if isinstance(self._dialer, TrackingDialer) else 0
 
-    def expected(self, pod: PodKey, port: int) -> float:
-        """Seconds that a connection will take to be had, by the last ones."""
+    def estimate_wait(self, pod: PodKey, port: int) -> float:
+        """Return the expected seconds until a connection is available, based on recent dials."""
         with self._changed:
-            way = self._ways.get((pod, port))
-            return 0.0 if way is None or way.spares or not way.dialled else way.took
+            state = self._states.get((pod, port))
+            return 0.0 if state is None or state.spares or not state.has_dialed else state.dial_time
 
-    def took(self, pod: PodKey, port: int) -> float:
-        """Seconds for a connection recently; 0 where none was had."""
+    def get_dial_time(self, pod: PodKey, port: int) -> float:
+        """Return the recent dial time in seconds, or 0 if no dial has succeeded."""
         with self._changed:
-            way = self._ways.get((pod, port))
-            return way.took if way is not None and way.dialled else 0.0
+            state = self._states.get((pod, port))
+            return state.dial_time if state is not None and state.has_dialed else 0.0
 
     def close(self) -> None:
         with self._changed:
@@ -157,37 +165,37 @@ class Ahead:
             self._changed.notify_all()
 
     def _count_spare_room(self, pod: PodKey, port: int) -> int:
-        """Return how many connections the member's limit allows to be dialled ahead."""
+        """Return how many connections the member's limit allows to be pre-dialed."""
         if self._limiter is None or not self._limiter.is_counted(pod, port):
-            return MOST
-        return self._limiter.get_slots(pod).limit.capacity - _UNSPARED
+            return MAX_SPARES
+        return self._limiter.get_slots(pod).limit.capacity - _RESERVED_SLOTS
 
     def _dial_now(
-        self, limiter: ConnectionLimiter, pod: PodKey, port: int, timeout: float, patient: bool, fresh: bool
+        self, limiter: ConnectionLimiter, pod: PodKey, port: int, timeout: float, wait_for_dial: bool, fresh: bool
     ) -> socket.socket:
         """Wait for a slot, then dial for this caller alone. A connection that comes too late is closed at once."""
         with self._changed:
             if self._closed:
                 raise DialError("zktui is closing its connections")
-            way = self._way(pod, port, self._now())
-            while way.spares:  # from before the limit was known to be low
-                way.spares.pop().sock.close()
-            timeout = max(timeout, self._patience(way, patient, fresh))
-        slots, slot = limiter.get_slots(pod), Slot(port, Purpose.BRIEF)
-        if way.took >= WORTH_IT:
+            state = self._record_request(pod, port, self._now())
+            while state.spares:  # These were dialed before the limit was known to be low.
+                state.spares.pop().sock.close()
+            timeout = max(timeout, self._get_dial_wait(state, wait_for_dial, fresh))
+        slots, slot = limiter.get_slots(pod), Slot(port, SlotPurpose.BRIEF)
+        if state.dial_time >= PREDIAL_THRESHOLD:
             slots.request_lookup()
         slots.acquire(slot, timeout)
-        began = self._now()
+        started_at = self._now()
         outcome: Future[socket.socket] = Future()
 
         def connect() -> None:
             try:
-                sock = limiter.connect(slot, pod, DIALLING)
+                sock = limiter.connect(slot, pod, DIAL_TIMEOUT)
             except OSError as error:
                 outcome.set_exception(error if isinstance(error, DialError) else DialError(error.errno, str(error)))
                 return
             with self._changed:
-                way.note_dial(self._now() - began)
+                state.record_dial(self._now() - started_at)
             outcome.set_result(sock)
 
         try:
@@ -199,84 +207,95 @@ class Ahead:
             return outcome.result(timeout)
         except TimeoutError as error:
             outcome.add_done_callback(lambda late: late.exception() or late.result().close())
-            raise DialError(f"no connection to it in {self._now() - began:.1f} s") from error
+            raise DialError(f"no connection to it in {self._now() - started_at:.1f} s") from error
 
-    def _way(self, pod: PodKey, port: int, now: float) -> _Way:
-        for key, old in list(self._ways.items()):
-            if now - old.asked > _FORGOTTEN and not old.dials and not old.spares and not old.waiting:
-                del self._ways[key]
-        way = self._ways.setdefault((pod, port), _Way())
-        if now - way.asked < KEPT:
-            way.pause = max(0.1, (way.pause + now - way.asked) / 2)
-        way.asked = now
-        return way
+    def _record_request(self, pod: PodKey, port: int, now: float) -> _PortState:
+        """Update the port's request rate and return its state. Also drop the states of ports that are long unused."""
+        for key, old in list(self._states.items()):
+            if now - old.requested_at > _PORT_STATE_TTL and not old.dials and not old.spares and not old.waiting:
+                del self._states[key]
+        state = self._states.setdefault((pod, port), _PortState())
+        if now - state.requested_at < MAX_IDLE_SECONDS:
+            state.request_interval = max(0.1, (state.request_interval + now - state.requested_at) / 2)
+        state.requested_at = now
+        return state
 
-    def _await(self, pod: PodKey, port: int, way: _Way, deadline: float, patient: bool, fresh: bool) -> Taken:
-        began, earlier, kept = self._now(), way.begun, True
+    def _wait_for_connection(
+        self, pod: PodKey, port: int, state: _PortState, deadline: float, wait_for_dial: bool, fresh: bool
+    ) -> PooledConnection:
+        started_at, previous_dial, predialed = self._now(), state.last_dial_number, True
         while True:
             if self._closed:
                 raise DialError("zktui is closing its connections")
-            while way.spares:
-                spare = way.spares.popleft()
-                self._changed.notify_all()  # the thread that keeps it
-                if self._now() - spare.since < KEPT and not _ended(spare.sock):
-                    return Taken(spare.sock, kept)
+            while state.spares:
+                spare = state.spares.popleft()
+                self._changed.notify_all()  # Wake the thread that holds this spare.
+                if self._now() - spare.opened_at < MAX_IDLE_SECONDS and not _is_closed_by_peer(spare.sock):
+                    return PooledConnection(spare.sock, predialed)
                 spare.sock.close()
-            if way.failed is not None and way.failed[0] > earlier:
-                raise way.failed[1]
-            self._dial(pod, port, way)
-            left = max(deadline, began + self._patience(way, patient, fresh)) - self._now()
-            if left <= 0:
-                raise DialError(f"no connection to it in {self._now() - began:.1f} s") from TimeoutError()
-            self._changed.wait(min(left, _LOOK))
-            kept = False
+            if state.last_failure is not None and state.last_failure[0] > previous_dial:
+                raise state.last_failure[1]
+            self._start_dials(pod, port, state)
+            remaining = max(deadline, started_at + self._get_dial_wait(state, wait_for_dial, fresh)) - self._now()
+            if remaining <= 0:
+                raise DialError(f"no connection to it in {self._now() - started_at:.1f} s") from TimeoutError()
+            self._changed.wait(min(remaining, _RECHECK_INTERVAL))
+            predialed = False
 
-    def _patience(self, way: _Way, patient: bool, fresh: bool) -> float:
-        """Of a port that was never reached nothing is known but how far the others are, behind the same API server."""
-        if not patient and (fresh or not way.dialled):
+    def _get_dial_wait(self, state: _PortState, wait_for_dial: bool, fresh: bool) -> float:
+        """Return how long to wait for a dial.
+
+        A port that was never reached is estimated from the other ports, which are behind the same API server.
+        """
+        if not wait_for_dial and (fresh or not state.has_dialed):
             return 0.0
-        others = (other.took for other in self._ways.values() if other.dialled)
-        known = way.took if way.dialled else max(others, default=PATIENCE)
-        return min(PATIENCE, 1.5 * known) if known <= PATIENCE else 0.0
+        other_times = (other.dial_time for other in self._states.values() if other.has_dialed)
+        dial_time = state.dial_time if state.has_dialed else max(other_times, default=MAX_DIAL_WAIT)
+        return min(MAX_DIAL_WAIT, 1.5 * dial_time) if dial_time <= MAX_DIAL_WAIT else 0.0
 
-    def _dial(self, pod: PodKey, port: int, way: _Way) -> None:
-        """Begin what is missing."""
+    def _start_dials(self, pod: PodKey, port: int, state: _PortState) -> None:
+        """Start as many dials as are missing."""
         now = self._now()
-        for _ in range(way.wanted(now, max(0, min(self._most, self._count_spare_room(pod, port))))):
-            work = threading.Thread(target=self._open, args=(pod, port, way, way.begun + 1), name=f"zk-dial-{pod.name}")
-            work.daemon = True
-            way.begun += 1
-            way.dials[way.begun] = now
+        for _ in range(state.count_dials_needed(now, max(0, min(self._max_spares, self._count_spare_room(pod, port))))):
+            thread = threading.Thread(
+                target=self._dial_spare, args=(pod, port, state, state.last_dial_number + 1), name=f"zk-dial-{pod.name}"
+            )
+            thread.daemon = True
+            state.last_dial_number += 1
+            state.dials[state.last_dial_number] = now
             try:
-                work.start()
-            except RuntimeError as error:  # no thread to be had
-                del way.dials[way.begun]
-                way.failed = way.begun, DialError(str(error))
+                thread.start()
+            except RuntimeError as error:  # No thread could be started.
+                del state.dials[state.last_dial_number]
+                state.last_failure = state.last_dial_number, DialError(str(error))
                 return
 
-    def _open(self, pod: PodKey, port: int, way: _Way, number: int) -> None:
-        """Dial, and keep the connection until it is taken or too old."""
+    def _dial_spare(self, pod: PodKey, port: int, state: _PortState, number: int) -> None:
+        """Dial, and hold the connection until it is taken or too old."""
         try:
-            sock = self._dialer.dial(pod, port, DIALLING)
+            sock = self._dialer.dial(pod, port, DIAL_TIMEOUT)
         except OSError as error:
             with self._changed:
-                del way.dials[number]
-                way.failed = number, error if isinstance(error, DialError) else DialError(error.errno, str(error))
+                del state.dials[number]
+                state.last_failure = (
+                    number,
+                    error if isinstance(error, DialError) else DialError(error.errno, str(error)),
+                )
                 self._changed.notify_all()
             return
-        spare = _Spare(sock, self._now())
+        spare = _SpareConnection(sock, self._now())
         with self._changed:
-            way.note_dial(spare.since - way.dials.pop(number))
-            way.spares.append(spare)
+            state.record_dial(spare.opened_at - state.dials.pop(number))
+            state.spares.append(spare)
             self._changed.notify_all()
-            self._changed.wait_for(lambda: self._closed or spare not in way.spares, KEPT)
-            if spare in way.spares:
-                way.spares.remove(spare)
+            self._changed.wait_for(lambda: self._closed or spare not in state.spares, MAX_IDLE_SECONDS)
+            if spare in state.spares:
+                state.spares.remove(spare)
                 sock.close()
 
 
-def _ended(sock: socket.socket) -> bool:
-    """A server says nothing by itself: what there is to read is the end of the connection."""
+def _is_closed_by_peer(sock: socket.socket) -> bool:
+    """Return whether the connection has ended. A server never sends first, so a readable socket means EOF."""
     poll = select.poll()
     poll.register(sock, select.POLLIN)
     return bool(poll.poll(0))

@@ -20,26 +20,26 @@ from msgspec.structs import replace
 from zktui.clients.zookeeper.connection.max_connections import ConnectionLimit, parse_config_limit
 from zktui.core.interfaces import DialError
 
-STALLED = 0.5
+STALL_TIMEOUT = 0.5
 """Seconds without an answer to a four-letter command after which the server counts as unresponsive."""
-POLLED = 5.0
+POLL_ACTIVE_WINDOW = 5.0
 """Seconds after a poll for which more polls are expected."""
-_RECHECK = 0.005
+_RECHECK_INTERVAL = 0.005
 """Seconds between two attempts of a waiter. Slots also become free by time, so there is no event to wait for."""
 
 
-class Purpose(enum.IntEnum):
-    """What a connection is for. Lower values are served first."""
+class SlotPurpose(enum.IntEnum):
+    """The purpose of a connection. Lower values are served first."""
 
     BRIEF = 0
-    """One question or a short session. All safety reads are of this kind."""
+    """One request or a short session. All safety reads are of this kind."""
     USER = 1
     """A session that the user asked for. It is asked to close when another connection has to wait."""
     BACKGROUND = 2
     """A session that zktui keeps for itself. It is refused if there is no room."""
 
 
-class NoSlot(DialError):
+class NoSlotError(DialError):
     """zktui did not connect, in order to stay below the member's connection limit."""
 
 
@@ -48,14 +48,14 @@ class Slot:
     """One connection, from the request for it until the server no longer counts it."""
 
     port: int
-    purpose: Purpose
+    purpose: SlotPurpose
     evict: Callable[[], None] = lambda: None
     """Asks the holder to close the connection. It does not block, and may be called repeatedly."""
     lasting: bool = False
     free_at: float = math.inf
     """When the server stops counting the connection, by `time.monotonic`."""
     released: bool = False
-    asked_at: float = math.inf
+    sent_at: float = math.inf
     """When a four-letter command was sent that has not been answered."""
     is_delivered: Callable[[], bool] = lambda: True
     """Returns whether the command reached the pod's node. If it did not, the silence is not the server's."""
@@ -75,7 +75,7 @@ class MemberSlots:
         self.request_lookup: Callable[[], None] = lambda: None
         """Starts the lookup of the limit if one is due. It does not block."""
         self.conf_reply = ""
-        """The server's last reply to `conf`, whoever in zktui asked for it."""
+        """The server's last reply to `conf`, regardless of which part of zktui requested it."""
         self.polled_at = -math.inf
         self.rejected_at = -math.inf
         """When the server last closed a connection without an answer, as it does at its limit."""
@@ -91,7 +91,7 @@ class MemberSlots:
             self.limit = limit
             lasting = [slot for slot in self._held if slot.lasting]
         for slot in lasting[limit.capacity - 1 :]:
-            if slot.purpose is not Purpose.USER or limit.value == 1:
+            if slot.purpose is not SlotPurpose.USER or limit.value == 1:
                 slot.evict()
 
     def note_conf(self, reply: str) -> None:
@@ -100,16 +100,16 @@ class MemberSlots:
             self.set_limit(replace(self.limit, value=value, looked_up=True))
 
     def acquire(self, slot: Slot, timeout: float) -> None:
-        """Block until the slot is granted. Raises NoSlot."""
-        with closing(self._wait(slot, timeout)) as pauses:
-            for pause in pauses:
-                time.sleep(pause)
+        """Block until the slot is granted. Raises `NoSlotError`."""
+        with closing(self._wait(slot, timeout)) as delays:
+            for delay in delays:
+                time.sleep(delay)
 
     async def acquire_async(self, slot: Slot, timeout: float) -> None:
-        """Wait on the event loop until the slot is granted. Raises NoSlot. A cancelled caller holds nothing."""
-        with closing(self._wait(slot, timeout)) as pauses:
-            for pause in pauses:
-                await asyncio.sleep(pause)
+        """Wait on the event loop until the slot is granted. Raises `NoSlotError`. A cancelled caller holds nothing."""
+        with closing(self._wait(slot, timeout)) as delays:
+            for delay in delays:
+                await asyncio.sleep(delay)
 
     def has_background_room(self, port: int) -> bool:
         with self._lock:
@@ -119,8 +119,10 @@ class MemberSlots:
         """Let a connection stay open, and return whether that is allowed."""
         with self._lock:
             # Without polls there is no safety read to keep a connection for, and the probes have the others.
-            is_spare = self.limit.value != 1 and time.monotonic() - self.polled_at > POLLED
-            if not slot.released and (self._has_lasting_room(slot.port) or (slot.purpose is Purpose.USER and is_spare)):
+            is_spare = self.limit.value != 1 and time.monotonic() - self.polled_at > POLL_ACTIVE_WINDOW
+            if not slot.released and (
+                self._has_lasting_room(slot.port) or (slot.purpose is SlotPurpose.USER and is_spare)
+            ):
                 slot.lasting = True
         if not slot.lasting:
             self.request_lookup()
@@ -142,13 +144,14 @@ class MemberSlots:
             while not self._grant(slot):
                 if (now := time.monotonic()) >= deadline and not self._is_next(slot):
                     if any(
-                        now - other.asked_at >= STALLED and other.is_delivered() for other in self._counted(slot.port)
+                        now - other.sent_at >= STALL_TIMEOUT and other.is_delivered()
+                        for other in self._list_counted(slot.port)
                     ):
                         self.stalled_at = now
                     cause = self.limit.reason or "zktui stays below maxClientCnxns"
-                    raise NoSlot(f"no connection was free in {timeout:.1f} s ({cause})")
+                    raise NoSlotError(f"no connection was free in {timeout:.1f} s ({cause})")
                 self._evict_user_session(slot)
-                yield _RECHECK
+                yield _RECHECK_INTERVAL
         finally:
             with self._lock:
                 self._waiting.remove(slot)
@@ -156,7 +159,7 @@ class MemberSlots:
     def _is_next(self, slot: Slot) -> bool:
         """Return whether the slot waits only for the server to notice a close. That is short, so it is not timed."""
         with self._lock:
-            in_use = sum(not other.released for other in self._counted(slot.port))
+            in_use = sum(not other.released for other in self._list_counted(slot.port))
             return in_use + self._count_ahead(slot) < self.limit.capacity
 
     def _count_ahead(self, slot: Slot) -> int:
@@ -167,24 +170,24 @@ class MemberSlots:
         with self._lock:
             now = time.monotonic()
             self._held = [other for other in self._held if not other.released or other.free_at > now]
-            if slot.purpose is Purpose.BACKGROUND and not self._has_lasting_room(slot.port):
-                raise NoSlot("maxClientCnxns leaves no room for a background session")
-            if len(self._counted(slot.port)) + self._count_ahead(slot) >= self.limit.capacity:
+            if slot.purpose is SlotPurpose.BACKGROUND and not self._has_lasting_room(slot.port):
+                raise NoSlotError("maxClientCnxns leaves no room for a background session")
+            if len(self._list_counted(slot.port)) + self._count_ahead(slot) >= self.limit.capacity:
                 return False
-            slot.lasting = slot.purpose is Purpose.BACKGROUND
+            slot.lasting = slot.purpose is SlotPurpose.BACKGROUND
             self._held.append(slot)
             return True
 
-    def _counted(self, port: int) -> list[Slot]:
+    def _list_counted(self, port: int) -> list[Slot]:
         now = time.monotonic()
         return [slot for slot in self._held if slot.port == port and slot.free_at > now]
 
     def _evict_user_session(self, waiter: Slot) -> None:
         """Ask the user's sessions to make room. A lasting one yields only if it blocks a safety read."""
-        counted = self._counted(waiter.port)
+        counted = self._list_counted(waiter.port)
         if len(counted) < self.limit.capacity:
             return
-        is_starved = waiter.purpose is Purpose.BRIEF and all(slot.lasting for slot in counted)
+        is_starved = waiter.purpose is SlotPurpose.BRIEF and all(slot.lasting for slot in counted)
         for slot in counted:
-            if slot.purpose is Purpose.USER and not slot.released and (is_starved or not slot.lasting):
+            if slot.purpose is SlotPurpose.USER and not slot.released and (is_starved or not slot.lasting):
                 slot.evict()

@@ -9,16 +9,16 @@ from functools import partial
 import msgspec
 
 from zktui.clients.zookeeper.admin import adminserver
-from zktui.clients.zookeeper.admin.four_letter import NoAnswer, ask
-from zktui.clients.zookeeper.admin.zoo_cfg import WrittenMembership
-from zktui.clients.zookeeper.connection.endpoints import Approach, Approaches, Start, start_of
+from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
+from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
+from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, ServerStart, get_server_start
 from zktui.core.discovery.data_volumes import parse_data_dirs
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import DataDirs, Ensemble
 from zktui.util.concurrency import DaemonThreadPool
 
-TIMEOUT = 2.0
+REQUEST_TIMEOUT = 2.0
 """Seconds for each request to the server."""
 RETRY_INTERVAL = 60.0
 """Seconds before a failed lookup is repeated."""
@@ -37,41 +37,41 @@ class DataDirReader:
         dialer: Dialer,
         clock: Clock,
         threads: DaemonThreadPool,
-        approaches: Approaches,
-        files: WrittenMembership | None,
+        endpoints: EndpointCache,
+        zoo_cfg: ZooCfgReader | None,
     ) -> None:
         self._dialer = dialer
         self._clock = clock
         self._threads = threads
-        self._approaches = approaches
-        self._files = files
-        self._cache: dict[tuple[str, str], tuple[Start, DataDirs, float]] = {}
+        self._endpoints = endpoints
+        self._zoo_cfg = zoo_cfg
+        self._cache: dict[tuple[str, str], tuple[ServerStart, DataDirs, float]] = {}
         """Maps a pod's namespace and name to the server start, the result and its expiry time."""
 
     async def read(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         """Return the server's directories. They are empty if no source reports them."""
-        start = start_of(ensemble, pod)
+        start = get_server_start(ensemble, pod)
         cached = self._cache.get((pod.namespace, pod.name))
         if cached is not None and cached[0] == start and self._clock.now() < cached[2]:
             return cached[1]
-        dirs = await self._threads.run(partial(self._ask_server, pod, self._approaches.to(ensemble, pod)))
-        if not dirs.data and self._files is not None:
-            dirs = parse_data_dirs(await self._files.read_config_file(ensemble, pod))
+        dirs = await self._threads.run(partial(self._query_server, pod, self._endpoints.get(ensemble, pod)))
+        if not dirs.data and self._zoo_cfg is not None:
+            dirs = parse_data_dirs(await self._zoo_cfg.read_config_file(ensemble, pod))
         expires = math.inf if dirs.data else self._clock.now() + RETRY_INTERVAL
         self._cache[pod.namespace, pod.name] = start, dirs, expires
         return dirs
 
-    def _ask_server(self, pod: Pod, endpoint: Approach) -> DataDirs:
-        if endpoint.stranger:
+    def _query_server(self, pod: Pod, endpoint: Endpoint) -> DataDirs:
+        if endpoint.foreign_reason:
             return DataDirs()
-        if not endpoint.secured:
-            with contextlib.suppress(NoAnswer, OSError):
-                dirs = parse_data_dirs(ask(self._dialer, pod.key, endpoint.port, "conf", TIMEOUT))
+        if not endpoint.tls_only:
+            with contextlib.suppress(NoReplyError, OSError):
+                dirs = parse_data_dirs(send_word(self._dialer, pod.key, endpoint.port, "conf", REQUEST_TIMEOUT))
                 if dirs.data:
                     return dirs
         try:
-            reply, _ = adminserver.ask(self._dialer, self._clock, pod.key, endpoint, "configuration", TIMEOUT)
+            reply, _ = adminserver.query(self._dialer, self._clock, pod.key, endpoint, "configuration", REQUEST_TIMEOUT)
             configuration = msgspec.json.decode(reply, type=_AdminConfiguration)
-        except (adminserver.Mute, msgspec.DecodeError, UnicodeDecodeError):
+        except (adminserver.AdminServerError, msgspec.DecodeError, UnicodeDecodeError):
             return DataDirs()
         return parse_data_dirs(f"dataDir={configuration.data_dir}\ndataLogDir={configuration.data_log_dir}")

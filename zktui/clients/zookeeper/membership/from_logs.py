@@ -1,4 +1,4 @@
-"""What a member's log shows of it, where it shows nobody itself: which server it is, and in which role."""
+"""Reads a member's id and role from its log, for servers that do not report them."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from contextlib import aclosing
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
-from zktui.clients.zookeeper.admin.server_id import UNTOLD, Identity
+from zktui.clients.zookeeper.admin.server_id import UNKNOWN_IDENTITY, ServerIdentity
 from zktui.core.diagnosis.log_tail import read_log_tail
 from zktui.core.interfaces import LogBatch, LogSource
 from zktui.core.kube.objects import PodKey
@@ -18,21 +18,21 @@ from zktui.core.zookeeper.types import ServerMode
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
-PATIENCE = 2.0
-"""Seconds for the log's end to come."""
-_TAIL = 300
-_LONG_TAIL = 5000
-"""Lines: a role is told when it begins, and may last for months."""
-_AGAIN = 15.0
+READ_TIMEOUT = 2.0
+"""Seconds to wait for the tail of a log."""
+_ID_TAIL_LINES = 300
+_ROLE_TAIL_LINES = 5000
+"""The tail is long because a role is logged only when it begins, and may last for months."""
+_ROLE_CACHE_TTL = 15.0
 """Seconds until a log is read again for its server's role."""
-_MYID = re.compile(r"(?:\[myid:|\[?QuorumPeer\[myid=|Starting quorum peer, myid=)(\d{1,9})\b")
-"""As a server names itself: before each line, as its main thread, and at its start (ZooKeeper 3.4 to 3.9)."""
+_MYID_PATTERN = re.compile(r"(?:\[myid:|\[?QuorumPeer\[myid=|Starting quorum peer, myid=)(\d{1,9})\b")
+"""Matches a server's id in the line prefix, the main thread's name, or the startup line (ZooKeeper 3.4 to 3.9)."""
 
-_ROLE = re.compile(
+_ROLE_PATTERN = re.compile(
     r"Peer state changed: (looking|leading|following|observing)\b"  # 3.6 and later
     r"|\b(LOOKING|LEADING|FOLLOWING|OBSERVING)(?=\s*$|\")"
 )
-_ROLES = {
+_MODES_BY_ROLE = {
     "leading": ServerMode.LEADER,
     "following": ServerMode.FOLLOWER,
     "observing": ServerMode.OBSERVER,
@@ -40,52 +40,61 @@ _ROLES = {
 }
 
 
-class Logged(NamedTuple):
-    """The role that a log told last, or why that is not known."""
+class LoggedRole(NamedTuple):
+    """The last role in a log, or the reason why it is unknown."""
 
     mode: ServerMode = ServerMode.UNKNOWN
-    why: str = "its log does not show its role"
+    error: str = "its log does not show its role"
 
 
-class LastRoles:
-    """What members said last of their roles that tell them to nobody now: for people, since a log proves nothing. A
-    server that is frozen takes nothing back."""
+class LoggedRoleCache:
+    """The last logged roles of members that do not report theirs.
+
+    They are for display only. A log proves nothing, because a frozen server never logs that it lost its role.
+    """
 
     def __init__(self, logs: LogSource) -> None:
         self._logs = logs
-        self._told: dict[str, tuple[str, float]] = {}
-        """By pod UID, in words, and until when that holds."""
+        self._cache: dict[str, tuple[str, float]] = {}
+        """The description and its expiry time, by pod UID."""
 
-    async def said(self, pod: PodKey, container: str) -> str:
+    async def describe_role(self, pod: PodKey, container: str) -> str:
         now = time.monotonic()
-        if (told := self._told.get(pod.uid)) is None or told[1] <= now:
-            self._told = {uid: each for uid, each in self._told.items() if each[1] > now}
-            found = await read_role(self._logs, pod, container)
-            told = self._told[pod.uid] = found.why or f"by its log it was {found.mode} last", now + _AGAIN
-        return told[0]
+        if (cached := self._cache.get(pod.uid)) is None or cached[1] <= now:
+            self._cache = {uid: entry for uid, entry in self._cache.items() if entry[1] > now}
+            role = await read_role(self._logs, pod, container)
+            cached = self._cache[pod.uid] = role.error or f"by its log it was {role.mode} last", now + _ROLE_CACHE_TTL
+        return cached[0]
 
 
-async def read_role(logs: LogSource, pod: PodKey, container: str) -> Logged:
-    """The role that its container's log told last."""
-    found = Logged()
-    for batch in await read_log_tail(logs, pod, container, _LONG_TAIL, PATIENCE):
-        told = [match for line in batch.lines if not line.marker and (match := _ROLE.search(line.text))]
-        if told:
-            found = Logged(_ROLES[(told[-1][1] or told[-1][2]).lower()], "")
-        elif batch.end_reason and not batch.lines and found.why:
-            return Logged(why=f"its log, which shows its role, can't be read: {format_excerpt(batch.end_reason, 160)}")
-    return found
+async def read_role(logs: LogSource, pod: PodKey, container: str) -> LoggedRole:
+    """Return the last role in the container's log."""
+    role = LoggedRole()
+    for batch in await read_log_tail(logs, pod, container, _ROLE_TAIL_LINES, READ_TIMEOUT):
+        matches = [match for line in batch.lines if not line.marker and (match := _ROLE_PATTERN.search(line.text))]
+        if matches:
+            role = LoggedRole(_MODES_BY_ROLE[(matches[-1][1] or matches[-1][2]).lower()], "")
+        elif batch.end_reason and not batch.lines and role.error:
+            return LoggedRole(
+                error=f"its log, which shows its role, can't be read: {format_excerpt(batch.end_reason, 160)}"
+            )
+    return role
 
 
-async def read_id(logs: LogSource, pod: PodKey, container: str) -> Identity:
-    """What the newest lines of its container agree on."""
-    stream = cast("AsyncGenerator[LogBatch]", logs.follow(pod, container, tail=_TAIL))
+async def read_identity(logs: LogSource, pod: PodKey, container: str) -> ServerIdentity:
+    """Return the server id in the container's newest log lines, if they all agree on it."""
+    stream = cast("AsyncGenerator[LogBatch]", logs.follow(pod, container, tail=_ID_TAIL_LINES))
     try:
-        async with asyncio.timeout(PATIENCE), aclosing(stream):
+        async with asyncio.timeout(READ_TIMEOUT), aclosing(stream):
             async for batch in stream:
-                found = {int(told[1]) for line in batch.lines for told in _MYID.finditer(line.text) if not line.marker}
-                if found:
-                    return Identity(found.pop()) if len(found) == 1 else UNTOLD
+                ids = {
+                    int(match[1])
+                    for line in batch.lines
+                    for match in _MYID_PATTERN.finditer(line.text)
+                    if not line.marker
+                }
+                if ids:
+                    return ServerIdentity(ids.pop()) if len(ids) == 1 else UNKNOWN_IDENTITY
     except TimeoutError:
         pass
-    return UNTOLD
+    return UNKNOWN_IDENTITY

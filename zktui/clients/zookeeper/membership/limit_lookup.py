@@ -1,6 +1,7 @@
-"""Finds each member's `maxClientCnxns`, and hands it to the limiter.
+"""Finds each member's `maxClientCnxns`, and passes it to the limiter.
 
-The pod's spec counts at once. The server's own value replaces it: from `conf`, AdminServer or zoo.cfg, in that order.
+The value in the pod's spec applies at once. The server's own value replaces it, from `conf`, the AdminServer or
+zoo.cfg, in that order.
 """
 
 from __future__ import annotations
@@ -15,13 +16,13 @@ from functools import partial
 from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver
-from zktui.clients.zookeeper.admin.four_letter import NoAnswer, ask
-from zktui.clients.zookeeper.admin.parsers import closed
-from zktui.clients.zookeeper.admin.zoo_cfg import WrittenMembership
-from zktui.clients.zookeeper.connection.endpoints import Approach, Approaches
+from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
+from zktui.clients.zookeeper.admin.parsers import disabled_reason
+from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
+from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache
 from zktui.clients.zookeeper.connection.limiter import ConnectionLimiter
 from zktui.clients.zookeeper.connection.max_connections import (
-    DEFAULT,
+    DEFAULT_LIMIT,
     ConnectionLimit,
     find_declared_limit,
     parse_admin_limit,
@@ -33,16 +34,16 @@ from zktui.core.kube.objects import Container, Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport
 from zktui.util.concurrency import DaemonThreadPool, spawn_task
 
-TIMEOUT = 2.0
-"""Seconds for each question to a server."""
-_RETRY_UNANSWERED = 5.0
-_RETRY_UNKNOWN = 300.0
-_REMEMBERED = 4096
+REQUEST_TIMEOUT = 2.0
+"""Seconds for each request to a server."""
+_UNANSWERED_RETRY_INTERVAL = 5.0
+_UNKNOWN_RETRY_INTERVAL = 300.0
+_MAX_TARGETS = 4096
 """The number of pod names whose last limit is kept."""
 
 
 @dataclass(eq=False)
-class _Target:
+class _LookupTarget:
     """One start of a member's container."""
 
     ensemble: Ensemble
@@ -61,15 +62,15 @@ class LimitLookup:
     """Looks limits up when they are needed. `track` and `wait_for` may be called from any thread."""
 
     def __init__(
-        self, limiter: ConnectionLimiter, approaches: Approaches, clock: Clock, files: WrittenMembership | None
+        self, limiter: ConnectionLimiter, endpoints: EndpointCache, clock: Clock, zoo_cfg: ZooCfgReader | None
     ) -> None:
         self.limiter = limiter
-        self.approaches = approaches
+        self.endpoints = endpoints
         self._clock = clock
-        self._files = files
+        self._zoo_cfg = zoo_cfg
         self._threads = DaemonThreadPool("zk-limit", 16)
-        self._targets: dict[tuple[str, str], _Target] = {}
-        """By the pod's namespace and name."""
+        self._targets: dict[tuple[str, str], _LookupTarget] = {}
+        """The targets, by the pod's namespace and name."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._closed = False
@@ -96,7 +97,7 @@ class LimitLookup:
                 lookup.result(timeout)
 
     def annotate(self, report: MemberReport) -> MemberReport:
-        """Return the report with a note on what is off, if the member's limit is low."""
+        """Return the report with a note on the disabled features, if the member's limit is low."""
         note = self.limiter.get_slots(report.pod).limit.note
         if not note or not report.source or note in report.note:
             return report
@@ -118,7 +119,7 @@ class LimitLookup:
         with contextlib.suppress(RuntimeError):
             self._loop = asyncio.get_running_loop()
 
-    def _get_target(self, ensemble: Ensemble, pod: Pod) -> _Target:
+    def _get_target(self, ensemble: Ensemble, pod: Pod) -> _LookupTarget:
         self._remember_loop()
         name, slots = (pod.namespace, pod.name), self.limiter.get_slots(pod.key)
         previous = self._targets.get(name)
@@ -126,90 +127,94 @@ class LimitLookup:
             if pod.get_start_time(ensemble.container) is not None:
                 previous.pod = pod
             return previous
-        target = self._targets[name] = _Target(ensemble, pod, slots)
-        if len(self._targets) > _REMEMBERED:
+        target = self._targets[name] = _LookupTarget(ensemble, pod, slots)
+        if len(self._targets) > _MAX_TARGETS:
             self._targets.pop(next(iter(self._targets)), None)
         containers = (*pod.spec.containers, *pod.spec.sidecars)
         value = slots.limit.value
         if value is None and previous is not None and _is_same_server(ensemble, previous.pod, pod):
             value = previous.slots.limit.value
-        if value is None and (server := _find_server(ensemble, pod)) is not None:
+        if value is None and (server := _find_server_container(ensemble, pod)) is not None:
             value = find_declared_limit(server)
         slots.conf_reply = ""
-        slots.request_lookup = partial(self._request, target)
+        slots.request_lookup = partial(self._request_lookup, target)
         slots.set_limit(ConnectionLimit(value, exec_probes=any(c.has_exec_probe for c in containers)))
         return target
 
-    def _request(self, target: _Target) -> None:
+    def _request_lookup(self, target: _LookupTarget) -> None:
         if self._loop is not None and target.task is None and target.is_due:
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(self._start, target)
 
-    def _start(self, target: _Target) -> asyncio.Task[None] | None:
+    def _start(self, target: _LookupTarget) -> asyncio.Task[None] | None:
         if target.task is None and target.is_due and not self._closed:
             target.task = spawn_task(self._look_up(target), f"connection limit of {target.pod.name}")
             self._tasks.add(target.task)
             target.task.add_done_callback(self._tasks.discard)
         return target.task
 
-    async def _look_up(self, target: _Target) -> None:
+    async def _look_up(self, target: _LookupTarget) -> None:
         slots = target.slots
-        approach = self.approaches.to(target.ensemble, target.pod)
-        self.limiter.set_approach(target.pod.key, approach)
+        endpoint = self.endpoints.get(target.ensemble, target.pod)
+        self.limiter.set_endpoint(target.pod.key, endpoint)
         try:
-            value = None if approach.stranger else await self._read_limit(target, approach)
-            # A server that is down or starting has not had its say: `conf` may answer once it is up.
-            is_final = bool(closed(slots.conf_reply)) or (approach.known and not slots.conf_reply)
+            value = None if endpoint.foreign_reason else await self._read_limit(target, endpoint)
+            # A failure is not final for a server that is down or starting. `conf` may reply once it is up.
+            is_final = bool(disabled_reason(slots.conf_reply)) or (endpoint.identified and not slots.conf_reply)
             if value is not None:
                 slots.set_limit(replace(slots.limit, value=value, looked_up=True))
             elif is_final:
                 slots.set_limit(replace(slots.limit, looked_up=True))
         finally:
-            target.due = time.monotonic() + (_RETRY_UNKNOWN if slots.limit.looked_up else _RETRY_UNANSWERED)
+            target.due = time.monotonic() + (
+                _UNKNOWN_RETRY_INTERVAL if slots.limit.looked_up else _UNANSWERED_RETRY_INTERVAL
+            )
             target.task = None
 
-    async def _read_limit(self, target: _Target, approach: Approach) -> int | None:
+    async def _read_limit(self, target: _LookupTarget, endpoint: Endpoint) -> int | None:
         slots = target.slots
-        if not (approach.secured or approach.bound) and not closed(slots.conf_reply):
-            await self._threads.run(partial(self._ask_conf, target, approach))
+        if not (endpoint.tls_only or endpoint.bound) and not disabled_reason(slots.conf_reply):
+            await self._threads.run(partial(self._send_conf, target, endpoint))
         if (value := parse_config_limit(slots.conf_reply)) is not None:
             return value
         if slots.limit.value is not None and not slots.limit.exec_probes:
             return None  # An image may ignore the spec's value, but no probe can fail because of that.
-        value = await self._threads.run(partial(self._ask_admin, target, approach))
+        value = await self._threads.run(partial(self._query_admin, target, endpoint))
         return value if value is not None else await self._read_file(target)
 
-    def _ask_conf(self, target: _Target, approach: Approach) -> None:
+    def _send_conf(self, target: _LookupTarget, endpoint: Endpoint) -> None:
         """Send `conf`. The counted socket stores the reply."""
-        with approach.first:
+        with endpoint.discovery_lock:
             pass  # The first `srvr` shows whether the port speaks plain ZooKeeper at all.
-        if approach.stranger or approach.secured or parse_config_limit(target.slots.conf_reply) is not None:
+        if endpoint.foreign_reason or endpoint.tls_only or parse_config_limit(target.slots.conf_reply) is not None:
             return
-        with contextlib.suppress(NoAnswer, OSError):
-            ask(self.limiter, target.pod.key, approach.port, "conf", TIMEOUT)
+        with contextlib.suppress(NoReplyError, OSError):
+            send_word(self.limiter, target.pod.key, endpoint.port, "conf", REQUEST_TIMEOUT)
 
-    def _ask_admin(self, target: _Target, approach: Approach) -> int | None:
+    def _query_admin(self, target: _LookupTarget, endpoint: Endpoint) -> int | None:
         try:
-            reply, _ = adminserver.ask(self.limiter, self._clock, target.pod.key, approach, "configuration", TIMEOUT)
-        except adminserver.Mute:
+            reply, _ = adminserver.query(
+                self.limiter, self._clock, target.pod.key, endpoint, "configuration", REQUEST_TIMEOUT
+            )
+        except adminserver.AdminServerError:
             return None
         return parse_admin_limit(reply)
 
-    async def _read_file(self, target: _Target) -> int | None:
+    async def _read_file(self, target: _LookupTarget) -> int | None:
         """Return the limit in zoo.cfg, unless the file changed after the server read it."""
-        if self._files is None or not (text := await self._files.read_config_file(target.ensemble, target.pod)):
+        if self._zoo_cfg is None or not (text := await self._zoo_cfg.read_config_file(target.ensemble, target.pod)):
             return None
         value = parse_config_limit(text + "\n")
-        return DEFAULT if value is None else value
+        return DEFAULT_LIMIT if value is None else value
 
 
-def _find_server(ensemble: Ensemble, pod: Pod) -> Container | None:
+def _find_server_container(ensemble: Ensemble, pod: Pod) -> Container | None:
     return next((c for c in (*pod.spec.containers, *pod.spec.sidecars) if c.name == ensemble.container), None)
 
 
 def _is_same_server(ensemble: Ensemble, old: Pod, new: Pod) -> bool:
     """Return whether a replacement pod runs the same image, command and environment."""
-    before, after = _find_server(ensemble, old), _find_server(ensemble, new)
+    before, after = _find_server_container(ensemble, old), _find_server_container(ensemble, new)
     if before is None or after is None:
         return False
     return (before.image, before.command, before.env) == (after.image, after.command, after.env)

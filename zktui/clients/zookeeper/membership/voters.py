@@ -1,11 +1,15 @@
-"""Which voters each server counts, asked of every one of them: the others' word says nothing of it.
+"""Reads each server's voter list from that server itself, because the lists of its peers can differ.
 
-A server has its membership from the file that it was started with, from the leader that it followed, or from a live
-reconfiguration, and a quorum is what it counts itself. `conf` tells that as it is in use. `/zookeeper/config` is
-written again when a server begins to follow, but a server that led straight from its own start shows what its snapshot
-held (ZooKeeper 3.5 to 3.9): so that znode is believed only where it is younger than the server's container. AdminServer
-tells who votes, without groups and weights: it has told the count only where something else shows that none are in use.
-And zoo.cfg tells what a server was given.
+A server gets its membership from its startup file, from the leader that it followed, or from a live reconfiguration. It
+counts a quorum by its own list. The sources are:
+
+- `conf` reports the list in use.
+- `/zookeeper/config` is rewritten when a server starts to follow, but a server that has led since its start shows the
+  content of its snapshot (ZooKeeper 3.5 to 3.9). The znode is therefore trusted only if it is newer than the server's
+  container.
+- The AdminServer reports the voters without groups and weights. Its list counts only if another source shows that none
+  are in use.
+- zoo.cfg has the list that the server was started with.
 """
 
 from __future__ import annotations
@@ -20,16 +24,27 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver
-from zktui.clients.zookeeper.admin.four_letter import NoAnswer, ask, is_nobody, line_of
-from zktui.clients.zookeeper.admin.parsers import NOT_SERVING, Unreadable, format_excerpt, parse_conf, parse_config
-from zktui.clients.zookeeper.admin.pod_address import Inconclusive, PodAddressFallback
-from zktui.clients.zookeeper.admin.server_id import UNTOLD, Identity, of_session, parse_configuration
-from zktui.clients.zookeeper.admin.zoo_cfg import WrittenMembership
-from zktui.clients.zookeeper.connection.endpoints import Approach, Approaches, Start, start_of
-from zktui.clients.zookeeper.membership.from_logs import read_id
-from zktui.clients.zookeeper.protocol.session import Session
-from zktui.clients.zookeeper.protocol.session_pool import KeptSessions
-from zktui.clients.zookeeper.protocol.types import NotForUs, Refusal, SessionLost
+from zktui.clients.zookeeper.admin.four_letter import NoReplyError, describe_error, is_connection_refused, send_word
+from zktui.clients.zookeeper.admin.parsers import (
+    NOT_SERVING_MESSAGE,
+    ConfigParseError,
+    format_excerpt,
+    parse_conf,
+    parse_config,
+)
+from zktui.clients.zookeeper.admin.pod_address import InconclusiveError, PodAddressFallback
+from zktui.clients.zookeeper.admin.server_id import (
+    UNKNOWN_IDENTITY,
+    ServerIdentity,
+    identity_from_session,
+    parse_configuration,
+)
+from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
+from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, ServerStart, get_server_start
+from zktui.clients.zookeeper.membership.from_logs import read_identity
+from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
+from zktui.clients.zookeeper.protocol.session_pool import SessionPool
+from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionDeniedError, SessionLostError
 from zktui.core.interfaces import Clock, Dialer, LogSource, NoResponse, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.server_address import is_wildcard_host
@@ -38,423 +53,469 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey, Me
 from zktui.util.concurrency import DaemonThreadPool
 
 CONFIG_PATH = "/zookeeper/config"
-PATIENCE = 5.0
-"""Seconds for the first member that tells."""
-REST = 1.5
-"""Seconds more for the others: what one of them says later is known at the next reading."""
-_EACH = 2.0
-_UNTOLD = 15.0
-"""Seconds until a server that serves and does not tell is asked again."""
-SETTLED = 2.0
-"""Seconds for which members may differ while they are reconfigured: they do for some 50 ms."""
-KEPT = 60.0
-"""Seconds for which what a pod has told is kept after it was asked for last: longer, and the pod is gone."""
-_STATIC = ("", "0")
-"""Versions of a membership that can't change while the process lives."""
-_LIVE = "as of now"
-"""Stands for the version of a membership that was told without one."""
+FIRST_REPLY_TIMEOUT = 5.0
+"""Seconds to wait for the first member to report its voter list."""
+STRAGGLER_TIMEOUT = 1.5
+"""Additional seconds for the other members. A later reply is used by the next read."""
+_REQUEST_TIMEOUT = 2.0
+_RETRY_INTERVAL = 15.0
+"""Seconds until a responsive server that did not report its voter list is queried again."""
+SETTLE_TIMEOUT = 2.0
+"""Seconds for which voter lists may differ during a reconfiguration. They normally differ for about 50 ms."""
+CACHE_TTL = 60.0
+"""Seconds for which a pod's result is cached after it was last requested. After that, the pod counts as deleted."""
+_STATIC_VERSIONS = ("", "0")
+"""The versions of a membership that cannot change while the process runs."""
+_LIVE_VERSION = "as of now"
+"""The placeholder version of a membership that was reported without one."""
 
 
-class Told(Struct, frozen=True):
-    """What one server has told."""
+class MembershipReport(Struct, frozen=True):
+    """One server's reply about its membership."""
 
     membership: EnsembleConfig | None = None
-    """Which servers there are, by its word; None when it said nothing."""
-    counts: bool = False
-    """That is what it counts by."""
-    why: str = ""
-    """Why it is not known."""
+    """The servers that it lists, or None if it reported none."""
+    authoritative: bool = False
+    """Whether the server uses `membership` to count its quorum."""
+    reason: str = ""
+    """The reason why the voter list is unknown."""
     pending: bool = False
-    """It was asked for the first time, and may still answer."""
-    serves: bool = False
-    """It answers, and not this: the file that it was started with may tell."""
-    who: Identity = UNTOLD
-    """Which server it is."""
-    beside: bool = False
-    """By AdminServer or a file, since clients are not told: to be asked for again at each reading."""
-    groups: bool = True
-    """What told it would have told groups and weights."""
-    until: float = float("inf")
-    """When it is to be asked again."""
+    """Whether the first query is still in progress."""
+    responsive: bool = False
+    """Whether the server responds without giving its full voter list, in which case its zoo.cfg may have it."""
+    identity: ServerIdentity = UNKNOWN_IDENTITY
+    indirect: bool = False
+    """Whether the AdminServer or a file stood in for the client port. Such a report is refreshed on every read."""
+    covers_groups: bool = True
+    """Whether the source would have reported groups and weights."""
+    expires_at: float = float("inf")
+    """When the server is to be queried again."""
 
     @property
-    def count(self) -> VoterView:
-        if self.membership is None or not self.counts:
-            return VoterView(error=self.why or "it does not report it", pending=self.pending)
+    def voter_view(self) -> VoterView:
+        if self.membership is None or not self.authoritative:
+            return VoterView(error=self.reason or "it does not report it", pending=self.pending)
         return VoterView(self.membership.servers, self.membership.source)
 
 
-class Counting:
-    """Asks each server once for each start of its container, as long as its membership can't change."""
+class MembershipReader:
+    """Reads each server's membership. A static membership is read only once per container start."""
 
     def __init__(
         self,
         dialer: Dialer,
         clock: Clock,
         threads: DaemonThreadPool,
-        approaches: Approaches,
-        written: WrittenMembership | None = None,
+        endpoints: EndpointCache,
+        zoo_cfg: ZooCfgReader | None = None,
         logs: LogSource | None = None,
         fallback: PodAddressFallback | None = None,
     ) -> None:
-        """With `written` zoo.cfg is read where nothing else tells; with `logs` they tell who serves nobody."""
+        """`zoo_cfg` is read as a last resort. `logs` identifies servers that serve no clients."""
         self._logs = logs
         self._fallback = fallback
         self._closed = False
-        self._logs_due: dict[Start, float] = {}
-        self._approaches = approaches
+        self._logs_due: dict[ServerStart, float] = {}
+        self._endpoints = endpoints
         self._dialer = dialer
         self._clock = clock
         self._threads = threads
-        self._written = written
-        self._told: dict[Start, Told] = {}
-        self._asking: dict[Start, asyncio.Task[Told]] = {}
-        self._sessions = KeptSessions[str]()
-        """By pod UID: of members whose membership can change, and that answer no `conf`."""
-        self._wanted: dict[str, float] = {}
-        """Pod UID to when it was asked for last."""
-        self._seats: dict[MemberSlot, int] = {}
-        """Which server the last pod of each seat was."""
-        self._files: dict[Start, tuple[EnsembleConfig | str, float]] = {}
-        """What their zoo.cfg says, or why that is not known, and when it may be read again."""
-        self._differ: dict[EnsembleKey, float] = {}
-        """Since when members of an ensemble differ."""
+        self._zoo_cfg = zoo_cfg
+        self._reports: dict[ServerStart, MembershipReport] = {}
+        self._tasks: dict[ServerStart, asyncio.Task[MembershipReport]] = {}
+        self._sessions = SessionPool[str]()
+        """Open sessions by pod UID, to members that have a dynamic membership and `conf` disabled."""
+        self._requested_at: dict[str, float] = {}
+        """When each pod was last requested, by UID."""
+        self._ids_by_slot: dict[MemberSlot, int] = {}
+        """The server id of the last pod in each slot."""
+        self._file_cache: dict[ServerStart, tuple[EnsembleConfig | str, float]] = {}
+        """The parsed zoo.cfg or an error message, and when the file may be read again."""
+        self._diverged_at: dict[EnsembleKey, float] = {}
+        """Since when each ensemble's voter lists have differed."""
 
     def close(self) -> None:
-        """Cancel the questions that are in flight, and start no more."""
+        """Cancel the queries that are in flight, and start no more."""
         self._closed = True
-        for task in self._asking.values():
+        for task in self._tasks.values():
             task.cancel()
 
-    def take_sessions(self) -> list[Session]:
-        """Those that are open, to be closed by the caller. A question under way closes its own from now on."""
-        return self._sessions.end()
+    def take_sessions(self) -> list[ZooKeeperSession]:
+        """Return the open sessions for the caller to close. From then on, a running query closes its own session."""
+        return self._sessions.drain()
 
     async def read(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        """What the pods' servers count. Unanswered when none of them tells of any membership."""
-        asked = self._clock.now()
-        starts = {pod.uid: start_of(ensemble, pod) for pod in pods}
-        self._forget(pods, asked)
+        """Return the merged membership with each server's voter list, or `NoResponse` if no server reports one."""
+        requested_at = self._clock.now()
+        starts = {pod.uid: get_server_start(ensemble, pod) for pod in pods}
+        self._prune(pods, requested_at)
         now = time.monotonic()
         for pod in pods:
             start = starts[pod.uid]
-            known = self._told.get(start)
-            if not self._closed and start not in self._asking and (known is None or known.until <= now):
-                task = asyncio.ensure_future(self._learn(ensemble, pod, start))
-                self._asking[start] = task
-                task.add_done_callback(partial(self._keep, start))
-        await self._wait([self._asking[start] for start in starts.values() if start in self._asking], starts)
-        told = {pod.uid: self._told.get(starts[pod.uid], Told(why="no answer yet", pending=True)) for pod in pods}
-        merged = merge([told[pod.uid] for pod in pods])
+            cached = self._reports.get(start)
+            if not self._closed and start not in self._tasks and (cached is None or cached.expires_at <= now):
+                task = asyncio.ensure_future(self._load_report(ensemble, pod, start))
+                self._tasks[start] = task
+                task.add_done_callback(partial(self._store_report, start))
+        await self._wait_for_reports([self._tasks[start] for start in starts.values() if start in self._tasks], starts)
+        reports = {
+            pod.uid: self._reports.get(starts[pod.uid], MembershipReport(reason="no answer yet", pending=True))
+            for pod in pods
+        }
+        merged = merge_reports([reports[pod.uid] for pod in pods])
         if merged is None:
-            why, pending = _reasons(pods, told), any(each.pending for each in told.values())
-            return NoResponse(why or "no member reports its membership", asked, pending=pending)
-        weighed = any(each.groups and each.membership is not None for each in told.values())
-        counts = {uid: _weighed(each, merged, weighed) for uid, each in told.items()}
-        ids = {uid: myid for uid, each in told.items() if (myid := each.who.among(merged.servers)) is not None}
-        # Pods of a ReplicaSet have names that do not come again.
-        lasting = (pod for pod in pods if pod.uid in ids and (pod.owner is None or pod.owner.kind != "ReplicaSet"))
-        self._seats.update((MemberSlot.from_pod(pod), ids[pod.uid]) for pod in lasting)
+            reason, pending = _format_reasons(pods, reports), any(report.pending for report in reports.values())
+            return NoResponse(reason or "no member reports its membership", requested_at, pending=pending)
+        groups_known = any(report.covers_groups and report.membership is not None for report in reports.values())
+        views = {uid: _get_trusted_view(report, merged, groups_known) for uid, report in reports.items()}
+        ids = {
+            uid: myid
+            for uid, report in reports.items()
+            if (myid := report.identity.resolve(merged.servers)) is not None
+        }
+        # A ReplicaSet never reuses a pod name.
+        stable_pods = (pod for pod in pods if pod.uid in ids and (pod.owner is None or pod.owner.kind != "ReplicaSet"))
+        self._ids_by_slot.update((MemberSlot.from_pod(pod), ids[pod.uid]) for pod in stable_pods)
         config = replace(
             merged,
-            servers=_with_own_lines(merged.servers, ids, pods),
-            at=asked,
-            voter_views=counts,
-            settling=self._settling(ensemble.key, merged, counts),
+            servers=_with_own_hosts(merged.servers, ids, pods),
+            at=requested_at,
+            voter_views=views,
+            settling=self._is_settling(ensemble.key, merged, views),
             server_ids=ids,
-            slot_ids={seat: myid for seat, myid in self._seats.items() if seat.namespace == ensemble.namespace},
+            slot_ids={slot: myid for slot, myid in self._ids_by_slot.items() if slot.namespace == ensemble.namespace},
         )
-        return Success(config, asked)
+        return Success(config, requested_at)
 
-    def _forget(self, pods: Sequence[Pod], now: float) -> None:
-        """What pods that are gone have told, and the sessions to them."""
-        self._wanted.update((pod.uid, now) for pod in pods)
-        gone = {uid for uid, at in self._wanted.items() if now - at > KEPT}
-        if not gone:
+    def _prune(self, pods: Sequence[Pod], now: float) -> None:
+        """Drop the cached results and the sessions of deleted pods."""
+        self._requested_at.update((pod.uid, now) for pod in pods)
+        expired = {uid for uid, at in self._requested_at.items() if now - at > CACHE_TTL}
+        if not expired:
             return
-        self._wanted = {uid: at for uid, at in self._wanted.items() if uid not in gone}
-        self._told = {start: told for start, told in self._told.items() if start[0] not in gone}
-        self._files = {start: file for start, file in self._files.items() if start[0] not in gone}
-        self._logs_due = {start: due for start, due in self._logs_due.items() if start[0] not in gone}
-        self._approaches.forget(frozenset(gone))
-        for uid in gone:
+        self._requested_at = {uid: at for uid, at in self._requested_at.items() if uid not in expired}
+        self._reports = {start: report for start, report in self._reports.items() if start[0] not in expired}
+        self._file_cache = {start: entry for start, entry in self._file_cache.items() if start[0] not in expired}
+        self._logs_due = {start: due for start, due in self._logs_due.items() if start[0] not in expired}
+        self._endpoints.forget(frozenset(expired))
+        for uid in expired:
             if (session := self._sessions.take(uid)) is not None:
                 session.close()
 
-    async def _wait(self, tasks: list[asyncio.Task[Told]], starts: Mapping[str, Start]) -> None:
-        """For all; but not long for the last ones once somebody has told."""
-        deadline = time.monotonic() + PATIENCE
-        grace = time.monotonic() + _EACH
+    async def _wait_for_reports(
+        self, tasks: list[asyncio.Task[MembershipReport]], starts: Mapping[str, ServerStart]
+    ) -> None:
+        """Wait for all tasks, but only briefly for the rest once one server has reported its voter list."""
+        deadline = time.monotonic() + FIRST_REPLY_TIMEOUT
+        grace_deadline = time.monotonic() + _REQUEST_TIMEOUT
         while tasks:
-            told = any(found.counts for start in starts.values() if (found := self._told.get(start)) is not None)
-            end = min(deadline, grace) if told else deadline
-            if (left := end - time.monotonic()) <= 0:
+            has_report = any(
+                report.authoritative for start in starts.values() if (report := self._reports.get(start)) is not None
+            )
+            end = min(deadline, grace_deadline) if has_report else deadline
+            if (remaining := end - time.monotonic()) <= 0:
                 return
-            done, pending = await asyncio.wait(tasks, timeout=left, return_when=asyncio.FIRST_COMPLETED)
+            done, pending = await asyncio.wait(tasks, timeout=remaining, return_when=asyncio.FIRST_COMPLETED)
             tasks = list(pending)
             if done:
-                grace = time.monotonic() + REST
-                await asyncio.sleep(0)  # some may have ended in this very pass of the loop, and are not kept yet
+                grace_deadline = time.monotonic() + STRAGGLER_TIMEOUT
+                await asyncio.sleep(0)  # Let the callbacks of the tasks that just finished store their reports.
 
-    def _keep(self, start: Start, task: asyncio.Task[Told]) -> None:
-        self._asking.pop(start, None)
+    def _store_report(self, start: ServerStart, task: asyncio.Task[MembershipReport]) -> None:
+        self._tasks.pop(start, None)
         if task.cancelled():
             return
         if (error := task.exception()) is not None:
-            told = Told(why=format_excerpt(str(error)) or type(error).__name__, until=time.monotonic() + _EACH)
-        else:
-            told = task.result()
-        before = self._told.get(start, Told())
-        # An earlier start of the same pod has nothing to say any more.
-        self._told = {kept: each for kept, each in self._told.items() if kept[0] != start[0]}
-        self._told[start] = replace(told, who=told.who.over(before.who))
-
-    def _settling(self, key: EnsembleKey, merged: EnsembleConfig, counts: Mapping[str, VoterView]) -> bool:
-        known = {count.voters for count in counts.values() if count.servers}
-        if len(known) < 2 or merged.version in _STATIC:
-            self._differ.pop(key, None)
-            return False
-        since = self._differ.setdefault(key, time.monotonic())
-        return time.monotonic() - since < SETTLED
-
-    async def _learn(self, ensemble: Ensemble, pod: Pod, start: Start) -> Told:
-        approach = self._approaches.to(ensemble, pod)
-        found = await self._ask_by_any_route(ensemble, pod, start, approach)
-        if found.beside and found.who == UNTOLD and self._logs is not None:
-            known = self._told.get(start, Told()).who
-            found = replace(
-                found, who=known if known != UNTOLD else await self._logged(self._logs, ensemble, pod, start)
+            report = MembershipReport(
+                reason=format_excerpt(str(error)) or type(error).__name__,
+                expires_at=time.monotonic() + _REQUEST_TIMEOUT,
             )
-        if (found.counts and found.groups) or not found.serves or self._written is None:
-            return replace(found, until=_due(found))
-        written = await self._file(self._written, ensemble, pod, start, found.who)
-        if isinstance(written, str):
-            return replace(found, why=f"{found.why}; {written}", until=_due(found))
-        who = Identity(written.server_ids.get(pod.uid)).over(found.who)
-        told = replace(_with_file(found, written), who=who)
-        return replace(told, until=_due(told))
+        else:
+            report = task.result()
+        previous = self._reports.get(start, MembershipReport())
+        # The report from an earlier start of the same pod is obsolete.
+        self._reports = {
+            other_start: other for other_start, other in self._reports.items() if other_start[0] != start[0]
+        }
+        self._reports[start] = replace(report, identity=report.identity.with_fallback(previous.identity))
 
-    async def _ask_by_any_route(self, ensemble: Ensemble, pod: Pod, start: Start, approach: Approach) -> Told:
-        """Ask by port-forward. A server that is bound to its pod's address is asked by exec, else by AdminServer."""
-        if self._fallback is None or not approach.bound or approach.secured:
-            result = await self._threads.run(partial(self._ask, ensemble, pod, start, approach))
-            refused = not result.serves and is_nobody(result.why)
+    def _is_settling(self, key: EnsembleKey, merged: EnsembleConfig, views: Mapping[str, VoterView]) -> bool:
+        voter_sets = {view.voters for view in views.values() if view.servers}
+        if len(voter_sets) < 2 or merged.version in _STATIC_VERSIONS:
+            self._diverged_at.pop(key, None)
+            return False
+        since = self._diverged_at.setdefault(key, time.monotonic())
+        return time.monotonic() - since < SETTLE_TIMEOUT
+
+    async def _load_report(self, ensemble: Ensemble, pod: Pod, start: ServerStart) -> MembershipReport:
+        endpoint = self._endpoints.get(ensemble, pod)
+        report = await self._query_any_route(ensemble, pod, start, endpoint)
+        if report.indirect and report.identity == UNKNOWN_IDENTITY and self._logs is not None:
+            cached_identity = self._reports.get(start, MembershipReport()).identity
+            report = replace(
+                report,
+                identity=cached_identity
+                if cached_identity != UNKNOWN_IDENTITY
+                else await self._identify_from_log(self._logs, ensemble, pod, start),
+            )
+        if (report.authoritative and report.covers_groups) or not report.responsive or self._zoo_cfg is None:
+            return replace(report, expires_at=_get_expiry(report))
+        file_config = await self._read_zoo_cfg(self._zoo_cfg, ensemble, pod, start, report.identity)
+        if isinstance(file_config, str):
+            return replace(report, reason=f"{report.reason}; {file_config}", expires_at=_get_expiry(report))
+        identity = ServerIdentity(file_config.server_ids.get(pod.uid)).with_fallback(report.identity)
+        combined = replace(_with_file(report, file_config), identity=identity)
+        return replace(combined, expires_at=_get_expiry(combined))
+
+    async def _query_any_route(
+        self, ensemble: Ensemble, pod: Pod, start: ServerStart, endpoint: Endpoint
+    ) -> MembershipReport:
+        """Query by port-forward, or by exec or the AdminServer if the server is bound to its pod's address."""
+        if self._fallback is None or not endpoint.bound or endpoint.tls_only:
+            report = await self._threads.run(partial(self._query_server, ensemble, pod, start, endpoint))
+            refused = not report.responsive and is_connection_refused(report.reason)
             if self._fallback is None or not refused or not await self._fallback.is_bound(ensemble, pod):
-                return result
-        with contextlib.suppress(NoAnswer, Inconclusive, Unreadable):
-            reply = await self._fallback.ask(ensemble, pod, "conf", _EACH)
-            if (result := _read_conf(reply.value)) is not None:
-                return result
-        return await self._threads.run(partial(self._by_admin, pod, start, approach, approach.bound_note))
+                return report
+        with contextlib.suppress(NoReplyError, InconclusiveError, ConfigParseError):
+            reply = await self._fallback.send_word(ensemble, pod, "conf", _REQUEST_TIMEOUT)
+            if (report := _report_from_conf(reply.value)) is not None:
+                return report
+        return await self._threads.run(partial(self._report_from_admin, pod, start, endpoint, endpoint.bound_note))
 
-    async def _logged(self, logs: LogSource, ensemble: Ensemble, pod: Pod, start: Start) -> Identity:
-        """Seldom looked for: the log of one that serves nobody says little new."""
+    async def _identify_from_log(
+        self, logs: LogSource, ensemble: Ensemble, pod: Pod, start: ServerStart
+    ) -> ServerIdentity:
+        """Read the server's id from its log. This is rate-limited, because a server without clients logs little."""
         now = time.monotonic()
         if now < self._logs_due.get(start, now):
-            return UNTOLD
-        self._logs_due[start] = now + _UNTOLD
-        return await read_id(logs, pod.key, ensemble.container)
+            return UNKNOWN_IDENTITY
+        self._logs_due[start] = now + _RETRY_INTERVAL
+        return await read_identity(logs, pod.key, ensemble.container)
 
-    async def _file(
-        self, written: WrittenMembership, ensemble: Ensemble, pod: Pod, start: Start, who: Identity
+    async def _read_zoo_cfg(
+        self, zoo_cfg: ZooCfgReader, ensemble: Ensemble, pod: Pod, start: ServerStart, identity: ServerIdentity
     ) -> EnsembleConfig | str:
-        """Read once, and seldom where that fails."""
-        known = self._files.get(start)
-        if known is None or known[1] <= time.monotonic():
-            text = await written.read(ensemble, pod, start[2], who)
-            known = text, time.monotonic() + _UNTOLD if isinstance(text, str) else float("inf")
-            self._files[start] = known
-        return known[0]
+        """Return the parsed zoo.cfg or an error message. A success is cached, and a failure is retried later."""
+        cached = self._file_cache.get(start)
+        if cached is None or cached[1] <= time.monotonic():
+            config = await zoo_cfg.read_membership(ensemble, pod, start[2], identity)
+            cached = config, time.monotonic() + _RETRY_INTERVAL if isinstance(config, str) else float("inf")
+            self._file_cache[start] = cached
+        return cached[0]
 
-    def _ask(self, ensemble: Ensemble, pod: Pod, start: Start, approach: Approach) -> Told:
-        """By `conf`, else by a session and AdminServer. Blocks."""
-        if approach.first.locked() and approach.first.acquire(timeout=_EACH):
-            approach.first.release()  # `srvr` has told by now whether `conf` would be understood
-        if approach.stranger:
-            return Told(why=approach.stranger)
-        if approach.secured:
-            return self._by_admin(pod, start, approach, approach.only_tls)
-        if approach.aloof:
-            return self._by_admin(pod, start, approach, "it serves no clients while it leads")
+    def _query_server(self, ensemble: Ensemble, pod: Pod, start: ServerStart, endpoint: Endpoint) -> MembershipReport:
+        """Query by `conf`, else by a session and the AdminServer. Blocks."""
+        if endpoint.discovery_lock.locked() and endpoint.discovery_lock.acquire(timeout=_REQUEST_TIMEOUT):
+            endpoint.discovery_lock.release()  # By now `srvr` has shown whether the port would understand `conf`.
+        if endpoint.foreign_reason:
+            return MembershipReport(reason=endpoint.foreign_reason)
+        if endpoint.tls_only:
+            return self._report_from_admin(pod, start, endpoint, endpoint.tls_note)
+        if endpoint.non_serving_leader:
+            return self._report_from_admin(pod, start, endpoint, "it serves no clients while it leads")
         try:
-            text = ask(self._dialer, pod.key, approach.port, "conf", _EACH)
-            if text.startswith(NOT_SERVING):
-                return self._by_admin(pod, start, approach, "it does not serve")
-            result = _read_conf(text)
-        except (NoAnswer, OSError, Unreadable) as error:
-            return Told(why=line_of(error))
-        return result or self._without_conf(ensemble, pod, start, approach)
+            text = send_word(self._dialer, pod.key, endpoint.port, "conf", _REQUEST_TIMEOUT)
+            if text.startswith(NOT_SERVING_MESSAGE):
+                return self._report_from_admin(pod, start, endpoint, "it does not serve")
+            report = _report_from_conf(text)
+        except (NoReplyError, OSError, ConfigParseError) as error:
+            return MembershipReport(reason=describe_error(error))
+        return report or self._query_without_conf(ensemble, pod, start, endpoint)
 
-    def _without_conf(self, ensemble: Ensemble, pod: Pod, start: Start, approach: Approach) -> Told:
-        deadline = time.monotonic() + _EACH
+    def _query_without_conf(
+        self, ensemble: Ensemble, pod: Pod, start: ServerStart, endpoint: Endpoint
+    ) -> MembershipReport:
+        deadline = time.monotonic() + _REQUEST_TIMEOUT
         try:
-            session = self._session(ensemble, pod)
-        except SessionLost as error:
-            return self._by_admin(pod, start, approach, f"{line_of(error)}, and {_CLOSED}")
-        who = of_session(session.id[0]) if session.id is not None else UNTOLD
+            session = self._get_session(ensemble, pod)
+        except SessionLostError as error:
+            return self._report_from_admin(
+                pod, start, endpoint, f"{describe_error(error)}, and {_CONF_DISABLED_MESSAGE}"
+            )
+        identity = identity_from_session(session.id[0]) if session.id is not None else UNKNOWN_IDENTITY
         try:
-            shown, written = self._znode(session, pod, deadline)
-        except Refusal as refusal:
-            why = f"it has no {CONFIG_PATH}, as {_OLD}" if refusal.gone else line_of(refusal)
-            told = self._by_admin(pod, start, approach, f"{why}, and {_CLOSED}")
-            return replace(told, who=told.who.over(who), beside=told.counts)
-        except NotForUs as error:
-            told = self._by_admin(pod, start, approach, f"{error}, and {_CLOSED}")
-            return replace(told, who=told.who.over(who))
-        except (SessionLost, Unreadable) as error:
-            return Told(why=line_of(error), who=who)
-        return replace(self._shown(shown, written, pod, start, approach), who=who)
+            znode_config, mtime = self._read_config_znode(session, pod, deadline)
+        except RequestRejectedError as rejection:
+            reason = (
+                f"it has no {CONFIG_PATH}, as {_LEGACY_RELEASE}" if rejection.no_node else describe_error(rejection)
+            )
+            report = self._report_from_admin(pod, start, endpoint, f"{reason}, and {_CONF_DISABLED_MESSAGE}")
+            return replace(report, identity=report.identity.with_fallback(identity), indirect=report.authoritative)
+        except SessionDeniedError as error:
+            report = self._report_from_admin(pod, start, endpoint, f"{error}, and {_CONF_DISABLED_MESSAGE}")
+            return replace(report, identity=report.identity.with_fallback(identity))
+        except (SessionLostError, ConfigParseError) as error:
+            return MembershipReport(reason=describe_error(error), identity=identity)
+        return replace(self._report_from_znode(znode_config, mtime, pod, start, endpoint), identity=identity)
 
-    def _shown(self, shown: EnsembleConfig, written: float, pod: Pod, start: Start, approach: Approach) -> Told:
-        """What the server's tree says of the membership, where that is what it counts by; else AdminServer."""
-        if shown.servers and start[2] is not None and written >= start[2]:
-            return Told(shown, counts=True)
-        if shown.is_hierarchical:
-            why = f"its {CONFIG_PATH} is older than its server, conf is closed, and {_WEIGHTLESS}"
-            return Told(shown, why=why, serves=True)
-        view = self._voting_view(pod, approach)
+    def _report_from_znode(
+        self, znode_config: EnsembleConfig, mtime: float, pod: Pod, start: ServerStart, endpoint: Endpoint
+    ) -> MembershipReport:
+        """Use the config znode if it is known to be the voter list in use. Otherwise query the AdminServer."""
+        if znode_config.servers and start[2] is not None and mtime >= start[2]:
+            return MembershipReport(znode_config, authoritative=True)
+        if znode_config.is_hierarchical:
+            reason = f"its {CONFIG_PATH} is older than its server, conf is closed, and {_NO_WEIGHTS_MESSAGE}"
+            return MembershipReport(znode_config, reason=reason, responsive=True)
+        view = self._read_voting_view(pod, endpoint)
         if isinstance(view, EnsembleConfig):
-            return Told(_with_hosts(view, shown), counts=True)
-        why = f"its {CONFIG_PATH} is older than its server, conf is closed, and {adminserver.SOURCE} says: {view}"
-        return Told(shown if shown.servers else None, why=why, serves=True)
+            return MembershipReport(_with_hosts(view, znode_config), authoritative=True)
+        reason = f"its {CONFIG_PATH} is older than its server, conf is closed, and {adminserver.SOURCE} says: {view}"
+        return MembershipReport(znode_config if znode_config.servers else None, reason=reason, responsive=True)
 
-    def _by_admin(self, pod: Pod, start: Start, approach: Approach, why: str) -> Told:
-        """Where clients are not told, for the reason `why`."""
-        who = self._told.get(start, Told()).who
-        if who.myid is None:
-            with contextlib.suppress(adminserver.Mute):
-                who = parse_configuration(self._admin(pod, approach, "configuration"))
-        view = self._voting_view(pod, approach)
+    def _report_from_admin(self, pod: Pod, start: ServerStart, endpoint: Endpoint, reason: str) -> MembershipReport:
+        """Query the AdminServer. `reason` explains why the client port could not be used."""
+        identity = self._reports.get(start, MembershipReport()).identity
+        if identity.myid is None:
+            with contextlib.suppress(adminserver.AdminServerError):
+                identity = parse_configuration(self._query_admin(pod, endpoint, "configuration"))
+        view = self._read_voting_view(pod, endpoint)
         if isinstance(view, str):
-            return Told(why=f"{why}; {adminserver.SOURCE}: {view}", serves=True, who=who, beside=True)
-        told = replace(view, version=_LIVE)
-        return Told(told, counts=True, why=f"{why}; {_WEIGHTLESS}", serves=True, who=who, beside=True, groups=False)
+            return MembershipReport(
+                reason=f"{reason}; {adminserver.SOURCE}: {view}", responsive=True, identity=identity, indirect=True
+            )
+        membership = replace(view, version=_LIVE_VERSION)
+        return MembershipReport(
+            membership,
+            authoritative=True,
+            reason=f"{reason}; {_NO_WEIGHTS_MESSAGE}",
+            responsive=True,
+            identity=identity,
+            indirect=True,
+            covers_groups=False,
+        )
 
-    def _session(self, ensemble: Ensemble, pod: Pod) -> Session:
-        """One that was opened through this very server."""
+    def _get_session(self, ensemble: Ensemble, pod: Pod) -> ZooKeeperSession:
+        """Return a cached or new session that was created by this very server."""
         session = self._sessions.take(pod.uid)
         if session is None:
-            session = Session(self._dialer, pod.key, ensemble.client_port)
-            session.open(_EACH)
+            session = ZooKeeperSession(self._dialer, pod.key, ensemble.client_port)
+            session.open(_REQUEST_TIMEOUT)
         return session
 
-    def _znode(self, session: Session, pod: Pod, deadline: float) -> tuple[EnsembleConfig, float]:
-        """The membership as this server's tree has it, and when that was written there, in wall seconds."""
+    def _read_config_znode(self, session: ZooKeeperSession, pod: Pod, deadline: float) -> tuple[EnsembleConfig, float]:
+        """Return the membership in this server's config znode, and the znode's mtime in seconds since the epoch."""
         keep = False
         try:
             data, stat = session.call(
                 lambda client: client.get_async(CONFIG_PATH), max(0.1, deadline - time.monotonic())
             )
-            shown = parse_config((data or b"").decode("utf-8", "replace"))
-            keep = shown.version not in _STATIC  # it can change: to be read again without a new session
+            config = parse_config((data or b"").decode("utf-8", "replace"))
+            keep = config.version not in _STATIC_VERSIONS  # A dynamic config is read again on this session.
         finally:
             if keep:
-                self._sessions.keep(pod.uid, session)
+                self._sessions.put(pod.uid, session)
             else:
                 session.close()
-        return replace(shown, source=CONFIG_PATH), stat.mtime / 1000
+        return replace(config, source=CONFIG_PATH), stat.mtime / 1000
 
-    def _voting_view(self, pod: Pod, approach: Approach) -> EnsembleConfig | str:
-        """What AdminServer says that its server counts; or why it does not. It is there since ZooKeeper 3.6."""
+    def _read_voting_view(self, pod: Pod, endpoint: Endpoint) -> EnsembleConfig | str:
+        """Return the voters from the AdminServer's `voting_view` (ZooKeeper 3.6 and later), or an error message."""
         try:
-            return adminserver.parse_voting_view(self._admin(pod, approach, "voting_view"))
-        except adminserver.Mute as mute:
-            return str(mute)
+            return adminserver.parse_voting_view(self._query_admin(pod, endpoint, "voting_view"))
+        except adminserver.AdminServerError as error:
+            return str(error)
 
-    def _admin(self, pod: Pod, approach: Approach, command: str) -> bytes:
-        return adminserver.ask(self._dialer, self._clock, pod.key, approach, command, _EACH)[0]
-
-
-_OLD = "ZooKeeper 3.4.x"
-_WEIGHTLESS = f"{adminserver.SOURCE} reports no groups and weights"
-_CLOSED = "conf is closed (4lw.commands.whitelist opens it)"
+    def _query_admin(self, pod: Pod, endpoint: Endpoint, command: str) -> bytes:
+        return adminserver.query(self._dialer, self._clock, pod.key, endpoint, command, _REQUEST_TIMEOUT)[0]
 
 
-def _read_conf(text: str) -> Told | None:
-    """Interpret a reply to `conf`. Return None if the server did not run the command. Raises Unreadable."""
+_LEGACY_RELEASE = "ZooKeeper 3.4.x"
+_NO_WEIGHTS_MESSAGE = f"{adminserver.SOURCE} reports no groups and weights"
+_CONF_DISABLED_MESSAGE = "conf is closed (4lw.commands.whitelist opens it)"
+
+
+def _report_from_conf(text: str) -> MembershipReport | None:
+    """Interpret a reply to `conf`. Return None if the server did not run the command. Raises `ConfigParseError`."""
     conf = parse_conf(text)
     if conf is None:
         return None
-    identity = Identity(conf.server_id)
+    identity = ServerIdentity(conf.server_id)
     if conf.config is not None:
-        return Told(replace(conf.config, source="conf"), counts=True, who=identity)
+        return MembershipReport(replace(conf.config, source="conf"), authoritative=True, identity=identity)
     if "electionPort=" not in text:
-        return Told(why="a standalone server has no membership")
-    return Told(why=f"{_OLD} does not report its voters", serves=True, who=identity)
+        return MembershipReport(reason="a standalone server has no membership")
+    return MembershipReport(reason=f"{_LEGACY_RELEASE} does not report its voters", responsive=True, identity=identity)
 
 
-def _reasons(pods: Sequence[Pod], told: Mapping[str, Told]) -> str:
-    """Each once, with the names of those who gave it."""
+def _format_reasons(pods: Sequence[Pod], reports: Mapping[str, MembershipReport]) -> str:
+    """List each distinct reason once, with the names of the pods that it applies to."""
     names: dict[str, list[str]] = {}
     for pod in pods:
-        if why := told[pod.uid].why:
-            names.setdefault(why, []).append(pod.name)
-    return "; ".join(f"{', '.join(who)}: {why}" for why, who in names.items())
+        if reason := reports[pod.uid].reason:
+            names.setdefault(reason, []).append(pod.name)
+    return "; ".join(f"{', '.join(pod_names)}: {reason}" for reason, pod_names in names.items())
 
 
-def _due(told: Told) -> float:
-    """When to ask again: never, where it can't change while that process lives."""
+def _get_expiry(report: MembershipReport) -> float:
+    """Return when to query the server again. That is never if its membership cannot change while the process runs."""
     now = time.monotonic()
-    if told.beside:
+    if report.indirect:
         return now
-    if told.counts:
-        static = told.membership is not None and told.membership.version in _STATIC
+    if report.authoritative:
+        static = report.membership is not None and report.membership.version in _STATIC_VERSIONS
         return float("inf") if static else now
-    return now + _UNTOLD if told.serves else now
+    return now + _RETRY_INTERVAL if report.responsive else now
 
 
-def _with_file(found: Told, written: EnsembleConfig) -> Told:
-    """What zoo.cfg adds to what AdminServer has told, if it has."""
-    if not found.counts or found.membership is None:
-        return Told(written, counts=True, beside=found.beside)
-    if found.count.voters == VoterView(written.servers).voters:
-        return Told(replace(written, version=_LIVE), counts=True, beside=True)
-    if written.is_hierarchical:  # the groups of a membership that is in use no more
-        return replace(found, counts=False, why=f"{found.why}, and {written.source} has other voters")
-    return replace(found, groups=True)
+def _with_file(report: MembershipReport, file_config: EnsembleConfig) -> MembershipReport:
+    """Combine zoo.cfg with the AdminServer's voter list, if there is one."""
+    if not report.authoritative or report.membership is None:
+        return MembershipReport(file_config, authoritative=True, indirect=report.indirect)
+    if report.voter_view.voters == VoterView(file_config.servers).voters:
+        return MembershipReport(replace(file_config, version=_LIVE_VERSION), authoritative=True, indirect=True)
+    if file_config.is_hierarchical:  # The groups belong to a membership that is no longer in use.
+        return replace(
+            report, authoritative=False, reason=f"{report.reason}, and {file_config.source} has other voters"
+        )
+    return replace(report, covers_groups=True)
 
 
-def _with_hosts(view: EnsembleConfig, shown: EnsembleConfig) -> EnsembleConfig:
-    """AdminServer may name a server by the address that it resolved to; the znode has it as it was written."""
-    hosts = {server.myid: server for server in shown.servers}
+def _with_hosts(view: EnsembleConfig, znode_config: EnsembleConfig) -> EnsembleConfig:
+    """Take the host names from the znode, because the AdminServer may report resolved addresses."""
+    hosts = {server.myid: server for server in znode_config.servers}
     servers = (replace(s, host=hosts[s.myid].host) if s.myid in hosts else s for s in view.servers)
-    return replace(view, servers=tuple(servers), version=shown.version)
+    return replace(view, servers=tuple(servers), version=znode_config.version)
 
 
-def _with_own_lines(servers: Sequence[Server], ids: Mapping[str, int], pods: Sequence[Pod]) -> tuple[Server, ...]:
-    """A line that names 0.0.0.0 gets the name of the pod in which that server runs."""
+def _with_own_hosts(servers: Sequence[Server], ids: Mapping[str, int], pods: Sequence[Pod]) -> tuple[Server, ...]:
+    """Replace a host of 0.0.0.0 with the name of the pod that runs that server."""
     names = {ids[pod.uid]: pod.name for pod in pods if pod.uid in ids}
     return tuple(replace(s, host=names.get(s.myid, s.host)) if is_wildcard_host(s.host) else s for s in servers)
 
 
-def _weighed(told: Told, merged: EnsembleConfig, weighed: bool) -> VoterView:
-    """Without what AdminServer tells, where any member counts by groups and weights, or nobody would have told them."""
-    if told.count.source == adminserver.SOURCE and (merged.is_hierarchical or not weighed):
-        return VoterView(error=told.why or _WEIGHTLESS, pending=told.pending)
-    return told.count
+def _get_trusted_view(report: MembershipReport, merged: EnsembleConfig, groups_known: bool) -> VoterView:
+    """Return the report's voter view.
 
-
-def merge(told: Sequence[Told]) -> EnsembleConfig | None:
-    """All servers that any member counts, by the newest version alone; None when none tells of one.
-
-    What a server shows without counting by it serves only where nobody tells better.
+    A view from the AdminServer is discarded if any member uses groups and weights, or if no source would have shown
+    them.
     """
-    counted = [each.membership for each in told if each.counts and each.membership is not None]
-    shown = [each.membership for each in told if each.membership is not None and each.membership.servers]
-    known = [config for config in counted if config.servers] or shown
-    if not known:
+    if report.voter_view.source == adminserver.SOURCE and (merged.is_hierarchical or not groups_known):
+        return VoterView(error=report.reason or _NO_WEIGHTS_MESSAGE, pending=report.pending)
+    return report.voter_view
+
+
+def merge_reports(reports: Sequence[MembershipReport]) -> EnsembleConfig | None:
+    """Return all servers that any member lists in the newest version, or None if no member lists any.
+
+    Reports that are not authoritative are used only if there are no others.
+    """
+    authoritative = [report.membership for report in reports if report.authoritative and report.membership is not None]
+    reported = [report.membership for report in reports if report.membership is not None and report.membership.servers]
+    configs = [config for config in authoritative if config.servers] or reported
+    if not configs:
         return None
-    newest = max(config.version_number for config in known)
-    known = [config for config in known if config.version_number == newest or config.version == _LIVE]
-    known.sort(key=lambda config: config.version == _LIVE)
+    newest = max(config.version_number for config in configs)
+    configs = [config for config in configs if config.version_number == newest or config.version == _LIVE_VERSION]
+    configs.sort(key=lambda config: config.version == _LIVE_VERSION)
     servers: dict[int, Server] = {}
-    for server in (server for config in known for server in config.servers):
-        before = servers.get(server.myid)
-        # One that anybody counts as a voter is one; and a group or a weight that anybody knows is in use.
-        votes = server.role is ServerRole.PARTICIPANT and before is not None and before.role is not server.role
-        if before is None or votes or (server.group, server.weight) != (None, 1):
+    for server in (server for config in configs for server in config.servers):
+        previous = servers.get(server.myid)
+        # A server is a voter if any member lists it as one. A group or weight that any member reports is in use.
+        promoted = server.role is ServerRole.PARTICIPANT and previous is not None and previous.role is not server.role
+        if previous is None or promoted or (server.group, server.weight) != (None, 1):
             servers[server.myid] = server
-        elif is_wildcard_host(before.host):  # a server's own line may name 0.0.0.0; the others' lines name it
-            servers[server.myid] = replace(before, host=server.host, extra_hosts=server.extra_hosts)
-    timing = find_slowest_timing(config.timing for config in counted if config.timing is not None)
-    return replace(known[0], servers=tuple(servers[myid] for myid in sorted(servers)), timing=timing)
+        elif is_wildcard_host(previous.host):  # A server's own line may be 0.0.0.0, but its peers' lines have its name.
+            servers[server.myid] = replace(previous, host=server.host, extra_hosts=server.extra_hosts)
+    timing = find_slowest_timing(config.timing for config in authoritative if config.timing is not None)
+    return replace(configs[0], servers=tuple(servers[myid] for myid in sorted(servers)), timing=timing)

@@ -32,15 +32,15 @@ from kazoo.protocol.serialization import Watch
 from kazoo.protocol.states import KazooState, KeeperState
 from kazoo.retry import KazooRetry
 
-from zktui.clients.zookeeper.connection.endpoints import NoClients
+from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
 from zktui.clients.zookeeper.protocol.types import (
-    LONGEST_DIAL,
-    Client,
-    NotForUs,
-    Pending,
-    Refusal,
+    MAX_DIAL_SECONDS,
+    KazooClientProtocol,
+    PendingResult,
+    RequestRejectedError,
+    SessionDeniedError,
     SessionId,
-    SessionLost,
+    SessionLostError,
 )
 from zktui.core.interfaces import Dialer
 from zktui.core.interfaces.znodes import WatchEventType, WatchListener
@@ -51,43 +51,43 @@ _log = logging.getLogger("kazoo")
 _log.addHandler(logging.NullHandler())
 _log.propagate = False
 
-_LOST = (ConnectionLoss, ConnectionClosedError, SessionExpiredError, AuthFailedError)
+_CONNECTION_ERRORS = (ConnectionLoss, ConnectionClosedError, SessionExpiredError, AuthFailedError)
 T = TypeVar("T")
 
 
 _Select = Callable[..., tuple[list[Any], list[Any], list[Any]]]
 
 
-class Handler(SequentialThreadingHandler):
-    """kazoo's threads and sockets: the one connection is dialled, and no thread prints or outlives the program."""
+class DialerHandler(SequentialThreadingHandler):
+    """A kazoo handler that dials its one connection through a `Dialer`. Its threads never print or outlive zktui."""
 
     def __init__(self, dialer: Dialer, pod: PodKey, port: int, timeout: float) -> None:
         super().__init__()
         self._dial = dialer.dial
         self._pod, self._port, self._timeout = pod, port, timeout
         self.sock: socket.socket | None = None
-        self.connected = time.monotonic() + LONGEST_DIAL
-        """When the connection stood, by `time.monotonic`; before that, when it is given up."""
-        self.failure = ""
-        """Why dialling failed."""
-        self.refused = False
-        """No other try would fare better."""
+        self.connected_at = time.monotonic() + MAX_DIAL_SECONDS
+        """When the connection was established, by `time.monotonic`. Until then, it is the deadline for dialing."""
+        self.dial_error = ""
+        """The reason why dialing failed, or ""."""
+        self.permanent_failure = False
+        """Whether a retry would fail in the same way."""
 
     def create_connection(self, *_args: object, **_options: object) -> socket.socket:
         try:
             self.sock = self._dial(self._pod, self._port, self._timeout)
         except OSError as error:
-            self.failure = error.strerror or str(error) or "it can't be reached"
-            self.refused = isinstance(error, NoClients)
+            self.dial_error = error.strerror or str(error) or "it can't be reached"
+            self.permanent_failure = isinstance(error, UnusablePortError)
             raise
-        self.connected = time.monotonic()
+        self.connected_at = time.monotonic()
         return self.sock
 
     def spawn(self, func: Callable[..., object], *args: object, **kwargs: object) -> threading.Thread:
         def run() -> None:
             try:
                 func(*args, **kwargs)
-            except Exception as error:  # noqa: BLE001 - an uncaught one would be printed over the screen
+            except Exception as error:  # noqa: BLE001 - an uncaught error would be printed over the screen
                 _log.debug("kazoo's thread ended: %r", error)
 
         thread = threading.Thread(target=run, name=f"zk-{self._pod.name}", daemon=True)
@@ -96,61 +96,68 @@ class Handler(SequentialThreadingHandler):
 
     def start(self) -> None:
         super().start()
-        atexit.unregister(self.stop)  # it would join threads at exit, and these are daemons for a reason
+        atexit.unregister(self.stop)  # It would join the threads at exit, and they are daemons on purpose.
 
     @property
-    def over(self) -> bool:
-        """The connection was tried, and there is none now."""
-        return bool(self.failure) or (self.sock is not None and self.sock.fileno() < 0)
+    def is_disconnected(self) -> bool:
+        """Whether dialing failed or the connection has been closed."""
+        return bool(self.dial_error) or (self.sock is not None and self.sock.fileno() < 0)
 
     def select(self, *args: Any, **options: Any) -> tuple[list[Any], list[Any], list[Any]]:
-        """TLS and `Many` may have read more than was taken: of that the socket itself says nothing."""
+        """Select as kazoo does, but also report data that is buffered by TLS or the batching socket."""
         sock: Any = self.sock
-        wait = cast("_Select", super().select)  # pyright: ignore[reportUnknownMemberType]  # kazoo has no types
+        base_select = cast("_Select", super().select)  # pyright: ignore[reportUnknownMemberType]  # kazoo has no types
         if sock not in args[0] or not hasattr(sock, "pending") or not sock.pending():
-            return wait(*args, **options)
-        ready = wait(args[0], args[1], args[2], 0)
-        return [sock, *(each for each in ready[0] if each is not sock)], ready[1], ready[2]
+            return base_select(*args, **options)
+        ready = base_select(args[0], args[1], args[2], 0)
+        return [sock, *(other for other in ready[0] if other is not sock)], ready[1], ready[2]
 
-    def answer(self, pending: Pending[T], timeout: float) -> T:
-        """What the server answered. Raises Refusal, and SessionLost when no answer can come any more."""
+    def get_result(self, pending: PendingResult[T], timeout: float) -> T:
+        """Wait for the server's reply. Raises `RequestRejectedError`, or `SessionLostError` if no reply can arrive."""
         try:
             return pending.get(timeout=timeout)
         except NoNodeError:
-            raise Refusal("it is gone", gone=True, code=_code(NoNodeError)) from None
+            raise RequestRejectedError("it is gone", no_node=True, code=_get_error_code(NoNodeError)) from None
         except NoAuthError:
-            raise Refusal("not permitted by its ACL", closed=True, code=_code(NoAuthError)) from None
+            raise RequestRejectedError(
+                "not permitted by its ACL", no_auth=True, code=_get_error_code(NoAuthError)
+            ) from None
         except SessionClosedRequireSaslError:
-            raise NotForUs("its sessions need authentication") from None
+            raise SessionDeniedError("its sessions need authentication") from None
         except KazooTimeoutError:
-            raise SessionLost(f"no answer in {timeout:g} s") from None
-        except _LOST:
-            raise SessionLost("the connection was lost") from None
+            raise SessionLostError(f"no answer in {timeout:g} s") from None
+        except _CONNECTION_ERRORS:
+            raise SessionLostError("the connection was lost") from None
         except KazooException as error:
-            raise Refusal(f"ZooKeeper answered {type(error).__name__}", code=_code(error)) from error
+            raise RequestRejectedError(
+                f"ZooKeeper answered {type(error).__name__}", code=_get_error_code(error)
+            ) from error
 
-    def end(self, client: Client, goodbye: bool) -> None:
-        """Say goodbye for half a second, then cut the connection, and free what kazoo holds."""
-        if not goodbye:
-            self._cut()
-        cut = threading.Timer(0.5, self._cut)
-        cut.daemon = True
-        cut.start()
-        # Whatever kazoo finds wrong with a connection that is being thrown away is of no interest.
+    def close_client(self, client: KazooClientProtocol, graceful: bool) -> None:
+        """Close the client and free kazoo's resources.
+
+        A graceful close gets half a second before the socket is shut down.
+        """
+        if not graceful:
+            self._shut_down_socket()
+        timer = threading.Timer(0.5, self._shut_down_socket)
+        timer.daemon = True
+        timer.start()
+        # Errors from a connection that is being discarded do not matter.
         with contextlib.suppress(KazooException, OSError, AttributeError):
             client.stop()
-        cut.cancel()
-        self._cut()
-        with contextlib.suppress(Exception):  # kazoo raises a bare one when its thread still dials
+        timer.cancel()
+        self._shut_down_socket()
+        with contextlib.suppress(Exception):  # kazoo raises a bare Exception while its thread is still dialing.
             client.close()
 
-    def _cut(self) -> None:
+    def _shut_down_socket(self) -> None:
         if self.sock is not None:
             with contextlib.suppress(OSError):
                 self.sock.shutdown(socket.SHUT_RDWR)
 
 
-_HAPPENINGS = {
+_WATCH_EVENT_TYPES = {
     1: WatchEventType.CREATED,
     2: WatchEventType.DELETED,
     3: WatchEventType.CHANGED,
@@ -158,74 +165,74 @@ _HAPPENINGS = {
 }
 
 
-def _code(error: object) -> int:
-    """As org.apache.zookeeper.KeeperException.Code has it; 0 for an error of kazoo's own."""
-    found: object = getattr(error, "code", 0)
-    return found if isinstance(found, int) else 0
+def _get_error_code(error: object) -> int:
+    """Return the error's org.apache.zookeeper.KeeperException.Code, or 0 for an error that kazoo itself raised."""
+    code: object = getattr(error, "code", 0)
+    return code if isinstance(code, int) else 0
 
 
-class _Client(KazooClient):
-    """With requests that kazoo has no methods for."""
+class _ExtendedClient(KazooClient):
+    """A kazoo client that can send requests for which kazoo has no methods."""
 
     @property
-    def past(self) -> bool:
+    def is_read_only(self) -> bool:
         return cast("Any", self).client_state == KeeperState.CONNECTED_RO
 
     def request(self, record: object) -> object:
-        answer = cast("Any", self).handler.async_result()
+        result = cast("Any", self).handler.async_result()
         # kazoo has no public way to send a request type that it does not know.
-        cast("Any", self)._call(record, answer)
-        return answer
+        cast("Any", self)._call(record, result)
+        return result
 
     def listen(self, listener: WatchListener) -> None:
-        read: Any = Watch.deserialize  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
+        deserialize: Any = Watch.deserialize  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
 
-        def happened(raw: bytes, at: int) -> None:
-            event = read(raw, at)[0]
-            if (what := _HAPPENINGS.get(event.type)) is not None:
-                listener(what, event.path)
+        def on_watch_event(raw: bytes, offset: int) -> None:
+            event = deserialize(raw, offset)[0]
+            if (event_type := _WATCH_EVENT_TYPES.get(event.type)) is not None:
+                listener(event_type, event.path)
 
-        def ended(state: str) -> None:
+        def on_state_change(state: str) -> None:
             if state != KazooState.CONNECTED:
                 listener(WatchEventType.SESSION_LOST, "")
 
         # kazoo's public watchers fire only for their own path, so they would miss the events of a recursive watch.
-        cast("Any", self)._connection._read_watch_event = happened
-        cast("Any", self).add_listener(ended)
+        cast("Any", self)._connection._read_watch_event = on_watch_event
+        cast("Any", self).add_listener(on_state_change)
 
-    def stay(self) -> None:
+    def disable_read_write_search(self) -> None:
         """Stay on a read-only member. kazoo would search for a writable one, and has no option to turn that off."""
         cast("Any", self)._connection._server_pinger = lambda: itertools.repeat(False)
 
 
-def make(
-    handler: Handler,
+def create_client(
+    handler: DialerHandler,
     port: int,
     timeout: float,
     resume: SessionId | None,
-    over: Callable[[], bool],
+    should_stop: Callable[[], bool],
     *,
-    without_quorum: bool = False,
-) -> Client:
-    """A client, not started, for a new session or for the one that is to be taken up again.
+    allow_read_only: bool = False,
+) -> KazooClientProtocol:
+    """Create an unstarted client for a new session, or for the session to resume.
 
-    `timeout` is the session's. `without_quorum`: it may be with a member that answers reads alone.
+    `timeout` is the session timeout. With `allow_read_only`, the session may be with a member that serves only reads.
     """
-    # Of a session that can't be taken up kazoo says so only while it waits to try anew; by then `over` has ended it.
-    retry: Any = KazooRetry(max_tries=2, delay=0.3, interrupt=over) if resume else KazooRetry(max_tries=1)
-    # The address is never used: the handler dials. As a number it needs no DNS.
-    client = cast("Callable[..., _Client]", _Client)(
+    # kazoo reports that a session cannot be resumed only while it waits to retry. By then `should_stop` has ended it.
+    retry: Any = KazooRetry(max_tries=2, delay=0.3, interrupt=should_stop) if resume else KazooRetry(max_tries=1)
+    # The address is never used, because the handler dials. A numeric address needs no DNS lookup.
+    client = cast("Callable[..., _ExtendedClient]", _ExtendedClient)(
         f"127.0.0.1:{port}",
         timeout=timeout,
         client_id=resume,
         handler=handler,
         connection_retry=retry,
         randomize_hosts=False,
-        read_only=without_quorum,
+        read_only=allow_read_only,
     )
-    client.stay()
-    return cast("Client", client)
+    client.disable_read_write_search()
+    return cast("KazooClientProtocol", client)
 
 
-def expired(client: Client) -> bool:
+def is_expired(client: KazooClientProtocol) -> bool:
     return client.client_state == KeeperState.EXPIRED_SESSION

@@ -1,8 +1,8 @@
-"""Many requests on their way as one.
+"""Pipelines many requests through kazoo as one batch.
 
-kazoo takes a dozen system calls and two wake-ups for each request and its answer, which is 5,000 a second. Here it
-sends one record that holds many (`Many`), and gets one answer; in between each of them is a request of its own, as
-every server knows them.
+kazoo needs a dozen system calls and two wake-ups per request and reply, which limits it to 5,000 requests a second.
+Here it sends a single `Batch` record and receives a single reply. The socket wrapper splits the batch, so the server
+sees only ordinary requests.
 """
 
 from __future__ import annotations
@@ -18,81 +18,81 @@ from typing import Any, Protocol
 from zktui.core.interfaces import Dialer
 from zktui.core.kube.objects import PodKey
 
-_MANY = 0x7A6B7475
-"""No request of ZooKeeper's: it never leaves this process."""
-MOST = 400
-"""By default a server stops reading from clients at 1,000 requests under way."""
-_PART = struct.Struct("!ii")
-_FRAME = struct.Struct("!iii")
-_ANSWER = struct.Struct("!iqi")
+_BATCH_OPCODE = 0x7A6B7475
+"""A private opcode that never leaves this process."""
+MAX_BATCH_SIZE = 400
+"""By default, a server stops reading from clients at 1,000 outstanding requests."""
+_PART_HEADER = struct.Struct("!ii")
+_REQUEST_HEADER = struct.Struct("!iii")
+_REPLY_HEADER = struct.Struct("!iqi")
 _INT = struct.Struct("!i")
-_CHUNK = 1 << 18
-_FEW = 16
-_EACH = 15e-6
-"""Seconds that a fast server needs for one answer."""
+_RECV_BYTES = 1 << 18
+_COALESCE_THRESHOLD = 16
+_SECONDS_PER_REPLY = 15e-6
+"""The time that a fast server needs for one reply."""
 
 
-class Record(Protocol):
-    """As kazoo sends it."""
+class RequestRecord(Protocol):
+    """A request in the form that kazoo's connection sends."""
 
     type: int
 
     def serialize(self) -> bytes: ...
-    def deserialize(self, raw: bytes, at: int) -> Any: ...
+    def deserialize(self, raw: bytes, offset: int) -> Any: ...
 
 
-class Refused(int):
-    """A code in the place of an answer."""
+class ErrorCode(int):
+    """A ZooKeeper error code in place of a result."""
 
 
-class Many:
-    """At most MOST of them. Its answer is a list of theirs, with a Refused for an error."""
+class Batch:
+    """Up to `MAX_BATCH_SIZE` requests. The result lists their results, with an `ErrorCode` for each failure."""
 
-    type = _MANY
+    type = _BATCH_OPCODE
 
-    def __init__(self, records: Sequence[Record]) -> None:
+    def __init__(self, records: Sequence[RequestRecord]) -> None:
         self._records = records
 
     def serialize(self) -> bytes:
         parts: list[bytes] = []
         for record in self._records:
             body = record.serialize()
-            parts += (_PART.pack(record.type, len(body)), body)
+            parts += (_PART_HEADER.pack(record.type, len(body)), body)
         return b"".join(parts)
 
-    def deserialize(self, raw: bytes, at: int) -> list[Any]:
-        found: list[Any] = []
+    def deserialize(self, raw: bytes, offset: int) -> list[Any]:
+        results: list[Any] = []
         for record in self._records:
-            code, length = _PART.unpack_from(raw, at)
-            at += _PART.size
-            found.append(Refused(code) if code else record.deserialize(raw[at : at + length], 0))
-            at += length
-        return found
+            code, length = _PART_HEADER.unpack_from(raw, offset)
+            offset += _PART_HEADER.size
+            results.append(ErrorCode(code) if code else record.deserialize(raw[offset : offset + length], 0))
+            offset += length
+        return results
 
 
-class Framed:
-    """core.ports.Dialer over another one, with sockets that know `Many`."""
+class BatchingDialer:
+    """A `Dialer` wrapper whose sockets support `Batch` records."""
 
     def __init__(self, dialer: Dialer) -> None:
         self._dialer = dialer
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        return _Socket(self._dialer.dial(pod, port, timeout))  # pyright: ignore[reportReturnType]  # what kazoo uses
+        return _BatchingSocket(self._dialer.dial(pod, port, timeout))  # pyright: ignore[reportReturnType]  # enough for kazoo
 
 
-class _Socket:
-    """A socket that does not block, as far as kazoo uses one."""
+class _BatchingSocket:
+    """A non-blocking socket wrapper that splits batches and merges their replies. It has only what kazoo uses."""
 
     def __init__(self, sock: socket.socket) -> None:
         self._sock = sock
-        self._came = bytearray()
+        self._received = bytearray()
         self._ready = bytearray()
-        self._read = 0
-        """How much of what is ready was taken."""
-        self._left: dict[int, int] = {}
-        """Answers still to come, by the xid of each `Many` under way: threads share a session."""
-        self._answers: list[bytes] = []
-        """To the oldest of them. A server answers in order."""
+        self._read_offset = 0
+        """The number of bytes of `_ready` that kazoo has consumed."""
+        self._outstanding: dict[int, int] = {}
+        """The number of replies still expected, by the xid of each `Batch` in flight. Threads share a session."""
+        self._replies: list[bytes] = []
+        """The replies to the oldest batch. A server replies in order."""
 
     def fileno(self) -> int:
         return self._sock.fileno()
@@ -107,77 +107,81 @@ class _Socket:
         self._sock.close()
 
     def pending(self) -> int:
-        return len(self._ready) - self._read
+        return len(self._ready) - self._read_offset
 
     def send(self, data: memoryview) -> int:
-        """A frame of many goes out whole: it is small, and its answers are read later."""
-        if len(data) < 12 or (frame := _FRAME.unpack_from(data))[2] != _MANY or frame[0] != len(data) - 4:
+        """Send data. A batch is sent in full, because it is small and its replies are read later."""
+        if (
+            len(data) < 12
+            or (frame := _REQUEST_HEADER.unpack_from(data))[2] != _BATCH_OPCODE
+            or frame[0] != len(data) - 4
+        ):
             return self._sock.send(data)
-        raw, at = bytes(data), _FRAME.size
+        raw, offset = bytes(data), _REQUEST_HEADER.size
         xid = frame[1]
         parts: list[bytes] = []
-        while at < len(raw):
-            kind, length = _PART.unpack_from(raw, at)
-            at += _PART.size
-            parts += (_FRAME.pack(length + 8, xid, kind), raw[at : at + length])
-            at += length
-        self._left[xid] = len(parts) // 2
-        going = memoryview(b"".join(parts))
-        while going:
+        while offset < len(raw):
+            opcode, length = _PART_HEADER.unpack_from(raw, offset)
+            offset += _PART_HEADER.size
+            parts += (_REQUEST_HEADER.pack(length + 8, xid, opcode), raw[offset : offset + length])
+            offset += length
+        self._outstanding[xid] = len(parts) // 2
+        outgoing = memoryview(b"".join(parts))
+        while outgoing:
             try:
-                going = going[self._sock.send(going) :]
+                outgoing = outgoing[self._sock.send(outgoing) :]
             except (BlockingIOError, ssl.SSLWantWriteError):
                 select.select([], [self._sock], [], 5.0)
         return len(data)
 
     def recv(self, size: int) -> bytes:
-        """Raises what TLS does when there is nothing whole to read yet: kazoo then waits for more."""
+        """Return received data. Without a complete frame, raise `SSLWantReadError`, so that kazoo waits for more."""
         if not self.pending():
             self._fill()
-        end = min(self._read + size, len(self._ready))
-        found = bytes(self._ready[self._read : end])
-        self._read = end
-        if self._read == len(self._ready):
+        end = min(self._read_offset + size, len(self._ready))
+        data = bytes(self._ready[self._read_offset : end])
+        self._read_offset = end
+        if self._read_offset == len(self._ready):
             self._ready.clear()
-            self._read = 0
-        return found
+            self._read_offset = 0
+        return data
 
     def _fill(self) -> None:
-        if (left := next(iter(self._left.values()), 0)) > _FEW:
-            time.sleep(left * _EACH)  # each answer comes by itself, and to be woken costs more than to read it
+        if (outstanding := next(iter(self._outstanding.values()), 0)) > _COALESCE_THRESHOLD:
+            time.sleep(outstanding * _SECONDS_PER_REPLY)  # Replies arrive singly, and a wake-up costs more than a read.
         try:
-            came = self._sock.recv(_CHUNK)
+            chunk = self._sock.recv(_RECV_BYTES)
         except BlockingIOError:
-            came = None
-        if came == b"":
+            chunk = None
+        if chunk == b"":
             return
-        self._came += came or b""
-        while isinstance(self._sock, ssl.SSLSocket) and (more := self._sock.pending()):
-            self._came += self._sock.recv(more)  # nobody is woken for what is decrypted already
-        self._sort()
+        self._received += chunk or b""
+        while isinstance(self._sock, ssl.SSLSocket) and (buffered := self._sock.pending()):
+            self._received += self._sock.recv(buffered)  # select() does not report data that is already decrypted.
+        self._route_frames()
         if not self.pending():
             raise ssl.SSLWantReadError(ssl.SSL_ERROR_WANT_READ, "nothing whole yet")
 
-    def _sort(self) -> None:
-        """Whole frames go on to kazoo, those of `Many` together as one."""
-        came, at = self._came, 0
-        while len(came) - at >= 4:
-            end = at + 4 + _INT.unpack_from(came, at)[0]
-            if end > len(came):
+    def _route_frames(self) -> None:
+        """Pass complete frames on to kazoo, merging the replies to a `Batch` into one frame."""
+        received, offset = self._received, 0
+        while len(received) - offset >= 4:
+            end = offset + 4 + _INT.unpack_from(received, offset)[0]
+            if end > len(received):
                 break
-            if end - at >= 20 and _INT.unpack_from(came, at + 4)[0] in self._left:
-                self._collect(bytes(came[at + 4 : end]))
+            if end - offset >= 20 and _INT.unpack_from(received, offset + 4)[0] in self._outstanding:
+                self._collect_reply(bytes(received[offset + 4 : end]))
             else:
-                self._ready += came[at:end]
-            at = end
-        del came[:at]
+                self._ready += received[offset:end]
+            offset = end
+        del received[:offset]
 
-    def _collect(self, frame: bytes) -> None:
-        xid, zxid, code = _ANSWER.unpack_from(frame)
-        self._answers += (_PART.pack(code, len(frame) - _ANSWER.size), frame[_ANSWER.size :])
-        self._left[xid] -= 1
-        if not self._left[xid]:
-            del self._left[xid]
-            body = b"".join(self._answers)
-            self._answers.clear()
-            self._ready += _INT.pack(_ANSWER.size + len(body)) + _ANSWER.pack(xid, zxid, 0) + body
+    def _collect_reply(self, frame: bytes) -> None:
+        xid, zxid, code = _REPLY_HEADER.unpack_from(frame)
+        self._replies += (_PART_HEADER.pack(code, len(frame) - _REPLY_HEADER.size), frame[_REPLY_HEADER.size :])
+        self._outstanding[xid] -= 1
+        if not self._outstanding[xid]:
+            del self._outstanding[xid]
+            body = b"".join(self._replies)
+            self._replies.clear()
+            self._ready += _INT.pack(_REPLY_HEADER.size + len(body)) + _REPLY_HEADER.pack(xid, zxid, 0) + body

@@ -1,6 +1,6 @@
-"""Requests that kazoo has no methods for, as its connection sends them: many reads, or many changes, at once.
+"""Request records for operations that kazoo has no methods for, such as multi-reads and transactions.
 
-A reply's data and names are cut out of its bytes in one pass; of errors the codes are kept.
+Data and names are sliced out of a reply's bytes in one pass. Errors are returned as their codes.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import struct
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 
-from zktui.clients.zookeeper.protocol.pipeline import Refused
+from zktui.clients.zookeeper.protocol.pipeline import ErrorCode
 from zktui.core.interfaces.znodes import (
     AclEntry,
     CheckOp,
@@ -26,75 +26,84 @@ from zktui.util.fast_tuple import make_tuple
 
 _INT = struct.Struct("!i")
 _LONG = struct.Struct("!q")
-_HEAD = struct.Struct("!iBi")
+_MULTI_HEADER = struct.Struct("!iBi")
 _STAT = struct.Struct("!qqqqiiiqiiq")
-_CREATE, _DELETE, _GET, _SET, _GET_ACL, _SET_ACL, _LIST, _CHECK = 1, 2, 4, 5, 6, 7, 8, 13
-_CREATE_2, _CREATE_CONTAINER, _CREATE_TTL, _ERROR = 15, 19, 21, -1
-_OVER = _HEAD.pack(-1, 1, -1)
-_UNSAID = (0, -2)
-"""Codes of changes that were well, but were not made because of another."""
+_OP_CREATE, _OP_DELETE, _OP_GET_DATA, _OP_SET_DATA, _OP_GET_ACL, _OP_SET_ACL, _OP_GET_CHILDREN, _OP_CHECK = (
+    1,
+    2,
+    4,
+    5,
+    6,
+    7,
+    8,
+    13,
+)
+_OP_CREATE2, _OP_CREATE_CONTAINER, _OP_CREATE_TTL, _OP_ERROR = 15, 19, 21, -1
+_MULTI_END = _MULTI_HEADER.pack(-1, 1, -1)
+_ROLLBACK_CODES = (0, -2)
+"""The codes of valid operations that were not applied because another operation failed."""
 
 
-def text(value: str) -> bytes:
+def encode_string(value: str) -> bytes:
     raw = value.encode("utf-8", "surrogatepass")
     return _INT.pack(len(raw)) + raw
 
 
-def _bytes(value: bytes | None) -> bytes:
+def _encode_buffer(value: bytes | None) -> bytes:
     return _INT.pack(-1) if value is None else _INT.pack(len(value)) + value
 
 
-def _acl(entries: Sequence[AclEntry]) -> bytes:
+def _encode_acl(entries: Sequence[AclEntry]) -> bytes:
     parts = [_INT.pack(len(entries))]
     for entry in entries:
-        parts += (_INT.pack(entry.perms), text(entry.scheme), text(entry.id))
+        parts += (_INT.pack(entry.perms), encode_string(entry.scheme), encode_string(entry.id))
     return b"".join(parts)
 
 
-def _read_text(raw: bytes, at: int) -> tuple[str, int]:
-    start = at + 4
-    end = start + max(0, _INT.unpack_from(raw, at)[0])
+def _read_string(raw: bytes, offset: int) -> tuple[str, int]:
+    start = offset + 4
+    end = start + max(0, _INT.unpack_from(raw, offset)[0])
     return raw[start:end].decode("utf-8", "surrogatepass"), end
 
 
-def _read_names(raw: bytes, at: int) -> tuple[list[str], int]:
-    (count,) = _INT.unpack_from(raw, at)
-    at += 4
+def _read_names(raw: bytes, offset: int) -> tuple[list[str], int]:
+    (count,) = _INT.unpack_from(raw, offset)
+    offset += 4
     names: list[str] = []
-    length_at, add = _INT.unpack_from, names.append
+    unpack_length, append = _INT.unpack_from, names.append
     for _ in range(count):
-        start = at + 4
-        at = start + length_at(raw, at)[0]
-        add(raw[start:at].decode("utf-8", "surrogatepass"))
-    return names, at
+        start = offset + 4
+        offset = start + unpack_length(raw, offset)[0]
+        append(raw[start:offset].decode("utf-8", "surrogatepass"))
+    return names, offset
 
 
-def _read_value(raw: bytes, at: int) -> tuple[ZnodeValue, int]:
-    (length,) = _INT.unpack_from(raw, at)
-    at += 4
+def _read_value(raw: bytes, offset: int) -> tuple[ZnodeValue, int]:
+    (length,) = _INT.unpack_from(raw, offset)
+    offset += 4
     data = None
     if length >= 0:
-        data = raw[at : at + length]
-        at += length
-    return make_tuple(ZnodeValue, (data, make_tuple(Stat, _STAT.unpack_from(raw, at)))), at + _STAT.size
+        data = raw[offset : offset + length]
+        offset += length
+    return make_tuple(ZnodeValue, (data, make_tuple(Stat, _STAT.unpack_from(raw, offset)))), offset + _STAT.size
 
 
-class Get:
-    type = _GET
+class GetDataRequest:
+    type = _OP_GET_DATA
 
     def __init__(self, path: str) -> None:
         self._path = path
 
     def serialize(self) -> bytes:
-        return text(self._path) + b"\0"
+        return encode_string(self._path) + b"\0"
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> ZnodeValue:
-        return _read_value(raw, at)[0]
+    def deserialize(raw: bytes, offset: int) -> ZnodeValue:
+        return _read_value(raw, offset)[0]
 
 
-class Exists:
-    """Its stat alone."""
+class ExistsRequest:
+    """A request for a znode's stat without its data."""
 
     type = 3
 
@@ -102,71 +111,71 @@ class Exists:
         self._path = path
 
     def serialize(self) -> bytes:
-        return text(self._path) + b"\0"
+        return encode_string(self._path) + b"\0"
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> Stat:
-        return make_tuple(Stat, _STAT.unpack_from(raw, at))
+    def deserialize(raw: bytes, offset: int) -> Stat:
+        return make_tuple(Stat, _STAT.unpack_from(raw, offset))
 
 
-class List:
-    type = _LIST
+class GetChildrenRequest:
+    type = _OP_GET_CHILDREN
 
     def __init__(self, path: str) -> None:
         self._path = path
 
     def serialize(self) -> bytes:
-        return text(self._path) + b"\0"
+        return encode_string(self._path) + b"\0"
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> list[str]:
-        return _read_names(raw, at)[0]
+    def deserialize(raw: bytes, offset: int) -> list[str]:
+        return _read_names(raw, offset)[0]
 
 
-class GetAcl:
-    type = _GET_ACL
+class GetAclRequest:
+    type = _OP_GET_ACL
 
     def __init__(self, path: str) -> None:
         self._path = path
 
     def serialize(self) -> bytes:
-        return text(self._path)
+        return encode_string(self._path)
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> ZnodeAcl:
+    def deserialize(raw: bytes, offset: int) -> ZnodeAcl:
         return make_tuple(
-            ZnodeAcl, (_entries(raw[at : -_STAT.size]), make_tuple(Stat, _STAT.unpack_from(raw, -_STAT.size)))
+            ZnodeAcl, (_parse_acl(raw[offset : -_STAT.size]), make_tuple(Stat, _STAT.unpack_from(raw, -_STAT.size)))
         )
 
 
 @lru_cache(1024)
-def _entries(raw: bytes) -> tuple[AclEntry, ...]:
-    """Most znodes have the ACL of the one before."""
-    at, entries = 4, list[AclEntry]()
+def _parse_acl(raw: bytes) -> tuple[AclEntry, ...]:
+    """Parse an ACL. The result is cached, because most znodes have the same ACL as the previous one."""
+    offset, entries = 4, list[AclEntry]()
     for _ in range(_INT.unpack_from(raw)[0]):
-        (perms,) = _INT.unpack_from(raw, at)
-        scheme, at = _read_text(raw, at + 4)
-        name, at = _read_text(raw, at)
+        (perms,) = _INT.unpack_from(raw, offset)
+        scheme, offset = _read_string(raw, offset + 4)
+        name, offset = _read_string(raw, offset)
         entries.append(AclEntry(perms, scheme, name))
     return tuple(entries)
 
 
-class SetAcl:
-    type = _SET_ACL
+class SetAclRequest:
+    type = _OP_SET_ACL
 
     def __init__(self, path: str, acl: Sequence[AclEntry], version: int) -> None:
-        self._parts = text(path), _acl(acl), _INT.pack(version)
+        self._parts = encode_string(path), _encode_acl(acl), _INT.pack(version)
 
     def serialize(self) -> bytes:
         return b"".join(self._parts)
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> Stat:
-        return Stat(*_STAT.unpack_from(raw, at))
+    def deserialize(raw: bytes, offset: int) -> Stat:
+        return Stat(*_STAT.unpack_from(raw, offset))
 
 
-class AddWatch:
-    """A persistent, recursive watch."""
+class AddWatchRequest:
+    """A request for a persistent, recursive watch."""
 
     type = 106
 
@@ -174,15 +183,15 @@ class AddWatch:
         self._path = path
 
     def serialize(self) -> bytes:
-        return text(self._path) + _INT.pack(1)
+        return encode_string(self._path) + _INT.pack(1)
 
     @staticmethod
-    def deserialize(_raw: bytes, _at: int) -> bool:
+    def deserialize(_raw: bytes, _offset: int) -> bool:
         return True
 
 
-class WhoAmI:
-    """Whom the server takes this session for (ZooKeeper 3.7 and later)."""
+class WhoAmIRequest:
+    """A request for the identities as which the session is authenticated (ZooKeeper 3.7 and later)."""
 
     type = 107
 
@@ -190,18 +199,18 @@ class WhoAmI:
         return b""
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> list[tuple[str, str]]:
-        (count,) = _INT.unpack_from(raw, at)
-        at += 4
-        found: list[tuple[str, str]] = []
+    def deserialize(raw: bytes, offset: int) -> list[tuple[str, str]]:
+        (count,) = _INT.unpack_from(raw, offset)
+        offset += 4
+        identities: list[tuple[str, str]] = []
         for _ in range(count):
-            scheme, at = _read_text(raw, at)
-            name, at = _read_text(raw, at)
-            found.append((scheme, name))
-        return found
+            scheme, offset = _read_string(raw, offset)
+            name, offset = _read_string(raw, offset)
+            identities.append((scheme, name))
+        return identities
 
 
-class Authenticate:
+class SaslRequest:
     """One step of a SASL exchange."""
 
     type = 102
@@ -210,117 +219,117 @@ class Authenticate:
         self._token = token
 
     def serialize(self) -> bytes:
-        return _bytes(self._token)
+        return _encode_buffer(self._token)
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> bytes:
-        (length,) = _INT.unpack_from(raw, at)
-        return raw[at + 4 : at + 4 + max(0, length)]
+    def deserialize(raw: bytes, offset: int) -> bytes:
+        (length,) = _INT.unpack_from(raw, offset)
+        return raw[offset + 4 : offset + 4 + max(0, length)]
 
 
-class Reads:
-    """Values, then lists of children, in one request (multiRead, ZooKeeper 3.6 and later)."""
+class MultiReadRequest:
+    """A request for the data of some znodes, then the children of others (multiRead, ZooKeeper 3.6 and later)."""
 
     type = 22
 
-    def __init__(self, values: Sequence[str], lists: Sequence[str]) -> None:
-        self._values = values
-        self._lists = lists
+    def __init__(self, data_paths: Sequence[str], children_paths: Sequence[str]) -> None:
+        self._data_paths = data_paths
+        self._children_paths = children_paths
 
     def serialize(self) -> bytes:
         parts: list[bytes] = []
-        for kind, paths in ((_GET, self._values), (_LIST, self._lists)):
-            head = _HEAD.pack(kind, 0, -1)
+        for opcode, paths in ((_OP_GET_DATA, self._data_paths), (_OP_GET_CHILDREN, self._children_paths)):
+            header = _MULTI_HEADER.pack(opcode, 0, -1)
             for path in paths:
-                parts += (head, text(path), b"\0")
-        parts.append(_OVER)
+                parts += (header, encode_string(path), b"\0")
+        parts.append(_MULTI_END)
         return b"".join(parts)
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> list[ZnodeValue | list[str] | Refused]:
-        found: list[ZnodeValue | list[str] | Refused] = []
-        head_at, head_size = _HEAD.unpack_from, _HEAD.size
+    def deserialize(raw: bytes, offset: int) -> list[ZnodeValue | list[str] | ErrorCode]:
+        results: list[ZnodeValue | list[str] | ErrorCode] = []
+        unpack_header, header_size = _MULTI_HEADER.unpack_from, _MULTI_HEADER.size
         while True:
-            kind, over, _ = head_at(raw, at)
-            at += head_size
-            if over:
-                return found
-            if kind == _GET:
-                one, at = _read_value(raw, at)
-            elif kind == _LIST:
-                one, at = _read_names(raw, at)
+            opcode, done, _ = unpack_header(raw, offset)
+            offset += header_size
+            if done:
+                return results
+            if opcode == _OP_GET_DATA:
+                result, offset = _read_value(raw, offset)
+            elif opcode == _OP_GET_CHILDREN:
+                result, offset = _read_names(raw, offset)
             else:
-                one, at = Refused(_INT.unpack_from(raw, at)[0]), at + 4
-            found.append(one)
+                result, offset = ErrorCode(_INT.unpack_from(raw, offset)[0]), offset + 4
+            results.append(result)
 
 
-class SingleChange:
-    """A create or a write outside a transaction, whose framing would not leave room for the largest values."""
+class SingleChangeRequest:
+    """A create or setData outside a transaction, whose framing would leave no room for the largest values."""
 
-    def __init__(self, change: CreateOp | SetDataOp, path: str, *, plain: bool = False) -> None:
-        self.type, self._body = _change(change, path, plain)
+    def __init__(self, change: CreateOp | SetDataOp, path: str, *, legacy: bool = False) -> None:
+        self.type, self._body = _encode_change(change, path, legacy)
 
     def serialize(self) -> bytes:
         return self._body
 
-    def deserialize(self, raw: bytes, at: int) -> tuple[str, Stat | None]:
-        path, at = ("", at) if self.type == _SET else _read_text(raw, at)
-        return path, Stat(*_STAT.unpack_from(raw, at)) if len(raw) - at >= _STAT.size else None
+    def deserialize(self, raw: bytes, offset: int) -> tuple[str, Stat | None]:
+        path, offset = ("", offset) if self.type == _OP_SET_DATA else _read_string(raw, offset)
+        return path, Stat(*_STAT.unpack_from(raw, offset)) if len(raw) - offset >= _STAT.size else None
 
 
-class Changes:
-    """A transaction: all or none. `plain` sends what ZooKeeper 3.4 knows, which tells no stat of what it created."""
+class TransactionRequest:
+    """An atomic transaction. `legacy` uses the create of ZooKeeper 3.4, which returns no stat."""
 
     type = 14
 
-    def __init__(self, changes: Sequence[ZnodeOp], path_of: Callable[[ZnodeOp], str], *, plain: bool = False) -> None:
+    def __init__(self, changes: Sequence[ZnodeOp], get_path: Callable[[ZnodeOp], str], *, legacy: bool = False) -> None:
         parts: list[bytes] = []
         for change in changes:
-            kind, body = _change(change, path_of(change), plain)
-            parts += (_HEAD.pack(kind, 0, -1), body)
-        parts.append(_OVER)
+            opcode, body = _encode_change(change, get_path(change), legacy)
+            parts += (_MULTI_HEADER.pack(opcode, 0, -1), body)
+        parts.append(_MULTI_END)
         self._body = b"".join(parts)
 
     def serialize(self) -> bytes:
         return self._body
 
     @staticmethod
-    def deserialize(raw: bytes, at: int) -> list[tuple[str, Stat | None] | Refused]:
-        found: list[tuple[str, Stat | None] | Refused] = []
+    def deserialize(raw: bytes, offset: int) -> list[tuple[str, Stat | None] | ErrorCode]:
+        results: list[tuple[str, Stat | None] | ErrorCode] = []
         while True:
-            kind, over, _ = _HEAD.unpack_from(raw, at)
-            at += _HEAD.size
-            if over:
-                return found
+            opcode, done, _ = _MULTI_HEADER.unpack_from(raw, offset)
+            offset += _MULTI_HEADER.size
+            if done:
+                return results
             path, stat = "", None
-            if kind in (_CREATE, _CREATE_2, _CREATE_CONTAINER, _CREATE_TTL):
-                path, at = _read_text(raw, at)
-            if kind == _ERROR:
-                found.append(Refused(_INT.unpack_from(raw, at)[0]))
-                at += 4
+            if opcode in (_OP_CREATE, _OP_CREATE2, _OP_CREATE_CONTAINER, _OP_CREATE_TTL):
+                path, offset = _read_string(raw, offset)
+            if opcode == _OP_ERROR:
+                results.append(ErrorCode(_INT.unpack_from(raw, offset)[0]))
+                offset += 4
                 continue
-            if kind in (_SET, _CREATE_2, _CREATE_CONTAINER, _CREATE_TTL):
-                stat = Stat(*_STAT.unpack_from(raw, at))
-                at += _STAT.size
-            found.append((path, stat))
+            if opcode in (_OP_SET_DATA, _OP_CREATE2, _OP_CREATE_CONTAINER, _OP_CREATE_TTL):
+                stat = Stat(*_STAT.unpack_from(raw, offset))
+                offset += _STAT.size
+            results.append((path, stat))
 
 
-def culprit(found: Sequence[object]) -> tuple[int, int] | None:
-    """Of a transaction that was not made: which change was refused, and with what code. None: it was made."""
-    codes = [(at, int(each)) for at, each in enumerate(found) if isinstance(each, Refused)]
-    return next((pair for pair in codes if pair[1] not in _UNSAID), codes[0] if codes else None)
+def find_failed_op(results: Sequence[object]) -> tuple[int, int] | None:
+    """Return the index and error code of the operation that aborted a transaction, or None if it was committed."""
+    codes = [(index, int(result)) for index, result in enumerate(results) if isinstance(result, ErrorCode)]
+    return next((pair for pair in codes if pair[1] not in _ROLLBACK_CODES), codes[0] if codes else None)
 
 
-def _change(change: ZnodeOp, path: str, plain: bool) -> tuple[int, bytes]:
+def _encode_change(change: ZnodeOp, path: str, legacy: bool) -> tuple[int, bytes]:
     if isinstance(change, CreateOp):
-        body = text(path) + _bytes(change.data) + _acl(change.acl) + _INT.pack(change.mode)
+        body = encode_string(path) + _encode_buffer(change.data) + _encode_acl(change.acl) + _INT.pack(change.mode)
         if change.mode.has_ttl:
-            return _CREATE_TTL, body + _LONG.pack(change.ttl)
+            return _OP_CREATE_TTL, body + _LONG.pack(change.ttl)
         if change.mode is CreateMode.CONTAINER:
-            return _CREATE_CONTAINER, body
-        return (_CREATE if plain else _CREATE_2), body
+            return _OP_CREATE_CONTAINER, body
+        return (_OP_CREATE if legacy else _OP_CREATE2), body
     if isinstance(change, SetDataOp):
-        return _SET, text(path) + _bytes(change.data) + _INT.pack(change.version)
-    kind = _DELETE if isinstance(change, DeleteOp) else _CHECK
+        return _OP_SET_DATA, encode_string(path) + _encode_buffer(change.data) + _INT.pack(change.version)
+    opcode = _OP_DELETE if isinstance(change, DeleteOp) else _OP_CHECK
     assert isinstance(change, DeleteOp | CheckOp)
-    return kind, text(path) + _INT.pack(change.version)
+    return opcode, encode_string(path) + _INT.pack(change.version)

@@ -1,4 +1,4 @@
-"""SASL with DIGEST-MD5 (RFC 2831), as ZooKeeper's JAAS login module takes it. The password itself is not sent."""
+"""SASL with DIGEST-MD5 (RFC 2831), as ZooKeeper's JAAS login module expects it. The password itself is not sent."""
 
 from __future__ import annotations
 
@@ -7,61 +7,67 @@ import hmac
 import re
 import secrets
 
-_URI = "zookeeper/zk-sasl-md5"
-"""ZooKeeper's own constant, whatever the server is called."""
-_FIELD = re.compile(r'([a-zA-Z-]+)=(?:"((?:[^"\\]|\\.)*)"|([^,\s]+))')
+_DIGEST_URI = "zookeeper/zk-sasl-md5"
+"""A constant in ZooKeeper, independent of the server's name."""
+_FIELD_PATTERN = re.compile(r'([a-zA-Z-]+)=(?:"((?:[^"\\]|\\.)*)"|([^,\s]+))')
 
 
-class Impostor(Exception):
-    """The server did not prove that it knows the password, or does not speak DIGEST-MD5."""
+class SaslError(Exception):
+    """The server did not prove that it has the password, or does not support DIGEST-MD5."""
 
 
 class DigestMd5:
-    """One exchange: give each of the server's tokens to `answer`, the first being empty, until that returns None."""
+    """One SASL exchange. Send an empty token first, then pass each server token to `respond` until it returns None."""
 
     def __init__(self, user: str, password: str) -> None:
         self._user = user
         self._password = password
-        self._expected = ""
+        self._expected_rspauth = ""
 
-    def answer(self, token: bytes) -> bytes | None:
-        """What to send next. Raises Impostor."""
-        told = fields(token)
-        if self._expected:
-            if not hmac.compare_digest(told.get("rspauth", ""), self._expected):
-                raise Impostor("the server did not prove that it knows the password")
+    def respond(self, token: bytes) -> bytes | None:
+        """Return the next token to send, or None when the exchange is complete. Raises `SaslError`."""
+        challenge = parse_fields(token)
+        if self._expected_rspauth:
+            if not hmac.compare_digest(challenge.get("rspauth", ""), self._expected_rspauth):
+                raise SaslError("the server did not prove that it knows the password")
             return None
-        if "nonce" not in told or told.get("algorithm") != "md5-sess":
-            raise Impostor("the server does not speak DIGEST-MD5")
-        return self._response(told["nonce"], told.get("realm", ""), secrets.token_hex(16))
+        if "nonce" not in challenge or challenge.get("algorithm") != "md5-sess":
+            raise SaslError("the server does not speak DIGEST-MD5")
+        return self._build_response(challenge["nonce"], challenge.get("realm", ""), secrets.token_hex(16))
 
-    def _response(self, nonce: str, realm: str, own: str) -> bytes:
-        known = _md5(_raw(self._user) + b":" + _raw(realm) + b":" + _raw(self._password))
-        key = _md5(known + f":{nonce}:{own}".encode()).hex()
+    def _build_response(self, nonce: str, realm: str, cnonce: str) -> bytes:
+        secret = _md5(
+            _encode_credential(self._user)
+            + b":"
+            + _encode_credential(realm)
+            + b":"
+            + _encode_credential(self._password)
+        )
+        key = _md5(secret + f":{nonce}:{cnonce}".encode()).hex()
 
-        def proof(method: str) -> str:
-            target = _md5(f"{method}:{_URI}".encode()).hex()
-            return _md5(f"{key}:{nonce}:00000001:{own}:auth:{target}".encode()).hex()
+        def compute_digest(method: str) -> str:
+            target = _md5(f"{method}:{_DIGEST_URI}".encode()).hex()
+            return _md5(f"{key}:{nonce}:00000001:{cnonce}:auth:{target}".encode()).hex()
 
-        self._expected = proof("")
-        user, where = _quoted(self._user), _quoted(realm)
+        self._expected_rspauth = compute_digest("")
+        user, escaped_realm = _escape(self._user), _escape(realm)
         return (
-            f'charset=utf-8,username="{user}",realm="{where}",nonce="{_quoted(nonce)}",nc=00000001,cnonce="{own}",'
-            f'digest-uri="{_URI}",maxbuf=65536,response={proof("AUTHENTICATE")},qop=auth'
+            f'charset=utf-8,username="{user}",realm="{escaped_realm}",nonce="{_escape(nonce)}",nc=00000001,cnonce="{cnonce}",'
+            f'digest-uri="{_DIGEST_URI}",maxbuf=65536,response={compute_digest("AUTHENTICATE")},qop=auth'
         ).encode()
 
 
-def fields(token: bytes) -> dict[str, str]:
-    found = _FIELD.findall(token.decode("utf-8", "replace"))
-    return {name.lower(): re.sub(r"\\(.)", r"\1", quoted) or plain for name, quoted, plain in found}
+def parse_fields(token: bytes) -> dict[str, str]:
+    matches = _FIELD_PATTERN.findall(token.decode("utf-8", "replace"))
+    return {name.lower(): re.sub(r"\\(.)", r"\1", quoted) or plain for name, quoted, plain in matches}
 
 
-def _quoted(value: str) -> str:
+def _escape(value: str) -> str:
     return value.replace("\\", "\\\\").replace('"', '\\"')
 
 
-def _raw(value: str) -> bytes:
-    """The RFC wants ISO 8859-1 wherever that can write it."""
+def _encode_credential(value: str) -> bytes:
+    """Encode as ISO 8859-1 if possible, as the RFC requires, and otherwise as UTF-8."""
     try:
         return value.encode("latin-1")
     except UnicodeEncodeError:

@@ -1,7 +1,7 @@
-"""One kazoo session through one pod. It never reconnects: who holds it decides where to go next.
+"""One kazoo session through one pod. It never reconnects, so that its owner decides which member to use next.
 
-kazoo retries by itself, looks names up, and takes seconds to close; here each session is one connection through the
-Dialer, and closing one is a matter of the background.
+On its own, kazoo retries, resolves names, and takes seconds to close. Here each session is a single connection through
+the `Dialer`, and is closed in the background.
 """
 
 from __future__ import annotations
@@ -13,87 +13,96 @@ from typing import TYPE_CHECKING, TypeVar
 
 from zktui.clients.zookeeper.connection.limiter import make_lasting
 from zktui.clients.zookeeper.protocol.types import (
-    Client,
-    NotForUs,
-    Pending,
-    SessionExpired,
+    KazooClientProtocol,
+    PendingResult,
+    SessionDeniedError,
+    SessionExpiredError,
     SessionId,
-    SessionLost,
+    SessionLostError,
 )
 from zktui.core.interfaces import Dialer
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper import own_sessions
 
 if TYPE_CHECKING:
-    from zktui.clients.zookeeper.protocol.kazoo_client import Handler
+    from zktui.clients.zookeeper.protocol.kazoo_client import DialerHandler
     from zktui.core.interfaces.znodes import WatchListener
 
 SESSION_TIMEOUT = 15.0
-"""Seconds asked for. kazoo sends no heartbeat while it reads a reply: 12 MB over a slow line must fit in."""
+"""The requested session timeout in seconds.
+
+kazoo sends no heartbeat while it reads a reply, so this must cover 12 MB over a slow link.
+"""
 
 
-_TICK = 0.01
+_POLL_INTERVAL = 0.01
 T = TypeVar("T")
 
 
-class Session:
-    """A session through `pod`. All of it blocks and is for worker threads; `close` returns within `patience`."""
+class ZooKeeperSession:
+    """A session through `pod`.
+
+    The methods block, so call them from worker threads. `close` returns within its `timeout`.
+    """
 
     def __init__(
-        self, dialer: Dialer, pod: PodKey, port: int, *, keep: bool = False, without_quorum: bool = False
+        self, dialer: Dialer, pod: PodKey, port: int, *, resumable: bool = False, allow_read_only: bool = False
     ) -> None:
-        """`keep`: where the connection fails, no goodbye is said, so that the session can be taken up elsewhere.
+        """Create a session without opening it.
 
-        `without_quorum`: a member that has none will do, if it answers reads.
+        With `resumable`, a failed connection does not close the session, so it can be resumed on another member. With
+        `allow_read_only`, a member without quorum is accepted if it serves reads.
         """
         self.pod = pod
         self._dialer = dialer
         self._port = port
-        self._keep = keep
-        self._without_quorum = without_quorum
-        self._handler: Handler | None = None
-        self._client: Client | None = None
+        self._resumable = resumable
+        self._allow_read_only = allow_read_only
+        self._handler: DialerHandler | None = None
+        self._client: KazooClientProtocol | None = None
         self._closed = False
-        self._ending: threading.Thread | None = None
+        self._close_thread: threading.Thread | None = None
         self._lock = threading.Lock()
         self.id: SessionId | None = None
-        """Once it is open."""
+        """The session's id and password, once it is open."""
 
     def open(self, timeout: float, resume: SessionId | None = None) -> None:
-        """Connect, as a new session or as the one that is to be taken up again.
+        """Connect as a new session, or resume the given one.
 
-        The server has its `timeout` from when the connection stands; dialling has its own, the Dialer's. Raises
-        SessionLost after that, and SessionExpired when there is nothing to take up.
+        `timeout` counts from when the connection is established. Dialing has the `Dialer`'s own timeout. Raises
+        `SessionLostError` on a timeout, and `SessionExpiredError` if the session to resume has expired.
         """
-        from zktui.clients.zookeeper.protocol import kazoo_client  # noqa: PLC0415 - many a command opens no session
+        from zktui.clients.zookeeper.protocol import kazoo_client  # noqa: PLC0415 - many commands open no session
 
-        handler = kazoo_client.Handler(self._dialer, self.pod, self._port, timeout)
-        client = kazoo_client.make(
-            handler, self._port, SESSION_TIMEOUT, resume, self._over, without_quorum=self._without_quorum
+        handler = kazoo_client.DialerHandler(self._dialer, self.pod, self._port, timeout)
+        client = kazoo_client.create_client(
+            handler, self._port, SESSION_TIMEOUT, resume, self._is_closed, allow_read_only=self._allow_read_only
         )
-        with self._lock:  # one that was closed before its start would be started for nobody to end it
+        with self._lock:  # If the session was closed first, nothing would ever stop the started client.
             if self._closed:
-                raise SessionLost("the session is closed")
+                raise SessionLostError("the session is closed")
             self._handler, self._client = handler, client
-            live = client.start_async()
-        while not live.wait(_TICK):
-            if handler.over or time.monotonic() - handler.connected > timeout or self._closed:
-                why = handler.failure or ("it takes no sessions" if handler.over else f"no session in {timeout:g} s")
-                expired = kazoo_client.expired(client)
-                # A new one whose server was slow to say so can't be taken up: nobody knows its id.
-                self.close(goodbye=not self._keep or resume is None)
+            connected = client.start_async()
+        while not connected.wait(_POLL_INTERVAL):
+            if handler.is_disconnected or time.monotonic() - handler.connected_at > timeout or self._closed:
+                reason = handler.dial_error or (
+                    "it takes no sessions" if handler.is_disconnected else f"no session in {timeout:g} s"
+                )
+                expired = kazoo_client.is_expired(client)
+                # A new session that was confirmed too late cannot be resumed, because its id is unknown.
+                self.close(graceful=not self._resumable or resume is None)
                 if expired:
-                    raise SessionExpired("the session has expired")
-                raise (NotForUs if handler.refused else SessionLost)(why)
+                    raise SessionExpiredError("the session has expired")
+                raise (SessionDeniedError if handler.permanent_failure else SessionLostError)(reason)
         self.id = client.client_id
         if self.id is not None:
             own_sessions.register_session(self.id[0])
 
-    def _over(self) -> bool:
+    def _is_closed(self) -> bool:
         return self._closed
 
     @property
-    def alive(self) -> bool:
+    def is_alive(self) -> bool:
         return self._client is not None and not self._closed and self._client.connected
 
     def make_lasting(self) -> bool:
@@ -101,49 +110,52 @@ class Session:
         return self._handler is not None and make_lasting(self._handler.sock)
 
     @property
-    def past(self) -> bool:
-        """Its member has no quorum: what it answers may be old."""
-        return self._client is not None and self._client.past
+    def is_read_only(self) -> bool:
+        """Whether the member has no quorum, so that its replies may be stale."""
+        return self._client is not None and self._client.is_read_only
 
     def listen(self, listener: WatchListener) -> None:
-        """Raises SessionLost."""
+        """Register a listener for watch events and the end of the session. Raises `SessionLostError`."""
         if self._client is None or self._closed:
-            raise SessionLost("the session is closed")
+            raise SessionLostError("the session is closed")
         self._client.listen(listener)
 
-    def call(self, request: Callable[[Client], Pending[T]], timeout: float) -> T:
-        """Send one request and await its answer. Raises Refusal, and SessionLost (the session is then closed)."""
-        return self.answer(self.send(request), timeout)
+    def call(self, request: Callable[[KazooClientProtocol], PendingResult[T]], timeout: float) -> T:
+        """Send one request and wait for its result.
 
-    def send(self, request: Callable[[Client], Pending[T]]) -> Pending[T]:
-        """Send a request without waiting; requests of one session are answered in order. Raises SessionLost."""
+        Raises `RequestRejectedError`, or `SessionLostError` after closing the session.
+        """
+        return self.get_result(self.send(request), timeout)
+
+    def send(self, request: Callable[[KazooClientProtocol], PendingResult[T]]) -> PendingResult[T]:
+        """Send a request without waiting. A session's replies arrive in order. Raises `SessionLostError`."""
         if self._client is None or self._closed:
-            raise SessionLost("the session is closed")
+            raise SessionLostError("the session is closed")
         return request(self._client)
 
-    def answer(self, pending: Pending[T], timeout: float) -> T:
-        """Await the answer to what was sent. Raises as `call` does."""
+    def get_result(self, pending: PendingResult[T], timeout: float) -> T:
+        """Wait for the result of a request from `send`. Raises as `call` does."""
         if self._handler is None:
-            raise SessionLost("the session is closed")
+            raise SessionLostError("the session is closed")
         try:
-            return self._handler.answer(pending, timeout)
-        except SessionLost:
-            self.close(goodbye=not self._keep)
+            return self._handler.get_result(pending, timeout)
+        except SessionLostError:
+            self.close(graceful=not self._resumable)
             raise
 
-    def close(self, patience: float = 0.0, *, goodbye: bool = True) -> None:
-        """End the session in the background; wait for that at most `patience` seconds. Can be called twice.
+    def close(self, timeout: float = 0.0, *, graceful: bool = True) -> None:
+        """Close the session in the background, and wait for at most `timeout` seconds. Safe to call twice.
 
-        Without `goodbye` only the connection ends: the server keeps the session until it expires or is taken up again.
+        Without `graceful`, only the connection is closed. The server keeps the session until it expires or is resumed.
         """
         with self._lock:
             self._closed = True
-            if self._ending is None and self._client is not None and self._handler is not None:
-                what = (self._client, goodbye)
-                self._ending = threading.Thread(
-                    target=self._handler.end, args=what, name=f"zk-{self.pod.name}-end", daemon=True
+            if self._close_thread is None and self._client is not None and self._handler is not None:
+                args = (self._client, graceful)
+                self._close_thread = threading.Thread(
+                    target=self._handler.close_client, args=args, name=f"zk-{self.pod.name}-end", daemon=True
                 )
-                self._ending.start()
-            ending = self._ending
-        if ending is not None and patience > 0:
-            ending.join(patience)
+                self._close_thread.start()
+            close_thread = self._close_thread
+        if close_thread is not None and timeout > 0:
+            close_thread.join(timeout)

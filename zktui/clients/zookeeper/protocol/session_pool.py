@@ -1,4 +1,4 @@
-"""Sessions that stay open between questions: to open one is a write to the whole ensemble."""
+"""A pool of sessions that stay open between requests, because opening one is a write to the whole ensemble."""
 
 from __future__ import annotations
 
@@ -6,44 +6,47 @@ import threading
 from collections.abc import Hashable
 from typing import Generic, TypeVar
 
-from zktui.clients.zookeeper.protocol.session import Session
+from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 
 K = TypeVar("K", bound=Hashable)
 
 
-class KeptSessions(Generic[K]):
-    """One for each key. Thread-safe."""
+class SessionPool(Generic[K]):
+    """Holds one open session per key. Thread-safe."""
 
     def __init__(self) -> None:
-        self._open: dict[K, Session] = {}
-        self._over = False
+        self._sessions: dict[K, ZooKeeperSession] = {}
+        self._drained = False
         self._lock = threading.Lock()
 
-    def take(self, key: K) -> Session | None:
-        """Who takes one keeps it again, or closes it. One that was lost meanwhile is closed here."""
+    def take(self, key: K) -> ZooKeeperSession | None:
+        """Remove and return the key's session, which the caller must `put` back or close.
+
+        A session that was lost in the meantime is closed, and None is returned.
+        """
         with self._lock:
-            session = self._open.pop(key, None)
-        if session is None or session.alive:
+            session = self._sessions.pop(key, None)
+        if session is None or session.is_alive:
             return session
-        session.close()  # kazoo still holds threads and sockets for it
+        session.close()  # kazoo still holds threads and sockets for it.
         return None
 
-    def keep(self, key: K, session: Session) -> None:
-        """Replace the kept session. It is closed instead after `end`, or if the connection limit has no room."""
+    def put(self, key: K, session: ZooKeeperSession) -> None:
+        """Replace the key's session. After `drain`, or if the connection limit has no room, close it instead."""
         if not session.make_lasting():
             session.close()
             return
         with self._lock:
-            unwanted = session if self._over else self._open.pop(key, None)
-            if not self._over:
-                self._open[key] = session
-        if unwanted is not None:
-            unwanted.close()
+            discarded = session if self._drained else self._sessions.pop(key, None)
+            if not self._drained:
+                self._sessions[key] = session
+        if discarded is not None:
+            discarded.close()
 
-    def end(self) -> list[Session]:
-        """Those that are open, to be closed by the caller. None is kept from now on."""
+    def drain(self) -> list[ZooKeeperSession]:
+        """Return the open sessions for the caller to close, and accept no more."""
         with self._lock:
-            self._over = True
-            found = list(self._open.values())
-            self._open.clear()
-        return found
+            self._drained = True
+            sessions = list(self._sessions.values())
+            self._sessions.clear()
+        return sessions

@@ -9,42 +9,45 @@ if TYPE_CHECKING:
     from zktui.core.interfaces.znodes import WatchListener
 
 
-LONGEST_DIAL = 10.0
-"""Seconds: no Dialer takes longer."""
+MAX_DIAL_SECONDS = 10.0
+"""The upper bound on the time that any `Dialer` takes."""
 
 
 T_co = TypeVar("T_co", covariant=True)
 
 
-class SessionLost(Exception):
-    """There is no session (any more), or it gave no answer in time. The message is one line for people."""
+class SessionLostError(Exception):
+    """The session could not be opened, was lost, or timed out. The message is one line for the user."""
 
 
-class NotForUs(SessionLost):
-    """The server gives clients like us no sessions: there is no use in trying again."""
+class SessionDeniedError(SessionLostError):
+    """The server does not grant sessions to this kind of client, so a retry is pointless."""
 
 
-class SessionExpired(SessionLost):
-    """The session that was to be taken up again is no more."""
+class SessionExpiredError(SessionLostError):
+    """The session to resume has expired."""
 
 
-class Refusal(Exception):
-    """The server answered with an error, and the session stands. `gone`: no such znode; `closed`: not permitted."""
+class RequestRejectedError(Exception):
+    """The server replied with an error, and the session is still open.
 
-    def __init__(self, reason: str, *, gone: bool = False, closed: bool = False, code: int = 0) -> None:
+    `no_node` means that the znode does not exist, and `no_auth` that its ACL denies the request.
+    """
+
+    def __init__(self, reason: str, *, no_node: bool = False, no_auth: bool = False, code: int = 0) -> None:
         super().__init__(reason)
-        self.gone = gone
-        self.closed = closed
+        self.no_node = no_node
+        self.no_auth = no_auth
         self.code = code
-        """As org.apache.zookeeper.KeeperException.Code has it."""
+        """The error's org.apache.zookeeper.KeeperException.Code."""
 
 
 SessionId = tuple[int, bytes]
-"""A session's id and password: by these it can be taken up again through another member before it expires."""
+"""A session's id and password, with which it can be resumed through another member before it expires."""
 
 
-class Pending(Protocol[T_co]):
-    """kazoo's IAsyncResult, as far as it is used here."""
+class PendingResult(Protocol[T_co]):
+    """The part of kazoo's IAsyncResult that zktui uses."""
 
     def get(self, block: bool = True, timeout: float | None = None) -> T_co: ...
 
@@ -56,10 +59,11 @@ class RawStat(Protocol):
     mtime: int
 
 
-class Client(Protocol):
-    """The calls of KazooClient that are used; kazoo has no types of its own.
+class KazooClientProtocol(Protocol):
+    """The methods of KazooClient that zktui uses, because kazoo has no type hints.
 
-    `create_async`, `set_async` and `delete_async` write: only the probe and rounds send them, to znodes of their own.
+    `create_async`, `set_async` and `delete_async` write. Only the client probe and the write check call them, on their
+    own znodes.
     """
 
     @property
@@ -69,23 +73,23 @@ class Client(Protocol):
     @property
     def client_state(self) -> str: ...
     @property
-    def past(self) -> bool:
-        """The member has no quorum: it answers reads alone."""
+    def is_read_only(self) -> bool:
+        """Whether the member has no quorum and serves only reads."""
         ...
 
-    def get_async(self, path: str) -> Pending[tuple[bytes, RawStat]]: ...
-    def exists_async(self, path: str) -> Pending[RawStat | None]: ...
-    def sync_async(self, path: str) -> Pending[str]: ...
-    def create_async(self, path: str, value: bytes, *, ephemeral: bool) -> Pending[str]: ...
-    def set_async(self, path: str, value: bytes) -> Pending[RawStat]: ...
-    def delete_async(self, path: str) -> Pending[bool]: ...
-    def add_auth_async(self, scheme: str, credential: str) -> Pending[bool]: ...
-    def request(self, record: Any) -> Pending[Any]:
-        """Send a record of `clients.zookeeper.protocol.requests`; its `deserialize` makes the answer."""
+    def get_async(self, path: str) -> PendingResult[tuple[bytes, RawStat]]: ...
+    def exists_async(self, path: str) -> PendingResult[RawStat | None]: ...
+    def sync_async(self, path: str) -> PendingResult[str]: ...
+    def create_async(self, path: str, value: bytes, *, ephemeral: bool) -> PendingResult[str]: ...
+    def set_async(self, path: str, value: bytes) -> PendingResult[RawStat]: ...
+    def delete_async(self, path: str) -> PendingResult[bool]: ...
+    def add_auth_async(self, scheme: str, credential: str) -> PendingResult[bool]: ...
+    def request(self, record: Any) -> PendingResult[Any]:
+        """Send a record from `clients.zookeeper.protocol.requests`. Its `deserialize` builds the result."""
         ...
 
     def listen(self, listener: WatchListener) -> None:
-        """Of every event that any watch of this session brings, and of the session's end."""
+        """Register a listener for the events of all watches of this session, and for the session's end."""
         ...
 
     def start_async(self) -> threading.Event: ...

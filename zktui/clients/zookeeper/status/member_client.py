@@ -1,4 +1,4 @@
-"""Questions to single servers: who they are, what their ensemble is, and whether they have caught up."""
+"""Queries individual servers for their status, their membership, and whether they have caught up."""
 
 from __future__ import annotations
 
@@ -14,31 +14,31 @@ from typing import TYPE_CHECKING, TypeVar
 from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver
-from zktui.clients.zookeeper.admin.four_letter import RETRY_PAUSE, NoAnswer, ask, line_of
-from zktui.clients.zookeeper.admin.member_poll import TIMEOUT, Look, Looker
+from zktui.clients.zookeeper.admin.four_letter import RETRY_DELAY, NoReplyError, describe_error, send_word
+from zktui.clients.zookeeper.admin.member_poll import DEFAULT_TIMEOUT, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import (
-    NOT_SERVING,
-    Unreadable,
-    closed,
+    NOT_SERVING_MESSAGE,
+    ConfigParseError,
+    disabled_reason,
     parse_clients,
     parse_conf,
     parse_cons,
     parse_dump,
 )
-from zktui.clients.zookeeper.admin.pod_address import Inconclusive, PodAddressFallback
-from zktui.clients.zookeeper.admin.via_exec import Inside
-from zktui.clients.zookeeper.admin.zoo_cfg import WrittenMembership
-from zktui.clients.zookeeper.connection.endpoints import Approach, Approaches, ForSessions
+from zktui.clients.zookeeper.admin.pod_address import InconclusiveError, PodAddressFallback
+from zktui.clients.zookeeper.admin.via_exec import TlsExecClient
+from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
+from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, SessionDialer
 from zktui.clients.zookeeper.connection.limiter import BackgroundDialer, ConnectionLimiter, CountedExecutor
-from zktui.clients.zookeeper.connection.predial import PATIENCE, Ahead
-from zktui.clients.zookeeper.membership.from_logs import LastRoles
+from zktui.clients.zookeeper.connection.predial import MAX_DIAL_WAIT, PredialPool
+from zktui.clients.zookeeper.membership.from_logs import LoggedRoleCache
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
-from zktui.clients.zookeeper.membership.timing import Timings
-from zktui.clients.zookeeper.membership.voters import Counting
-from zktui.clients.zookeeper.protocol.session import Session
-from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
-from zktui.clients.zookeeper.status.leader_check import Vouching
-from zktui.clients.zookeeper.status.role_poll import FIGURES, SOON, Standing
+from zktui.clients.zookeeper.membership.timing import TimingReader
+from zktui.clients.zookeeper.membership.voters import MembershipReader
+from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
+from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionLostError
+from zktui.clients.zookeeper.status.leader_check import LeaderLivenessCheck
+from zktui.clients.zookeeper.status.role_poll import MIN_REPLY_TIMEOUT, STATS_MAX_AGE, RolePoller
 from zktui.core.interfaces import Clock, Dialer, LogSource, NoResponse, PodExecutor, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.own_sessions import is_own_session
@@ -57,58 +57,65 @@ from zktui.util.concurrency import DaemonThreadPool
 if TYPE_CHECKING:
     from zktui.clients.zookeeper.membership.data_dirs import DataDirReader
 
-_GRACE = 0.5
+_TIMEOUT_MARGIN = 0.5
 
-_SYNC = 1.0
-"""Seconds for a leader to answer its follower."""
-_SOON = 0.3
-"""Seconds for which a follower's report waits for that, where nothing is known of its leader."""
-_PORTS_AGAIN = 15.0
-"""Seconds until zoo.cfg is read again for the ports of a server that nobody has heard."""
-_AGAIN = 5.0
-"""Seconds until it is asked again after there was no answer."""
-_RETRIES = 2
-"""How often a poll is repeated whose connection the server closed without an answer."""
+_SYNC_TIMEOUT = 1.0
+"""Seconds for a leader to reply to a `sync` through its follower."""
+_FIRST_SYNC_WAIT = 0.3
+"""Seconds that a follower's report waits for that reply if there is no recent evidence of its leader."""
+_PORTS_RETRY_INTERVAL = 15.0
+"""Seconds until zoo.cfg is read again for the ports of a server that has never replied."""
+_SYNC_RETRY_INTERVAL = 5.0
+"""Seconds until a leader is checked again after a `sync` got no reply."""
+_MAX_POLL_RETRIES = 2
+"""How often a poll is repeated if the server closes the connection without a reply."""
 _QUEUE_THREADS = 64
 
 T = TypeVar("T")
 
 
 @dataclass
-class _Leader:
-    """What is known of an ensemble's leader, beside what it says."""
+class _LeaderEvidence:
+    """The evidence that an ensemble's leader is alive, including `sync` replies through its followers."""
 
-    asked: dict[str, float] = field(default_factory=dict[str, float])
-    """UIDs of the pods that are being asked, and since when."""
-    heard: float = -math.inf
-    answered: tuple[float, ...] = ()
-    """When each `sync` left that it answered, of the last ones."""
-    next: float = -math.inf
-    asking: asyncio.Task[None] | None = None
-    by: str = ""
-    """UID of the follower through which it answered last."""
-    by_at: float = -math.inf
-    """When that one said last that it follows."""
+    polls_in_flight: dict[str, float] = field(default_factory=dict[str, float])
+    """The start time of each poll in progress, by pod UID."""
+    last_seen_at: float = -math.inf
+    sync_times: tuple[float, ...] = ()
+    """The send times of the last few `sync` requests that the leader replied to."""
+    next_sync_at: float = -math.inf
+    sync_task: asyncio.Task[None] | None = None
+    follower_uid: str = ""
+    """The follower through which the leader last replied."""
+    follower_seen_at: float = -math.inf
+    """When that pod last reported that it is a follower."""
 
-    def asked_through(self, pod: Pod, now: float) -> bool:
-        """Always through the same follower, while that stays: one that has just begun to follow may not answer yet."""
-        if pod.uid == self.by:
-            self.by, self.by_at = "" if pod.is_terminating else self.by, now
-        return not pod.is_terminating and (self.by in ("", pod.uid) or now - self.by_at > EVIDENCE_MAX_AGE)
+    def select_follower(self, pod: Pod, now: float) -> bool:
+        """Record a follower's report, and return whether the next `sync` may go through that pod.
 
-    def slow(self, now: float) -> bool:
-        """A member does not answer quickly: it may be the leader."""
-        return any(now - since > _SYNC / 2 for since in self.asked.values())
+        The same follower is used for as long as it remains, because one that has only just joined may not reply yet.
+        """
+        if pod.uid == self.follower_uid:
+            self.follower_uid, self.follower_seen_at = "" if pod.is_terminating else self.follower_uid, now
+        return not pod.is_terminating and (
+            self.follower_uid in ("", pod.uid) or now - self.follower_seen_at > EVIDENCE_MAX_AGE
+        )
 
-    def answered_by(self, at: float) -> float:
-        """When it was asked that has answered last, if possible before `at`: what a member says then comes after."""
-        return max((each for each in self.answered if each <= at), default=max(self.answered, default=-math.inf))
+    def has_slow_poll(self, now: float) -> bool:
+        """Return whether any member is slow to reply. That member may be the leader."""
+        return any(now - since > _SYNC_TIMEOUT / 2 for since in self.polls_in_flight.values())
+
+    def get_last_sync_time(self, at: float) -> float:
+        """Return the send time of the last successful `sync`, preferably one that precedes a report made at `at`."""
+        return max(
+            (sent_at for sent_at in self.sync_times if sent_at <= at), default=max(self.sync_times, default=-math.inf)
+        )
 
 
-class PodMembers:
-    """core.ports.Members over a Dialer, with a pool of threads of its own. Stamps are the Clock's; `close` ends it.
+class PodMemberClient:
+    """The implementation of `MemberClient` over a `Dialer`, with its own thread pool, which `close` stops.
 
-    Deadlines of sockets are real seconds, whatever the clock.
+    Report times come from the `Clock`. Socket deadlines are always in real seconds.
     """
 
     def __init__(
@@ -120,50 +127,56 @@ class PodMembers:
         executor: PodExecutor | None = None,
         logs: LogSource | None = None,
     ) -> None:
-        """With an `executor` zoo.cfg is read of servers that tell their membership to nobody; with `logs` their log."""
+        """`executor` allows reading zoo.cfg, and `logs` the log, of servers that do not report their membership."""
         self.limiter = ConnectionLimiter(dialer)
-        """Every connection to a client port has to be dialled through this."""
-        self._dialer = Ahead(self.limiter, clock)
+        """The dialer that every connection to a client port must use."""
+        self._dialer = PredialPool(self.limiter, clock)
         self._clock = clock
         self._threads = DaemonThreadPool("zk-ask", threads)
         self._queue_threads = DaemonThreadPool("zk-queue", _QUEUE_THREADS)
-        """For questions that have to wait for a connection, so that they take no thread from other members."""
-        self._questions = Counter[str]()
-        """The number of questions in progress, by pod UID."""
-        self._approaches = Approaches()
-        self.for_probe = ForSessions(BackgroundDialer(self.limiter), self._approaches)
-        self.for_sessions = ForSessions(self.limiter, self._approaches)
-        """For sessions of others: it opens none where they would be none, and a log line at the server."""
-        self._looker = Looker(self._dialer, clock)
-        self._vouching = Vouching(ForSessions(self._dialer, self._approaches), clock)
-        self._leaders: dict[EnsembleKey, _Leader] = {}
-        self._missed: dict[str, float] = {}
-        """By namespace, when a member could not be reached last, or did not serve: it may be a leader of any crew."""
-        self._written = WrittenMembership(executor) if executor is not None else None
-        self.limits = LimitLookup(self.limiter, self._approaches, clock, self._written)
-        counted = CountedExecutor(executor, self.limiter) if executor is not None else None
-        self._inside = Inside(clock, counted, self._written) if counted is not None and self._written else None
-        self._timings = Timings(self._written.read) if self._written is not None else None
-        self._standing = Standing(dialer, clock, self._threads)
-        self._roles = LastRoles(logs) if logs is not None else None
-        self._fallback = PodAddressFallback(self._looker, clock, self._threads, self._approaches, counted, self._inside)
-        self._counting = Counting(
-            self._dialer, clock, self._threads, self._approaches, self._written, logs, self._fallback
+        """The pool for requests that must wait for a connection, so that they take no threads from other members."""
+        self._in_flight = Counter[str]()
+        """The number of requests in progress, by pod UID."""
+        self._endpoints = EndpointCache()
+        self.probe_dialer = SessionDialer(BackgroundDialer(self.limiter), self._endpoints)
+        self.session_dialer = SessionDialer(self.limiter, self._endpoints)
+        """The dialer for other components' sessions. It rejects ports where a session would only fail and be logged."""
+        self._poller = MemberPoller(self._dialer, clock)
+        self._leader_check = LeaderLivenessCheck(SessionDialer(self._dialer, self._endpoints), clock)
+        self._leaders: dict[EnsembleKey, _LeaderEvidence] = {}
+        self._missed_at: dict[str, float] = {}
+        """When a member was last unreachable or not serving, by namespace. It may be the leader of any owner group."""
+        self._zoo_cfg = ZooCfgReader(executor) if executor is not None else None
+        self.limits = LimitLookup(self.limiter, self._endpoints, clock, self._zoo_cfg)
+        counted_executor = CountedExecutor(executor, self.limiter) if executor is not None else None
+        self._tls_exec = (
+            TlsExecClient(clock, counted_executor, self._zoo_cfg)
+            if counted_executor is not None and self._zoo_cfg
+            else None
+        )
+        self._timings = TimingReader(self._zoo_cfg.read_membership) if self._zoo_cfg is not None else None
+        self._role_poller = RolePoller(dialer, clock, self._threads)
+        self._logged_roles = LoggedRoleCache(logs) if logs is not None else None
+        self._fallback = PodAddressFallback(
+            self._poller, clock, self._threads, self._endpoints, counted_executor, self._tls_exec
+        )
+        self._membership = MembershipReader(
+            self._dialer, clock, self._threads, self._endpoints, self._zoo_cfg, logs, self._fallback
         )
 
-    def close(self, patience: float = 0.0) -> None:
-        """End threads and sessions; wait for them at most `patience` seconds."""
-        self._counting.close()
+    def close(self, timeout: float = 0.0) -> None:
+        """Stop the threads and close the sessions, waiting for at most `timeout` seconds."""
+        self._membership.close()
         if self._timings is not None:
             self._timings.close()
         for leader in self._leaders.values():
-            if leader.asking is not None:
-                leader.asking.cancel()
+            if leader.sync_task is not None:
+                leader.sync_task.cancel()
         self._dialer.close()
         self.limits.close()
-        self._standing.close()
-        sessions = [*self._counting.take_sessions(), *self._vouching.take_sessions()]
-        deadline = time.monotonic() + patience
+        self._role_poller.close()
+        sessions = [*self._membership.take_sessions(), *self._leader_check.take_sessions()]
+        deadline = time.monotonic() + timeout
         for session in sessions:
             session.close()
         for session in sessions:
@@ -174,254 +187,295 @@ class PodMembers:
     async def poll(
         self, ensemble: Ensemble, pod: Pod, timeout: float | None = None, *, detail: bool = True
     ) -> MemberReport:
-        """Ask `srvr`, and with `detail` also `mntr` where it is open. The server has `timeout` seconds.
+        """Send `srvr`, and with `detail` also `mntr` if it is enabled. The server has `timeout` seconds to reply.
 
-        A way that is slow has its own: `ahead.PATIENCE` for a connection, and for the answer as long as it is evidence.
-        Mode UNKNOWN with an empty `source` means that the question may not have come to the server: not permitted, no
-        API server, a way that is slow or broken. SILENT: it came there, and no answer did; or nobody listens.
+        A slow tunnel gets extra time: `MAX_DIAL_WAIT` for the connection, and `EVIDENCE_MAX_AGE` for the reply.
+
+        Mode UNKNOWN with an empty `source` means that the request may not have reached the server, because of a missing
+        permission, an unreachable API server, or a slow or broken tunnel. SILENT means that the request arrived and got
+        no reply, or that nothing listens.
         """
-        return (await self._ask(ensemble, pod, timeout, detail=detail)).report
+        return (await self._poll_with_retries(ensemble, pod, timeout, detail=detail)).report
 
-    async def look(self, ensemble: Ensemble, pod: Pod, timeout: float | None = None, *, detail: bool = True) -> Look:
-        """As `poll`, with whether the member was reached, for who looks again and again at what only is shown.
+    async def poll_for_display(
+        self, ensemble: Ensemble, pod: Pod, timeout: float | None = None, *, detail: bool = True
+    ) -> PollOutcome:
+        """Poll a member for display, and also return whether it was reached. This is meant for repeated polling.
 
-        A member whose figures stand still is mostly asked for no more than its role, over a connection that stays (see
-        `standing`). Where that is silent, or another role is told, it is asked at once as `poll` does.
+        A member with unchanged statistics is mostly queried only for its role, over a persistent connection (see
+        `RolePoller`). If that gets no reply or the role has changed, a full `poll` follows at once.
         """
-        if not not_there(pod):
-            began = self._clock.now()
+        if not not_running_reason(pod):
+            started_at = self._clock.now()
             self.limits.track(ensemble, pod).polled_at = time.monotonic()
-            if (same := await self._standing.confirm(pod.key)) is not None:
-                leader = self._leaders.setdefault(ensemble.key, _Leader())
-                return await self._vouched(ensemble, pod, Look(same, reached=True), leader)
-            if timeout is None and (spent := self._clock.now() - began) >= SOON:
-                timeout = TIMEOUT - spent  # its silence is known as soon as if it had been asked at once
-        detail = detail or self._standing.keeps(pod.key)  # seldom enough to ask for everything
-        found = await self._ask(ensemble, pod, timeout, detail=detail)
-        self._standing.heard(pod.key, found.report, self._approaches.to(ensemble, pod), detail=detail)
-        if self._standing.keeps(pod.key):  # said of each of its reports: what is shown does not change by turns
-            found = found._replace(report=replace(found.report, metrics_age=FIGURES))
-        return found
+            if (cached_report := await self._role_poller.confirm(pod.key)) is not None:
+                leader = self._leaders.setdefault(ensemble.key, _LeaderEvidence())
+                return await self._add_leader_evidence(ensemble, pod, PollOutcome(cached_report, reached=True), leader)
+            if timeout is None and (elapsed := self._clock.now() - started_at) >= MIN_REPLY_TIMEOUT:
+                timeout = DEFAULT_TIMEOUT - elapsed  # Detect an unresponsive server as early as a direct poll would.
+        detail = detail or self._role_poller.is_polling(
+            pod.key
+        )  # Such full polls are rare enough to include the details.
+        outcome = await self._poll_with_retries(ensemble, pod, timeout, detail=detail)
+        self._role_poller.record_report(pod.key, outcome.report, self._endpoints.get(ensemble, pod), detail=detail)
+        if self._role_poller.is_polling(pod.key):  # Mark every report, so that the display does not alternate.
+            outcome = outcome._replace(report=replace(outcome.report, metrics_age=STATS_MAX_AGE))
+        return outcome
 
-    def _track(self, ensemble: Ensemble, pod: Pod) -> Approach:
-        """Make the pod's limit and ports known to the limiter, and return how the pod is asked."""
-        approach = self._approaches.to(ensemble, pod)
+    def _track(self, ensemble: Ensemble, pod: Pod) -> Endpoint:
+        """Register the pod's limit and ports with the limiter, and return its endpoint."""
+        endpoint = self._endpoints.get(ensemble, pod)
         self.limits.track(ensemble, pod)
-        self.limiter.set_approach(pod.key, approach)
-        return approach
+        self.limiter.set_endpoint(pod.key, endpoint)
+        return endpoint
 
     async def _run(self, ensemble: Ensemble, pod: Pod, work: Callable[[], T]) -> T:
-        """Run a question to a member in a thread. It is counted until it ends, also if its caller is cancelled."""
-        has_to_wait = self._questions[pod.uid] >= self.limits.track(ensemble, pod).limit.capacity
-        outcome = (self._queue_threads if has_to_wait else self._threads).submit(work)
-        self._questions[pod.uid] += 1
+        """Run a request to a member in a thread. It is counted until it ends, even if its caller is cancelled."""
+        has_to_wait = self._in_flight[pod.uid] >= self.limits.track(ensemble, pod).limit.capacity
+        future = (self._queue_threads if has_to_wait else self._threads).submit(work)
+        self._in_flight[pod.uid] += 1
 
-        def finish(done: asyncio.Future[T]) -> None:
-            self._questions -= Counter((pod.uid,))
+        def on_done(done: asyncio.Future[T]) -> None:
+            self._in_flight -= Counter((pod.uid,))
             done.exception()  # Its caller may be gone, and asyncio would log an error that was never retrieved.
 
-        outcome.add_done_callback(finish)
-        return await asyncio.shield(outcome)
+        future.add_done_callback(on_done)
+        return await asyncio.shield(future)
 
-    async def _ask(self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool) -> Look:
-        """Ask the member. A connection that failed because of the limit says nothing about whether it is up."""
-        if reason := not_there(pod):
-            return Look(MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=reason), reached=True)
+    async def _poll_with_retries(
+        self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool
+    ) -> PollOutcome:
+        """Poll the member. A connection that failed because of the limit is no evidence that the member is down."""
+        if reason := not_running_reason(pod):
+            return PollOutcome(
+                MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=reason), reached=True
+            )
         slots = self.limits.track(ensemble, pod)
-        retries = _RETRIES
+        retries = _MAX_POLL_RETRIES
         while True:
-            started = slots.polled_at = time.monotonic()
-            found = await self._ask_once(ensemble, pod, timeout, detail=detail)
-            report = found.report
-            if not found.reached and slots.stalled_at >= started:
-                return Look(
+            started_at = slots.polled_at = time.monotonic()
+            outcome = await self._poll_once(ensemble, pod, timeout, detail=detail)
+            report = outcome.report
+            if not outcome.reached and slots.stalled_at >= started_at:
+                return PollOutcome(
                     replace(report, mode=ServerMode.UNREACHABLE, error="no answer to an earlier question"), reached=True
                 )
-            is_rejected = report.mode is ServerMode.UNREACHABLE and slots.rejected_at >= started
-            if not is_rejected or not self._may_be_at_limit(ensemble, pod):
-                return found._replace(report=self.limits.annotate(report))
+            is_rejected = report.mode is ServerMode.UNREACHABLE and slots.rejected_at >= started_at
+            if not is_rejected or not self._is_limit_plausible(ensemble, pod):
+                return outcome._replace(report=self.limits.annotate(report))
             if not retries:
                 slots.request_lookup()
                 limit = "" if slots.limit.value is None else f" ({slots.limit.value})"
                 error = f"{report.error}; localhost has probably reached maxClientCnxns{limit}"
-                return found._replace(report=replace(report, mode=ServerMode.UNKNOWN, error=error))
+                return outcome._replace(report=replace(report, mode=ServerMode.UNKNOWN, error=error))
             retries -= 1
-            await asyncio.sleep(RETRY_PAUSE)
+            await asyncio.sleep(RETRY_DELAY)
 
-    def _may_be_at_limit(self, ensemble: Ensemble, pod: Pod) -> bool:
+    def _is_limit_plausible(self, ensemble: Ensemble, pod: Pod) -> bool:
         """Return whether anything suggests a ZooKeeper with a limit behind a port that closes without an answer."""
         limit = self.limits.track(ensemble, pod).limit
         if limit.value is not None:
             return limit.value > 0
-        return limit.exec_probes or self._approaches.to(ensemble, pod).known
+        return limit.exec_probes or self._endpoints.get(ensemble, pod).identified
 
-    async def _ask_once(self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool) -> Look:
-        asked = self._clock.now()
-        approach = self._track(ensemble, pod)
-        work = partial(self._looker.look, approach, pod.key, timeout, detail)
-        leader = self._leaders.setdefault(ensemble.key, _Leader())
-        leader.asked[pod.uid] = asked
-        limit = 2 * ((timeout or TIMEOUT) + PATIENCE)  # it keeps its time, unless there was no thread for it
+    async def _poll_once(self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool) -> PollOutcome:
+        sent_at = self._clock.now()
+        endpoint = self._track(ensemble, pod)
+        work = partial(self._poller.poll, endpoint, pod.key, timeout, detail)
+        leader = self._leaders.setdefault(ensemble.key, _LeaderEvidence())
+        leader.polls_in_flight[pod.uid] = sent_at
+        max_wait = 2 * ((timeout or DEFAULT_TIMEOUT) + MAX_DIAL_WAIT)  # Exceeded only if no thread was free.
         try:
-            async with asyncio.timeout(limit):
-                found = await self._within(ensemble, pod, approach, timeout)
-                if found is None:
-                    found = await self._run(ensemble, pod, work)
-                    if found.reached and not approach.known and await self._learn_ports(ensemble, pod, approach):
-                        found = await self._run(ensemble, pod, work)
-                    found = await self._fallback.recheck(ensemble, pod, found, timeout)
-                    if found.report.mode is ServerMode.UNKNOWN:
-                        found = await self._within(ensemble, pod, approach, timeout) or found
+            async with asyncio.timeout(max_wait):
+                outcome = await self._poll_by_tls_exec(ensemble, pod, endpoint, timeout)
+                if outcome is None:
+                    outcome = await self._run(ensemble, pod, work)
+                    if (
+                        outcome.reached
+                        and not endpoint.identified
+                        and await self._discover_ports(ensemble, pod, endpoint)
+                    ):
+                        outcome = await self._run(ensemble, pod, work)
+                    outcome = await self._fallback.recheck(ensemble, pod, outcome, timeout)
+                    if outcome.report.mode is ServerMode.UNKNOWN:
+                        outcome = await self._poll_by_tls_exec(ensemble, pod, endpoint, timeout) or outcome
         except TimeoutError:
-            return Look(MemberReport(pod.key, asked, error=f"not asked in {limit:g} s", duration=limit), reached=False)
-        except RuntimeError as error:  # the pool is closed: the program is ending
-            return Look(MemberReport(pod.key, asked, ServerMode.UNKNOWN, error=str(error)), reached=False)
+            return PollOutcome(
+                MemberReport(pod.key, sent_at, error=f"not asked in {max_wait:g} s", duration=max_wait), reached=False
+            )
+        except RuntimeError as error:  # The pool is closed, because zktui is exiting.
+            return PollOutcome(MemberReport(pod.key, sent_at, ServerMode.UNKNOWN, error=str(error)), reached=False)
         finally:
-            leader.asked.pop(pod.uid, None)
-        if approach.secured and found.reached and found.report.mode is ServerMode.UNKNOWN and self._roles is not None:
-            said = await self._roles.said(pod.key, ensemble.container)
-            found = found._replace(report=replace(found.report, error=f"{found.report.error}; {said}"))
-        return await self._vouched(ensemble, pod, self._of_clients(ensemble, pod, found), leader)
+            leader.polls_in_flight.pop(pod.uid, None)
+        if (
+            endpoint.tls_only
+            and outcome.reached
+            and outcome.report.mode is ServerMode.UNKNOWN
+            and self._logged_roles is not None
+        ):
+            logged_role = await self._logged_roles.describe_role(pod.key, ensemble.container)
+            outcome = outcome._replace(report=replace(outcome.report, error=f"{outcome.report.error}; {logged_role}"))
+        return await self._add_leader_evidence(
+            ensemble, pod, self._exclude_own_connections(ensemble, pod, outcome), leader
+        )
 
-    async def _within(self, ensemble: Ensemble, pod: Pod, approach: Approach, timeout: float | None) -> Look | None:
-        """Where clients need certificates, and AdminServer does not tell."""
-        if self._inside is None or not approach.certificates or approach.admin_told:
+    async def _poll_by_tls_exec(
+        self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, timeout: float | None
+    ) -> PollOutcome | None:
+        """Poll by exec if the port needs a client certificate and the AdminServer never replied. Else return None."""
+        if self._tls_exec is None or not endpoint.needs_client_cert or endpoint.admin_responded:
             return None
-        told = await self._inside.ask(ensemble, pod, approach, timeout or TIMEOUT)
-        if told is None:
+        reply = await self._tls_exec.send_srvr(ensemble, pod, endpoint, timeout or DEFAULT_TIMEOUT)
+        if reply is None:
             return None
-        approach.known = True
-        text, asked = told
-        return Look(
-            replace(self._looker.told(pod.key, asked, text), note=approach.only_tls, tls_only=approach.secured),
+        endpoint.identified = True
+        text, sent_at = reply
+        return PollOutcome(
+            replace(
+                self._poller.parse_report(pod.key, sent_at, text), note=endpoint.tls_note, tls_only=endpoint.tls_only
+            ),
             reached=True,
         )
 
-    def _of_clients(self, ensemble: Ensemble, pod: Pod, found: Look) -> Look:
-        """A server counts our connections with its clients', and the one that asked is one of ours."""
-        if (all_of := found.report.connections) is None:
-            return found
-        asking = 0 if found.report.source == adminserver.SOURCE else 1
-        others = max(0, all_of - max(asking, self._dialer.held(pod.key, ensemble.client_port)))
-        return found._replace(report=replace(found.report, connections=others))
+    def _exclude_own_connections(self, ensemble: Ensemble, pod: Pod, outcome: PollOutcome) -> PollOutcome:
+        """Subtract zktui's own connections, including the one that sent `srvr`, from the server's count."""
+        if (total := outcome.report.connections) is None:
+            return outcome
+        own_minimum = 0 if outcome.report.source == adminserver.SOURCE else 1
+        others = max(0, total - max(own_minimum, self._dialer.count_connections(pod.key, ensemble.client_port)))
+        return outcome._replace(report=replace(outcome.report, connections=others))
 
-    async def _learn_ports(self, ensemble: Ensemble, pod: Pod, approach: Approach) -> bool:
-        """Where nobody has answered yet, zoo.cfg may name other ports than the manifest. Whether it does."""
+    async def _discover_ports(self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint) -> bool:
+        """Read the ports of a server that has never replied from zoo.cfg, and return whether they changed."""
         now = self._clock.now()
-        if self._written is None or approach.stranger or now < approach.read_due:
+        if self._zoo_cfg is None or endpoint.foreign_reason or now < endpoint.ports_read_due:
             return False
-        approach.read_due = now + _PORTS_AGAIN
-        told = await self._written.ports(ensemble, pod)
-        return told is not None and approach.learn(told)
+        endpoint.ports_read_due = now + _PORTS_RETRY_INTERVAL
+        ports = await self._zoo_cfg.read_ports(ensemble, pod)
+        return ports is not None and endpoint.update_ports(ports)
 
-    async def _vouched(self, ensemble: Ensemble, pod: Pod, found: Look, leader: _Leader) -> Look:
-        """What a follower says, with when its leader answered it, while that can't be heard itself."""
-        now, mode = self._clock.now(), found.report.mode
+    async def _add_leader_evidence(
+        self, ensemble: Ensemble, pod: Pod, outcome: PollOutcome, leader: _LeaderEvidence
+    ) -> PollOutcome:
+        """Add the time of the leader's last `sync` to a follower's report, if the leader cannot be polled."""
+        now, mode = self._clock.now(), outcome.report.mode
         if mode is ServerMode.LEADER:
-            leader.heard = now
-        elif not found.reached or mode is ServerMode.LOOKING:
-            self._missed[ensemble.namespace] = now
-        if mode is not ServerMode.FOLLOWER or now - leader.heard <= EVIDENCE_MAX_AGE:
-            return found
-        missed = now - self._missed.get(ensemble.namespace, -math.inf) < 2 * _AGAIN
-        if leader.asked_through(pod, now) and now >= leader.next and (missed or leader.slow(now)):
-            leader.next = math.inf  # one at a time
-            leader.asking = asyncio.ensure_future(self._ask_leader(ensemble, pod, leader))
-            if now - leader.answered_by(now) > EVIDENCE_MAX_AGE:  # not for long: this report grows old
-                await asyncio.wait((leader.asking,), timeout=_SOON)
-        answered = leader.answered_by(found.report.at)
-        if self._clock.now() - answered > EVIDENCE_MAX_AGE:
-            return found
-        return found._replace(report=replace(found.report, leader_synced_at=answered))
+            leader.last_seen_at = now
+        elif not outcome.reached or mode is ServerMode.LOOKING:
+            self._missed_at[ensemble.namespace] = now
+        if mode is not ServerMode.FOLLOWER or now - leader.last_seen_at <= EVIDENCE_MAX_AGE:
+            return outcome
+        recently_missed = now - self._missed_at.get(ensemble.namespace, -math.inf) < 2 * _SYNC_RETRY_INTERVAL
+        if (
+            leader.select_follower(pod, now)
+            and now >= leader.next_sync_at
+            and (recently_missed or leader.has_slow_poll(now))
+        ):
+            leader.next_sync_at = math.inf  # Only one `sync` runs at a time.
+            leader.sync_task = asyncio.ensure_future(self._sync_with_leader(ensemble, pod, leader))
+            if (
+                now - leader.get_last_sync_time(now) > EVIDENCE_MAX_AGE
+            ):  # Wait only briefly, because this report is aging.
+                await asyncio.wait((leader.sync_task,), timeout=_FIRST_SYNC_WAIT)
+        synced_at = leader.get_last_sync_time(outcome.report.at)
+        if self._clock.now() - synced_at > EVIDENCE_MAX_AGE:
+            return outcome
+        return outcome._replace(report=replace(outcome.report, leader_synced_at=synced_at))
 
-    async def _ask_leader(self, ensemble: Ensemble, follower: Pod, leader: _Leader) -> None:
-        reply = await self.led(ensemble, follower, _SYNC)
+    async def _sync_with_leader(self, ensemble: Ensemble, follower: Pod, leader: _LeaderEvidence) -> None:
+        reply = await self.check_leader(ensemble, follower, _SYNC_TIMEOUT)
         now = self._clock.now()
         if isinstance(reply, Success):
-            leader.answered = (*leader.answered[-3:], reply.value)
-            leader.by, leader.by_at, leader.next = follower.uid, now, now + _SYNC / 2
+            leader.sync_times = (*leader.sync_times[-3:], reply.value)
+            leader.follower_uid, leader.follower_seen_at, leader.next_sync_at = (
+                follower.uid,
+                now,
+                now + _SYNC_TIMEOUT / 2,
+            )
             return
-        leader.next = now + (_SYNC / 2 if leader.by == follower.uid else _AGAIN)  # another one may know better
-        leader.by = ""
+        leader.next_sync_at = now + (
+            _SYNC_TIMEOUT / 2 if leader.follower_uid == follower.uid else _SYNC_RETRY_INTERVAL
+        )  # Another follower may succeed.
+        leader.follower_uid = ""
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        """Which voters each of these servers counts. Unanswered when none tells: a standalone one has no membership."""
-        there = [pod for pod in pods if not not_there(pod)]
-        if not there:
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+        """Return each server's voter list, or `NoResponse` if none reports one, as with a standalone server."""
+        running = [pod for pod in pods if not not_running_reason(pod)]
+        if not running:
             return NoResponse("no pod of the ensemble runs", self._clock.now(), sent=False)
-        for pod in there:
+        for pod in running:
             self._track(ensemble, pod)
-        told = await self._counting.read(ensemble, there)
-        if self._timings is None or not isinstance(told, Success):
-            return told
-        timing = await self._timings.read(ensemble, there, told.value)
-        return replace(told, value=replace(told.value, timing=timing))
+        reply = await self._membership.read(ensemble, running)
+        if self._timings is None or not isinstance(reply, Success):
+            return reply
+        timing = await self._timings.read(ensemble, running, reply.value)
+        return replace(reply, value=replace(reply.value, timing=timing))
 
     async def send_command(self, ensemble: Ensemble, pod: Pod, send_command: str, timeout: float = 4.0) -> Reply[str]:
-        """One four-letter word, as its server answers it."""
-        asked = self._clock.now()
-        if reason := not_there(pod):
-            return NoResponse(reason, asked, sent=False)
+        """Send one four-letter word, and return the server's reply."""
+        sent_at = self._clock.now()
+        if reason := not_running_reason(pod):
+            return NoResponse(reason, sent_at, sent=False)
         try:
-            async with asyncio.timeout(timeout + PATIENCE + _GRACE):
+            async with asyncio.timeout(timeout + MAX_DIAL_WAIT + _TIMEOUT_MARGIN):
                 if self._track(ensemble, pod).bound:
-                    text = (await self._fallback.ask(ensemble, pod, send_command, timeout)).value
+                    text = (await self._fallback.send_word(ensemble, pod, send_command, timeout)).value
                 else:
-                    work = partial(ask, self._dialer, pod.key, ensemble.client_port, send_command, timeout)
+                    work = partial(send_word, self._dialer, pod.key, ensemble.client_port, send_command, timeout)
                     text = await self._run(ensemble, pod, work)
         except TimeoutError:
-            return NoResponse(f"no answer in {timeout:g} s", asked)
-        except (NoAnswer, Inconclusive, OSError, RuntimeError) as error:
-            return NoResponse(line_of(error), asked)
-        if shut := closed(text):
-            return Rejection(403, "Forbidden", shut, asked)
-        return Success(text, asked)
+            return NoResponse(f"no answer in {timeout:g} s", sent_at)
+        except (NoReplyError, InconclusiveError, OSError, RuntimeError) as error:
+            return NoResponse(describe_error(error), sent_at)
+        if rejection_message := disabled_reason(text):
+            return Rejection(403, "Forbidden", rejection_message, sent_at)
+        return Success(text, sent_at)
 
     async def check_synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
-        """`sync`, then a read of `/`, in a session of its own through this very member: Answer(True), or Unanswered."""
-        asked = self._clock.now()
-        if reason := not_there(pod):
-            return NoResponse(reason, asked, sent=False)
+        """Run `sync` and read `/` in a new session through this very member. Return `Success(True)` or `NoResponse`."""
+        sent_at = self._clock.now()
+        if reason := not_running_reason(pod):
+            return NoResponse(reason, sent_at, sent=False)
         try:
-            async with asyncio.timeout(timeout + PATIENCE + _GRACE):
-                return await self._run(ensemble, pod, partial(self._synced_read, ensemble, pod.key, timeout))
+            async with asyncio.timeout(timeout + MAX_DIAL_WAIT + _TIMEOUT_MARGIN):
+                return await self._run(ensemble, pod, partial(self._run_synced_read, ensemble, pod.key, timeout))
         except TimeoutError:
-            return NoResponse(f"no answer in {timeout:g} s", asked)
+            return NoResponse(f"no answer in {timeout:g} s", sent_at)
         except RuntimeError as error:
-            return NoResponse(str(error), asked, sent=False)
+            return NoResponse(str(error), sent_at, sent=False)
 
-    async def led(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Reply[float]:
-        """Whether a leader lives that can't be heard itself, by way of `pod`, which follows it: when it was asked."""
-        asked = self._clock.now()
+    async def check_leader(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Reply[float]:
+        """Check through the follower `pod` that its leader is alive, and return when the `sync` was sent."""
+        sent_at = self._clock.now()
         try:
-            async with asyncio.timeout(2 * timeout + PATIENCE + _GRACE):
-                work = partial(self._vouching.ask, ensemble, pod.key, timeout)
-                return Success(await self._run(ensemble, pod, work), asked)
+            async with asyncio.timeout(2 * timeout + MAX_DIAL_WAIT + _TIMEOUT_MARGIN):
+                work = partial(self._leader_check.check, ensemble, pod.key, timeout)
+                return Success(await self._run(ensemble, pod, work), sent_at)
         except TimeoutError:
-            return NoResponse(f"no answer in {timeout:g} s", asked)
-        except (SessionLost, RuntimeError) as error:
-            return NoResponse(line_of(error), asked)
+            return NoResponse(f"no answer in {timeout:g} s", sent_at)
+        except (SessionLostError, RuntimeError) as error:
+            return NoResponse(describe_error(error), sent_at)
 
     async def read_sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
-        """Ask `conf`, `cons` and `dump`, each within `timeout` seconds; what is closed or silent is not told."""
-        if not_there(pod):
+        """Send `conf`, `cons` and `dump` with `timeout` seconds each. A disabled or unanswered word is left out."""
+        if not_running_reason(pod):
             return MemberSessions()
         try:
-            words = [
-                self._run(ensemble, pod, partial(self._word, ensemble.client_port, pod.key, word, timeout))
+            queries = [
+                self._run(ensemble, pod, partial(self._try_word, ensemble.client_port, pod.key, word, timeout))
                 for word in ("conf", "cons", "dump")
             ]
-            async with asyncio.timeout(timeout + PATIENCE + _GRACE):
-                conf, cons, dump = await asyncio.gather(*words)
-        except (TimeoutError, RuntimeError):  # or the pool is closed: the program is ending
+            async with asyncio.timeout(timeout + MAX_DIAL_WAIT + _TIMEOUT_MARGIN):
+                conf, cons, dump = await asyncio.gather(*queries)
+        except (TimeoutError, RuntimeError):  # RuntimeError: the pool is closed, because zktui is exiting.
             return MemberSessions()
-        return _sessions_of(conf, cons, dump)
+        return _parse_sessions(conf, cons, dump)
 
     @cached_property
     def _data_dirs(self) -> DataDirReader:
         from zktui.clients.zookeeper.membership.data_dirs import DataDirReader  # noqa: PLC0415 - `status` and the first screen do not need it
 
-        return DataDirReader(self._dialer, self._clock, self._threads, self._approaches, self._written)
+        return DataDirReader(self._dialer, self._clock, self._threads, self._endpoints, self._zoo_cfg)
 
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         self._track(ensemble, pod)
@@ -431,71 +485,81 @@ class PodMembers:
             return DataDirs()
 
     async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
-        """Asks `cons`; where that is closed, as it is by default, AdminServer."""
-        if not_there(pod):
+        """Return the client address of each session.
+
+        It comes from `cons`, or from the AdminServer if `cons` is disabled, as it is by default.
+        """
+        if not_running_reason(pod):
             return {}
         try:
-            async with asyncio.timeout(2 * (timeout + PATIENCE) + _GRACE):
-                return await self._run(ensemble, pod, partial(self._clients, ensemble, pod, timeout))
+            async with asyncio.timeout(2 * (timeout + MAX_DIAL_WAIT) + _TIMEOUT_MARGIN):
+                return await self._run(ensemble, pod, partial(self._read_clients, ensemble, pod, timeout))
         except (TimeoutError, RuntimeError):
             return {}
 
-    def _clients(self, ensemble: Ensemble, pod: Pod, timeout: float) -> Mapping[str, str]:
-        if told := self._word(ensemble.client_port, pod.key, "cons", timeout):
-            return parse_clients(told)
+    def _read_clients(self, ensemble: Ensemble, pod: Pod, timeout: float) -> Mapping[str, str]:
+        if reply := self._try_word(ensemble.client_port, pod.key, "cons", timeout):
+            return parse_clients(reply)
         try:
-            approach = self._track(ensemble, pod)
-            told, _ = adminserver.ask(self._dialer, self._clock, pod.key, approach, "connections", timeout)
-        except adminserver.Mute:
+            endpoint = self._track(ensemble, pod)
+            reply, _ = adminserver.query(self._dialer, self._clock, pod.key, endpoint, "connections", timeout)
+        except adminserver.AdminServerError:
             return {}
-        return adminserver.parse_clients(told)
+        return adminserver.parse_clients(reply)
 
-    def _word(self, port: int, pod: PodKey, word: str, timeout: float) -> str:
+    def _try_word(self, port: int, pod: PodKey, word: str, timeout: float) -> str:
+        """Return the reply to a word, or "" if it failed, is disabled, or the server is not serving."""
         try:
-            text = ask(self._dialer, pod, port, word, timeout)
-        except (NoAnswer, OSError):
+            text = send_word(self._dialer, pod, port, word, timeout)
+        except (NoReplyError, OSError):
             return ""
-        return "" if closed(text) or text.startswith(NOT_SERVING) else text
+        return "" if disabled_reason(text) or text.startswith(NOT_SERVING_MESSAGE) else text
 
-    def _synced_read(self, ensemble: Ensemble, pod: PodKey, timeout: float) -> Reply[bool]:
-        asked = self._clock.now()
+    def _run_synced_read(self, ensemble: Ensemble, pod: PodKey, timeout: float) -> Reply[bool]:
+        sent_at = self._clock.now()
         deadline = time.monotonic() + timeout
-        session = Session(ForSessions(self._dialer, self._approaches), pod, ensemble.client_port)
+        session = ZooKeeperSession(SessionDialer(self._dialer, self._endpoints), pod, ensemble.client_port)
         try:
             session.open(timeout)
             synced = session.send(lambda client: client.sync_async("/"))
-            read = session.send(lambda client: client.exists_async("/"))
-            session.answer(synced, max(0.0, deadline - time.monotonic()))
+            exists = session.send(lambda client: client.exists_async("/"))
+            session.get_result(synced, max(0.0, deadline - time.monotonic()))
             try:
-                session.answer(read, max(0.0, deadline - time.monotonic()))
-            except Refusal as refusal:
-                if not refusal.closed:
+                session.get_result(exists, max(0.0, deadline - time.monotonic()))
+            except RequestRejectedError as rejection:
+                if not rejection.no_auth:
                     raise
-                # Not permitted (3.9.4 asks for the read permission even here), but judged by this very member's tree.
-        except (SessionLost, Refusal) as error:
-            return NoResponse(line_of(error), asked)
+                # The read is denied (3.9.4 checks the read permission even here), but this member's own tree decided
+                # that.
+        except (SessionLostError, RequestRejectedError) as error:
+            return NoResponse(describe_error(error), sent_at)
         finally:
             session.close()
-        return Success(True, asked)
+        return Success(True, sent_at)
 
 
-def _sessions_of(conf: str, cons: str, dump: str) -> MemberSessions:
-    """An empty text is a word that was not answered."""
+def _parse_sessions(conf: str, cons: str, dump: str) -> MemberSessions:
+    """Summarize the replies to `conf`, `cons` and `dump`. An empty text means that the word got no reply."""
     try:
-        told = parse_conf(conf)
-    except Unreadable:
-        told = None
+        parsed_conf = parse_conf(conf)
+    except ConfigParseError:
+        parsed_conf = None
     ephemerals = parse_dump(dump)
-    sessions = {session: took for session, took in parse_cons(cons).items() if not is_own_session(int(session, 16))}
+    sessions = {
+        session: timeout for session, timeout in parse_cons(cons).items() if not is_own_session(int(session, 16))
+    }
     return MemberSessions(
-        told.min_session_timeout if told is not None else None,
+        parsed_conf.min_session_timeout if parsed_conf is not None else None,
         min(sessions.values(), default=None),
         sum(ephemerals.get(session, 0) for session in sessions) if cons and dump else None,
     )
 
 
-def not_there(pod: Pod) -> str:
-    """Why there is nothing to ask; empty when there is. A terminating pod is asked: it may serve to its last second."""
+def not_running_reason(pod: Pod) -> str:
+    """Return why the pod has no server to query, or "".
+
+    A terminating pod is queried, because it may serve until its last second.
+    """
     if not pod.node:
         return "the pod is not scheduled"
     if pod.is_finished:

@@ -1,4 +1,4 @@
-"""Questions to an ensemble whose pods several owners make: each server is asked as its own crew is."""
+"""Queries an ensemble with several owner groups, using each server's own group's settings."""
 
 from __future__ import annotations
 
@@ -14,31 +14,34 @@ from zktui.core.zookeeper.leader_inference import infer_leader
 from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, EnsembleKey, MemberReport, MemberSessions
 
 
-class Servers(MemberClient, FourLetterClient, Protocol):
-    """What can be asked of servers."""
+class ServerClient(MemberClient, FourLetterClient, Protocol):
+    """All the queries that can be sent to a server."""
 
 
 @dataclass
-class _Known:
-    """Of an ensemble as its configuration was read last: each member is asked alone, and some tell of another."""
+class _EnsembleState:
+    """An ensemble's last configuration and reports.
+
+    Members are polled one at a time, but inferring the leader needs the reports of the others.
+    """
 
     pods: tuple[Pod, ...] = ()
     config: EnsembleConfig | None = None
     reports: dict[str, MemberReport] = field(default_factory=dict[str, MemberReport])
 
 
-class CrewMembers:
-    """core.ports.Members over another that knows crews alone."""
+class MultiOwnerClient:
+    """A `MemberClient` for whole ensembles, which wraps a client that handles one owner group at a time."""
 
-    def __init__(self, members: Servers) -> None:
+    def __init__(self, members: ServerClient) -> None:
         self._members = members
-        self._known: dict[EnsembleKey, _Known] = {}
+        self._states: dict[EnsembleKey, _EnsembleState] = {}
 
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
         report = await self._members.poll(ensemble.get_owner_group(pod), pod, timeout, detail=detail)
-        known = self._known.setdefault(ensemble.key, _Known())
-        known.reports[pod.uid] = report
-        return infer_leader(known.pods, known.reports, known.config)[pod.uid]
+        state = self._states.setdefault(ensemble.key, _EnsembleState())
+        state.reports[pod.uid] = report
+        return infer_leader(state.pods, state.reports, state.config)[pod.uid]
 
     async def check_synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
         return await self._members.check_synced_read(ensemble.get_owner_group(pod), pod, timeout)
@@ -55,24 +58,24 @@ class CrewMembers:
     async def send_command(self, ensemble: Ensemble, pod: Pod, send_command: str, timeout: float = 4.0) -> Reply[str]:
         return await self._members.send_command(ensemble.get_owner_group(pod), pod, send_command, timeout)
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        """What all crews tell together. Not an answer only where none of them tells."""
-        asked = [(crew, tuple(pod for pod in pods if crew.owns(pod))) for crew in ensemble.parts]
-        asked = [(crew, mine) for crew, mine in asked if mine] or [(ensemble.parts[0], ())]
-        replies = await asyncio.gather(*(self._members.config(crew, mine) for crew, mine in asked))
-        whole = self._together(asked, replies)
-        if isinstance(whole, Success):
-            before = self._known.get(ensemble.key, _Known()).reports
-            there = {pod.uid: before[pod.uid] for pod in pods if pod.uid in before}
-            self._known[ensemble.key] = _Known(tuple(pods), whole.value, there)
-        return whole
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+        """Return the merged configuration of all owner groups. It fails only if no group reports one."""
+        groups = [(group, tuple(pod for pod in pods if group.owns(pod))) for group in ensemble.parts]
+        groups = [(group, group_pods) for group, group_pods in groups if group_pods] or [(ensemble.parts[0], ())]
+        replies = await asyncio.gather(*(self._members.read_config(group, group_pods) for group, group_pods in groups))
+        merged = self._merge_replies(groups, replies)
+        if isinstance(merged, Success):
+            previous = self._states.get(ensemble.key, _EnsembleState()).reports
+            reports = {pod.uid: previous[pod.uid] for pod in pods if pod.uid in previous}
+            self._states[ensemble.key] = _EnsembleState(tuple(pods), merged.value, reports)
+        return merged
 
-    def _together(
-        self, asked: Sequence[tuple[Ensemble, tuple[Pod, ...]]], replies: Sequence[Reply[EnsembleConfig]]
+    def _merge_replies(
+        self, groups: Sequence[tuple[Ensemble, tuple[Pod, ...]]], replies: Sequence[Reply[EnsembleConfig]]
     ) -> Reply[EnsembleConfig]:
         if len(replies) == 1 or not any(isinstance(reply, Success) for reply in replies):
             return replies[0]
-        told = [reply.value if isinstance(reply, Success) else None for reply in replies]
-        whole = merge_configs([OwnerGroup(*crew, config) for crew, config in zip(asked, told, strict=True)])
-        assert whole is not None, "one of them has told"
-        return Success(whole, min(reply.at for reply in replies))
+        configs = [reply.value if isinstance(reply, Success) else None for reply in replies]
+        merged = merge_configs([OwnerGroup(*group, config) for group, config in zip(groups, configs, strict=True)])
+        assert merged is not None, "one of them has told"
+        return Success(merged, min(reply.at for reply in replies))

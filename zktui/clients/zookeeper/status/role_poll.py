@@ -1,9 +1,8 @@
-"""Whether members still have the roles that they told, asked over connections that stay.
+"""Checks over persistent connections whether members still have the roles that they last reported.
 
-A server logs each four-letter word and closes the connection after it: each question costs a new port-forward, and a
-line in its log that every reader of logs pays for. AdminServer keeps its connections, and its command `leader`
-(ZooKeeper 3.6 and later) is answered in 140 bytes and not logged. Like `srvr` it is answered only while the server
-serves.
+A server logs each four-letter word and then closes the connection, so each poll costs a new port-forward and a log line
+that every log consumer has to process. The AdminServer keeps its connections open, and its `leader` command (ZooKeeper
+3.6 and later) has a 140-byte reply and is not logged. Like `srvr`, it succeeds only while the server is serving.
 """
 
 from __future__ import annotations
@@ -16,220 +15,235 @@ from typing import Literal, NamedTuple, cast
 
 from msgspec.structs import replace
 
-from zktui.clients.zookeeper.connection.endpoints import Approach
+from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import parse_object
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.util.concurrency import DaemonThreadPool, spawn_task
 
-FIGURES = 10.0
-"""Seconds for which figures that stand still are taken to do so. Then `srvr` is asked, by the port that clients use."""
-MOST = 32
-"""Connections that stay at most: those of the members that were quiet first."""
-SOON = 0.1
-"""Seconds for an answer, or four times what answers took recently. Then `srvr` is asked."""
-_LONGEST = 0.5
-_GIVEN_UP = 5.0
-"""Seconds after which an answer does not come any more."""
-_AGAIN = 300.0
-"""Seconds until AdminServer is tried again where it did not answer as expected."""
-_DIALLING = 4.0
-_FORGOTTEN = 60.0
-_LARGEST = 65536
-_ROLES = (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER)
-_QUESTION = b"GET /commands/leader HTTP/1.1\r\nHost: localhost\r\n\r\n"
-_LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
+STATS_MAX_AGE = 10.0
+"""Seconds for which unchanged statistics are reused. After that, `srvr` is sent to the client port again."""
+MAX_CONNECTIONS = 32
+"""The most persistent connections. They go to the members that became idle first."""
+MIN_REPLY_TIMEOUT = 0.1
+"""Seconds to wait for a reply before falling back to `srvr`, unless four times the recent latency is longer."""
+_MAX_REPLY_TIMEOUT = 0.5
+_ABANDON_TIMEOUT = 5.0
+"""Seconds after which an outstanding reply is given up and the connection is closed."""
+_RETRY_INTERVAL = 300.0
+"""Seconds until an AdminServer that did not reply as expected is tried again."""
+_DIAL_TIMEOUT = 4.0
+_MEMBER_TTL = 60.0
+_MAX_REPLY_BYTES = 65536
+_QUORUM_MODES = (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER)
+_LEADER_REQUEST = b"GET /commands/leader HTTP/1.1\r\nHost: localhost\r\n\r\n"
+_CONTENT_LENGTH_PATTERN = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
 
 
-class Following(NamedTuple):
-    """What a serving member says of its leader."""
+class LeaderReply(NamedTuple):
+    """A serving member's reply to the AdminServer's `leader` command."""
 
-    leads: bool
+    is_leader: bool
     leader: int
     """The leader's server id."""
 
 
-class Line(asyncio.Protocol):
-    """One connection to an AdminServer, with at most one question under way."""
+class AdminConnection(asyncio.Protocol):
+    """One connection to an AdminServer, with at most one request in flight."""
 
     def __init__(self) -> None:
         self._transport: asyncio.Transport | None = None
-        self._reply = bytearray()
-        self._waiting: asyncio.Future[Following | None] | None = None
-        self._asked: float | None = None
-        """When the question left whose answer is still to come."""
-        self.took = 0.0
-        """Seconds for an answer recently."""
-        self.useless = False
-        """What it said is not understood: no AdminServer, an older one, or something else on its port."""
+        self._buffer = bytearray()
+        self._waiter: asyncio.Future[LeaderReply | None] | None = None
+        self._sent_at: float | None = None
+        """When the outstanding request was sent."""
+        self.latency = 0.0
+        """The moving average of the reply time in seconds."""
+        self.unsupported = False
+        """Whether the reply was not understood, because the AdminServer is too old or another program has its port."""
 
     @property
-    def stands(self) -> bool:
+    def is_open(self) -> bool:
         return self._transport is not None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
 
     def data_received(self, data: bytes) -> None:
-        self._reply += data
-        told = read(bytes(self._reply))
-        if told is None:
+        self._buffer += data
+        reply = parse_leader_reply(bytes(self._buffer))
+        if reply is None:
             return
-        self._reply.clear()
-        if self._asked is not None:
-            self.took = (self.took + asyncio.get_running_loop().time() - self._asked) / 2
-            self._asked = None
-        if told is False:
-            self.useless = True
+        self._buffer.clear()
+        if self._sent_at is not None:
+            self.latency = (self.latency + asyncio.get_running_loop().time() - self._sent_at) / 2
+            self._sent_at = None
+        if reply is False:
+            self.unsupported = True
             self.close()
-        self._settle(told or None)
+        self._resolve_waiter(reply or None)
 
-    def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002  # whatever it is, `srvr` tells better
+    def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002  # `srvr` will show the cause.
         self._transport = None
-        self._settle(None)
+        self._resolve_waiter(None)
 
-    async def ask(self, patience: float | None = None) -> Following | None:
-        """None when no answer came in time, or none that is understood. A late one shows how long it takes."""
+    async def query_leader(self, timeout: float | None = None) -> LeaderReply | None:
+        """Return the reply, or None if it is late or not understood. A late reply still updates `latency`."""
         now = asyncio.get_running_loop().time()
-        if self._asked is not None and now - self._asked > _GIVEN_UP:
+        if self._sent_at is not None and now - self._sent_at > _ABANDON_TIMEOUT:
             self.close()
-        if self._transport is None or self._asked is not None:
+        if self._transport is None or self._sent_at is not None:
             return None
-        waiting = self._waiting = asyncio.get_running_loop().create_future()
-        self._asked = now
-        self._transport.write(_QUESTION)
+        waiter = self._waiter = asyncio.get_running_loop().create_future()
+        self._sent_at = now
+        self._transport.write(_LEADER_REQUEST)
         try:
-            async with asyncio.timeout(patience or min(_LONGEST, max(SOON, 4 * self.took))):
-                return await waiting
+            async with asyncio.timeout(timeout or min(_MAX_REPLY_TIMEOUT, max(MIN_REPLY_TIMEOUT, 4 * self.latency))):
+                return await waiter
         except TimeoutError:
             return None
         finally:
-            self._waiting = None
+            self._waiter = None
 
     def close(self) -> None:
         transport, self._transport = self._transport, None
         if transport is not None:
             transport.abort()
 
-    def _settle(self, told: Following | None) -> None:
-        if self._waiting is not None and not self._waiting.done():
-            self._waiting.set_result(told)
+    def _resolve_waiter(self, reply: LeaderReply | None) -> None:
+        if self._waiter is not None and not self._waiter.done():
+            self._waiter.set_result(reply)
 
 
 @dataclass(eq=False)
-class _Known:
-    """What is known of one member."""
+class _MemberState:
+    """The role poller's state for one member."""
 
     report: MemberReport
-    """What it said last to `srvr`, with what it said last to `mntr`."""
-    quiet: bool = False
-    """It said the same twice: its figures are not worth a question a second."""
-    line: Line | None = None
-    opening: asyncio.Task[None] | None = None
+    """The last reply to `srvr`, with the details of the last reply to `mntr`."""
+    idle: bool = False
+    """Whether two consecutive polls had the same statistics, so that they need not be read every second."""
+    connection: AdminConnection | None = None
+    connect_task: asyncio.Task[None] | None = None
     not_before: float = 0.0
-    following: Following | None = None
+    last_reply: LeaderReply | None = None
     closed: bool = False
 
     def close(self) -> None:
         self.closed = True
-        if self.opening is not None:
-            self.opening.cancel()
-        if self.line is not None:
-            self.line.close()
+        if self.connect_task is not None:
+            self.connect_task.cancel()
+        if self.connection is not None:
+            self.connection.close()
 
 
-class Standing:
-    """Of pods by UID. Used on one event loop alone."""
+class RolePoller:
+    """Polls each member's role over a persistent AdminServer connection, keyed by pod UID. Not thread-safe."""
 
     def __init__(self, dialer: Dialer, clock: Clock, threads: DaemonThreadPool) -> None:
         self._dialer = dialer
         self._clock = clock
         self._threads = threads
-        self._known: dict[str, _Known] = {}
+        self._members: dict[str, _MemberState] = {}
 
-    def heard(self, pod: PodKey, report: MemberReport, approach: Approach, *, detail: bool) -> None:
-        """What the member said to `srvr`, and with `detail` to `mntr`."""
-        known = self._known.get(pod.uid)
-        if not detail and known is not None and known.report.mode is report.mode:
-            report = replace(report, detail=known.report.detail)
-        if known is None:
-            self._forget()
-            self._known[pod.uid] = _Known(report)
+    def record_report(self, pod: PodKey, report: MemberReport, endpoint: Endpoint, *, detail: bool) -> None:
+        """Record a member's reply to `srvr`, which includes `mntr` if `detail` is set."""
+        member = self._members.get(pod.uid)
+        if not detail and member is not None and member.report.mode is report.mode:
+            report = replace(report, detail=member.report.detail)
+        if member is None:
+            self._prune()
+            self._members[pod.uid] = _MemberState(report)
             return
-        known.quiet = report.mode in _ROLES and _figures(report) == _figures(known.report)
-        known.report, known.following = report, None
-        if not known.quiet or known.line is not None or known.opening is not None or approach.admin is None:
+        member.idle = report.mode in _QUORUM_MODES and _get_stable_stats(report) == _get_stable_stats(member.report)
+        member.report, member.last_reply = report, None
+        if (
+            not member.idle
+            or member.connection is not None
+            or member.connect_task is not None
+            or endpoint.admin_port is None
+        ):
             return
-        if report.at >= known.not_before and sum(each.line is not None for each in self._known.values()) < MOST:
-            known.opening = spawn_task(self._open(pod, known, approach.admin), f"standing {pod.name}")
+        if (
+            report.at >= member.not_before
+            and sum(other.connection is not None for other in self._members.values()) < MAX_CONNECTIONS
+        ):
+            member.connect_task = spawn_task(self._connect(pod, member, endpoint.admin_port), f"standing {pod.name}")
 
-    def keeps(self, pod: PodKey) -> bool:
-        """It is mostly asked for its role alone."""
-        known = self._known.get(pod.uid)
-        return known is not None and known.quiet and known.line is not None
+    def is_polling(self, pod: PodKey) -> bool:
+        """Return whether the member is mostly polled for its role only."""
+        member = self._members.get(pod.uid)
+        return member is not None and member.idle and member.connection is not None
 
     async def confirm(self, pod: PodKey) -> MemberReport | None:
-        """What the member said last, as of now, where it says that its role is the same. None: ask it by `srvr`."""
-        known = self._known.get(pod.uid)
-        asked = self._clock.now()
-        if known is None or not known.quiet or known.line is None or asked - known.report.at >= FIGURES:
+        """Return the member's last report with a fresh time if its role is unchanged, or None if `srvr` is needed."""
+        member = self._members.get(pod.uid)
+        sent_at = self._clock.now()
+        if (
+            member is None
+            or not member.idle
+            or member.connection is None
+            or sent_at - member.report.at >= STATS_MAX_AGE
+        ):
             return None
-        line = known.line
-        told = await line.ask()
-        if told is None:
-            if not line.stands:
-                known.line = None
-                known.not_before = asked + _AGAIN if line.useless or not line.took else 0.0
+        connection = member.connection
+        reply = await connection.query_leader()
+        if reply is None:
+            if not connection.is_open:
+                member.connection = None
+                member.not_before = (
+                    sent_at + _RETRY_INTERVAL if connection.unsupported or not connection.latency else 0.0
+                )
             return None
-        before, known.following = known.following, told
-        if told.leads is not (known.report.mode is ServerMode.LEADER) or before not in (None, told):
-            known.quiet = False
+        previous, member.last_reply = member.last_reply, reply
+        if reply.is_leader is not (member.report.mode is ServerMode.LEADER) or previous not in (None, reply):
+            member.idle = False
             return None
-        return replace(known.report, at=asked, duration=self._clock.now() - asked, metrics_age=FIGURES)
+        return replace(member.report, at=sent_at, duration=self._clock.now() - sent_at, metrics_age=STATS_MAX_AGE)
 
     def close(self) -> None:
-        for known in self._known.values():
-            known.close()
-        self._known.clear()
+        for member in self._members.values():
+            member.close()
+        self._members.clear()
 
-    def _forget(self) -> None:
-        """Pods that nobody asks any more."""
+    def _prune(self) -> None:
+        """Drop the pods that are no longer polled."""
         now = self._clock.now()
-        for uid in [uid for uid, known in self._known.items() if now - known.report.at > _FORGOTTEN]:
-            self._known.pop(uid).close()
+        for uid in [uid for uid, member in self._members.items() if now - member.report.at > _MEMBER_TTL]:
+            self._members.pop(uid).close()
 
-    async def _open(self, pod: PodKey, known: _Known, port: int) -> None:
+    async def _connect(self, pod: PodKey, member: _MemberState, port: int) -> None:
         try:
-            sock = await self._threads.run(partial(self._dialer.dial, pod, port, _DIALLING))
-            if known.closed:
+            sock = await self._threads.run(partial(self._dialer.dial, pod, port, _DIAL_TIMEOUT))
+            if member.closed:
                 sock.close()
                 return
             sock.setblocking(False)
-            _, known.line = await asyncio.get_running_loop().create_connection(Line, sock=sock)
-        except (OSError, RuntimeError):  # or the pool is closed: the program is ending
-            known.not_before = self._clock.now() + _AGAIN
+            _, member.connection = await asyncio.get_running_loop().create_connection(AdminConnection, sock=sock)
+        except (OSError, RuntimeError):  # RuntimeError: the pool is closed, because zktui is exiting.
+            member.not_before = self._clock.now() + _RETRY_INTERVAL
         finally:
-            known.opening = None
+            member.connect_task = None
 
 
-def _figures(report: MemberReport) -> tuple[object, ...]:
-    """What an answer is made of, but for what questions change themselves: connections and latency."""
+def _get_stable_stats(report: MemberReport) -> tuple[object, ...]:
+    """Return a report's statistics without connections and latency, which polling itself changes."""
     return report.mode, report.zxid, report.version, report.outstanding, report.znodes
 
 
-def read(reply: bytes) -> Following | Literal[False] | None:
-    """What a whole reply says; False where that is not understood, None while more is to come."""
-    head, found, body = reply.partition(b"\r\n\r\n")
-    length = _LENGTH.search(head + b"\r\n")
-    if not found:
-        return False if len(reply) > _LARGEST else None
-    if length is None or int(length[1]) > _LARGEST or not head.startswith(b"HTTP/1.1 200 "):
+def parse_leader_reply(response: bytes) -> LeaderReply | Literal[False] | None:
+    """Parse an HTTP response to `leader`. Return False if it is not understood, and None if it is incomplete."""
+    head, separator, body = response.partition(b"\r\n\r\n")
+    length = _CONTENT_LENGTH_PATTERN.search(head + b"\r\n")
+    if not separator:
+        return False if len(response) > _MAX_REPLY_BYTES else None
+    if length is None or int(length[1]) > _MAX_REPLY_BYTES or not head.startswith(b"HTTP/1.1 200 "):
         return False
     if len(body) < int(length[1]):
         return None
-    told = parse_object(body)
-    leads, leader = told.get("is_leader"), told.get("leader_id")
-    if told.get("error") is not None or not isinstance(leads, bool) or not isinstance(leader, int):
+    reply = parse_object(body)
+    is_leader, leader = reply.get("is_leader"), reply.get("leader_id")
+    if reply.get("error") is not None or not isinstance(is_leader, bool) or not isinstance(leader, int):
         return False
-    return Following(leads, leader)
+    return LeaderReply(is_leader, leader)

@@ -1,4 +1,4 @@
-"""The members of all ensembles in view, asked again and again: a core.ports.Source."""
+"""A `DeltaSource` that repeatedly polls the members of all ensembles in view."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Literal, Protocol
 from msgspec.structs import replace
 
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
-from zktui.clients.zookeeper.status.member_client import Look, not_there
+from zktui.clients.zookeeper.status.member_client import PollOutcome, not_running_reason
 from zktui.core.deltas import Batch, ConfigUpdate, Delta, PollResult, SourceFailure, SourceKind
 from zktui.core.interfaces import Clock, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
@@ -26,44 +26,46 @@ from zktui.core.zookeeper.types import (
 )
 from zktui.util.concurrency import report_handled_error
 
-Population = Callable[[], Sequence[tuple[Ensemble, Sequence[Pod]]]]
-"""The ensembles and their pods as the store has them now. Called several times a second, on the event loop."""
+ListEnsembles = Callable[[], Sequence[tuple[Ensemble, Sequence[Pod]]]]
+"""A function that returns the store's ensembles and their pods. It runs on the event loop several times a second."""
 
-INTERVAL = 1.0
-CONFIG_EVERY = 15.0
-CONFIG_RETRY = 3.0
-DETAIL_EVERY = 5.0
-"""Seconds between two questions for `mntr`: it is 17 to 19 kB and costs a second connection."""
-_LOOK = 0.25
-"""Seconds at least between two looks at who is there, unless an answer comes or a question is due."""
-_TOGETHER = 0.02
+POLL_INTERVAL = 1.0
+CONFIG_INTERVAL = 15.0
+CONFIG_RETRY_INTERVAL = 3.0
+DETAIL_INTERVAL = 5.0
+"""Seconds between `mntr` requests. A reply is 17 to 19 kB and needs a second connection."""
+_SCAN_INTERVAL = 0.25
+"""The minimum seconds between scans of the ensembles, unless a reply arrives or a poll is due."""
+_BATCH_WINDOW = 0.02
 _LIMIT_WAIT = 1.0
 """Seconds for which a configuration waits for the connection limits, so that `status` can report a low one."""
-_MARGIN = 0.5
-"""Seconds by which an answer is to come before the one before it is too old to be evidence."""
+_EVIDENCE_MARGIN = 0.5
+"""Seconds by which a reply should arrive before the previous one is too old to be evidence."""
 
 
-class Asker(Protocol):
-    """What is asked of PodMembers."""
+class WatcherClient(Protocol):
+    """The part of `PodMemberClient` that the watcher uses."""
 
-    async def look(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> Look: ...
+    async def poll_for_display(
+        self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True
+    ) -> PollOutcome: ...
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]: ...
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]: ...
 
 
 @dataclass
-class _Asked:
-    """A member's last answer, and when which question is due."""
+class _MemberSchedule:
+    """A member's last report, and when its next requests are due."""
 
     due: float = 0.0
     detail_due: float = 0.0
     detail: MemberDetail | None = None
     report: MemberReport | None = None
     reached: bool = True
-    state: tuple[object, ...] = ()
-    """Of its container, as the kubelet told it last."""
+    container_state: tuple[object, ...] = ()
+    """The container's state as the kubelet last reported it."""
     absent: bool = False
-    """There is nothing to ask: its pod does not run."""
+    """Whether the pod is not running, so that there is no server to poll."""
 
     @property
     def mode(self) -> ServerMode:
@@ -71,59 +73,57 @@ class _Asked:
 
 
 @dataclass
-class _Configuration:
+class _ConfigSchedule:
     due: float = 0.0
     uids: frozenset[str] | None = None
-    """Of the pods that ran when it was read last."""
+    """The UIDs of the pods that were running at the last read."""
 
 
 @dataclass
-class _Round:
-    """What one consumer of the source has under way."""
+class _WatchState:
+    """The pending results and running tasks of one consumer of the source."""
 
     ready: asyncio.Event = field(default_factory=asyncio.Event)
     reports: dict[EnsembleKey, dict[str, MemberReport]] = field(
         default_factory=dict[EnsembleKey, dict[str, MemberReport]]
     )
-    configured: dict[EnsembleKey, ConfigUpdate] = field(default_factory=dict[EnsembleKey, ConfigUpdate])
-    members: dict[str, _Asked] = field(default_factory=dict[str, _Asked])
-    configurations: dict[EnsembleKey, _Configuration] = field(default_factory=dict[EnsembleKey, _Configuration])
-    under_way: dict[tuple[str, str], asyncio.Task[None]] = field(
-        default_factory=dict[tuple[str, str], asyncio.Task[None]]
-    )
-    lost: str = ""
-    looked: float = float("-inf")
-    """When the population was looked at last."""
-    pause: float = _TOGETHER
-    """Seconds until it may be looked at again: few at the start, when lists arrive one by one."""
+    config_updates: dict[EnsembleKey, ConfigUpdate] = field(default_factory=dict[EnsembleKey, ConfigUpdate])
+    members: dict[str, _MemberSchedule] = field(default_factory=dict[str, _MemberSchedule])
+    configs: dict[EnsembleKey, _ConfigSchedule] = field(default_factory=dict[EnsembleKey, _ConfigSchedule])
+    tasks: dict[tuple[str, str], asyncio.Task[None]] = field(default_factory=dict[tuple[str, str], asyncio.Task[None]])
+    failure: str = ""
+    scanned_at: float = float("-inf")
+    """When the ensembles were last scanned."""
+    scan_interval: float = _BATCH_WINDOW
+    """Seconds until the next scan is allowed. It is short at startup, while the lists arrive one by one."""
     changed: asyncio.Event | None = None
-    """Set when the population may have changed; None where nobody says so."""
+    """An event that is set when the ensembles may have changed, or None without change notifications."""
 
 
 class MemberWatcher:
-    """Polls each member every `interval` seconds, one question at a time, and reads configurations every 15 s.
+    """Polls each member every `interval` seconds, one request at a time, and reads configurations every 15 s.
 
-    A configuration is read at once when the set of the running pods' UIDs changes. Pods that can't be asked cost
-    nothing. When no member at all can be reached for a reason that is not theirs (see `PodMembers.look`), they are all
-    UNKNOWN and the source says Lost, once.
+    A configuration is read at once when the set of running pods' UIDs changes. Pods that are not running cost nothing.
+    If no member is reachable for a reason that is not the members' own (see `PollOutcome`), all become UNKNOWN and the
+    source emits `SourceFailure` once.
     """
 
     def __init__(
         self,
-        members: Asker,
+        members: WatcherClient,
         clock: Clock,
-        population: Population,
+        list_ensembles: ListEnsembles,
         *,
-        interval: float = INTERVAL,
+        interval: float = POLL_INTERVAL,
         changes: Callable[[], AbstractAsyncContextManager[asyncio.Event]] | None = None,
         limits: LimitLookup | None = None,
     ) -> None:
-        """`changes`: an event that is set whenever the population may have changed. Without it that is looked up."""
+        """`changes` provides an event that is set when the ensembles may have changed. Without it, they are polled."""
         self._members = members
         self._clock = clock
-        self._population = population
+        self._list_ensembles = list_ensembles
         self.interval = interval
-        """Seconds from question to question; can be set at any time (0.5 during a maintenance)."""
+        """Seconds between polls. It can be changed at any time, and is 0.5 during a maintenance."""
         self._changes = changes
         self._limits = limits
 
@@ -132,182 +132,188 @@ class MemberWatcher:
         return (SourceKind.MEMBERS, SourceKind.CONFIG)
 
     async def open(self) -> AsyncGenerator[Batch]:
-        """Batches until it is closed (`aclose`); nothing goes on after that."""
-        now = _Round()
+        """Yield batches until the generator is closed with `aclose`, which also stops all background work."""
+        state = _WatchState()
         try:
-            async with self._changes() if self._changes is not None else nullcontext() as now.changed:
+            async with self._changes() if self._changes is not None else nullcontext() as state.changed:
                 while True:
-                    self._ask(now)
-                    await self._rest(now)
-                    if batch := self._collect(now):
-                        news = now.changed is None or now.changed.is_set()
+                    self._start_due_requests(state)
+                    await self._wait_for_work(state)
+                    if batch := self._collect_batch(state):
+                        had_changes = state.changed is None or state.changed.is_set()
                         yield batch
-                        if now.changed is not None and not news:
-                            now.changed.clear()  # it was this batch
+                        if state.changed is not None and not had_changes:
+                            state.changed.clear()  # This batch itself caused the change.
         finally:
-            tasks = list(now.under_way.values())
+            tasks = list(state.tasks.values())
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _rest(self, now: _Round) -> None:
-        """Until an answer is there or a question may be due. The answers of one moment go into one batch."""
-        idle = (asked for uid, asked in now.members.items() if not asked.absent and ("poll", uid) not in now.under_way)
-        dues = [asked.due for asked in idle]
-        dues += [each.due for each in now.configurations.values() if each.uids]
-        longest = _LOOK if now.changed is None else self.interval
-        wait = min(longest, max(_TOGETHER, min(dues, default=float("inf")) - self._clock.now()))
-        answered = asyncio.ensure_future(now.ready.wait())
-        waits = {answered, asyncio.ensure_future(self._clock.sleep(wait))}
-        if now.changed is not None:
-            waits.add(asyncio.ensure_future(self._population_changed(now, now.changed)))
+    async def _wait_for_work(self, state: _WatchState) -> None:
+        """Wait until a reply arrives or a request may be due. Replies that arrive together go into one batch."""
+        idle = (
+            member for uid, member in state.members.items() if not member.absent and ("poll", uid) not in state.tasks
+        )
+        due_times = [member.due for member in idle]
+        due_times += [schedule.due for schedule in state.configs.values() if schedule.uids]
+        max_delay = _SCAN_INTERVAL if state.changed is None else self.interval
+        delay = min(max_delay, max(_BATCH_WINDOW, min(due_times, default=float("inf")) - self._clock.now()))
+        ready = asyncio.ensure_future(state.ready.wait())
+        waiters = {ready, asyncio.ensure_future(self._clock.sleep(delay))}
+        if state.changed is not None:
+            waiters.add(asyncio.ensure_future(self._wait_for_change(state, state.changed)))
         try:
-            await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
-            if answered.done():
-                await self._clock.sleep(_TOGETHER)
+            await asyncio.wait(waiters, return_when=asyncio.FIRST_COMPLETED)
+            if ready.done():
+                await self._clock.sleep(_BATCH_WINDOW)
         finally:
-            for each in waits:
-                each.cancel()
-        now.ready.clear()
+            for waiter in waiters:
+                waiter.cancel()
+        state.ready.clear()
 
-    async def _population_changed(self, now: _Round, changed: asyncio.Event) -> Literal[True]:
-        """At once after a quiet time; a view is not built for each event of a busy cluster."""
+    async def _wait_for_change(self, state: _WatchState, changed: asyncio.Event) -> Literal[True]:
+        """Wait for a change. This is rate-limited, so that a busy cluster does not cause a view per event."""
         await changed.wait()
-        if (early := now.looked + now.pause - self._clock.now()) > 0:
-            await self._clock.sleep(early)
+        if (remaining := state.scanned_at + state.scan_interval - self._clock.now()) > 0:
+            await self._clock.sleep(remaining)
         return True
 
-    def _ask(self, now: _Round) -> None:
-        """Put every question that is due and not under way."""
-        time = now.looked = self._clock.now()
-        if now.changed is not None:
-            now.changed.clear()
-        population = self._population()
-        uids = {pod.uid for _, pods in population for pod in pods}
-        now.pause = _LOOK if uids else min(_LOOK, 2 * now.pause)
-        now.members = {uid: now.members.get(uid) or _Asked() for uid in uids}
-        keys = {ensemble.key for ensemble, _ in population}
-        now.configurations = {key: now.configurations.get(key) or _Configuration() for key in keys}
-        for ensemble, pods in population:
-            here = frozenset(pod.uid for pod in pods if not not_there(pod))
+    def _start_due_requests(self, state: _WatchState) -> None:
+        """Start every request that is due and not already running."""
+        now = state.scanned_at = self._clock.now()
+        if state.changed is not None:
+            state.changed.clear()
+        ensembles = self._list_ensembles()
+        uids = {pod.uid for _, pods in ensembles for pod in pods}
+        state.scan_interval = _SCAN_INTERVAL if uids else min(_SCAN_INTERVAL, 2 * state.scan_interval)
+        state.members = {uid: state.members.get(uid) or _MemberSchedule() for uid in uids}
+        keys = {ensemble.key for ensemble, _ in ensembles}
+        state.configs = {key: state.configs.get(key) or _ConfigSchedule() for key in keys}
+        for ensemble, pods in ensembles:
+            running = frozenset(pod.uid for pod in pods if not not_running_reason(pod))
             for pod in pods:
-                asked = now.members[pod.uid]
-                asked.absent = pod.uid not in here
-                before, asked.state = asked.state, (pod.ready, pod.restarts, pod.status)
-                if asked.state != before:
-                    asked.due = 0.0  # its server has died, or is back: worth a question at once
-                if asked.absent:
-                    self._tell_absent(now, ensemble, pod, asked)
-                elif asked.due <= time and ("poll", pod.uid) not in now.under_way:
-                    asked.due = time + self.interval
-                    self._start(now, ("poll", pod.uid), self._poll(now, ensemble, pod, asked))
-            configuration = now.configurations[ensemble.key]
-            if pods and (configuration.uids != here or (here and configuration.due <= time)):
-                task = ("config", ensemble.key.uid)
-                if task not in now.under_way:
-                    configuration.due, configuration.uids = time + CONFIG_EVERY, here
-                    self._start(now, task, self._config(now, ensemble, pods, configuration))
+                member = state.members[pod.uid]
+                member.absent = pod.uid not in running
+                previous, member.container_state = member.container_state, (pod.ready, pod.restarts, pod.status)
+                if member.container_state != previous:
+                    member.due = 0.0  # The server has died or come back, so poll at once.
+                if member.absent:
+                    self._report_absent(state, ensemble, pod, member)
+                elif member.due <= now and ("poll", pod.uid) not in state.tasks:
+                    member.due = now + self.interval
+                    self._start_task(state, ("poll", pod.uid), self._poll(state, ensemble, pod, member))
+            schedule = state.configs[ensemble.key]
+            if pods and (schedule.uids != running or (running and schedule.due <= now)):
+                task_key = ("config", ensemble.key.uid)
+                if task_key not in state.tasks:
+                    schedule.due, schedule.uids = now + CONFIG_INTERVAL, running
+                    self._start_task(state, task_key, self._read_config(state, ensemble, pods, schedule))
 
-    def _tell_absent(self, now: _Round, ensemble: Ensemble, pod: Pod, asked: _Asked) -> None:
-        """Said once, and again for another reason; asked as soon as it runs."""
-        why = not_there(pod)
-        asked.due = 0.0
-        if asked.report is None or asked.report.error != why:
-            asked.detail, asked.detail_due, asked.reached = None, 0.0, True
-            asked.report = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=why)
-            now.reports.setdefault(ensemble.key, {})[pod.uid] = asked.report
-            now.ready.set()
+    def _report_absent(self, state: _WatchState, ensemble: Ensemble, pod: Pod, member: _MemberSchedule) -> None:
+        """Report a pod that is not running, once per distinct reason. It is polled as soon as it runs."""
+        reason = not_running_reason(pod)
+        member.due = 0.0
+        if member.report is None or member.report.error != reason:
+            member.detail, member.detail_due, member.reached = None, 0.0, True
+            member.report = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=reason)
+            state.reports.setdefault(ensemble.key, {})[pod.uid] = member.report
+            state.ready.set()
 
-    def _start(self, now: _Round, key: tuple[str, str], question: Coroutine[None, None, None]) -> None:
-        task = asyncio.ensure_future(question)
-        now.under_way[key] = task
+    def _start_task(self, state: _WatchState, key: tuple[str, str], request: Coroutine[None, None, None]) -> None:
+        task = asyncio.ensure_future(request)
+        state.tasks[key] = task
 
-        def ended(_: asyncio.Task[None]) -> None:
-            now.under_way.pop(key, None)
-            now.ready.set()
+        def on_done(_: asyncio.Task[None]) -> None:
+            state.tasks.pop(key, None)
+            state.ready.set()
 
-        task.add_done_callback(ended)
+        task.add_done_callback(on_done)
 
-    async def _poll(self, now: _Round, ensemble: Ensemble, pod: Pod, asked: _Asked) -> None:
-        detail = asked.detail_due <= self._clock.now()
+    async def _poll(self, state: _WatchState, ensemble: Ensemble, pod: Pod, member: _MemberSchedule) -> None:
+        detail = member.detail_due <= self._clock.now()
         try:
-            report, reached = await self._members.look(ensemble, pod, detail=detail)
-        except Exception as error:  # noqa: BLE001 - one answer that can't be read says nothing of the other members
-            why = report_handled_error(error, f"asking {pod.name}")
-            report, reached = MemberReport(pod.key, self._clock.now(), error=why), True
+            report, reached = await self._members.poll_for_display(ensemble, pod, detail=detail)
+        except Exception as error:  # noqa: BLE001 - one unreadable reply must not affect the other members
+            reason = report_handled_error(error, f"asking {pod.name}")
+            report, reached = MemberReport(pod.key, self._clock.now(), error=reason), True
         if detail and report.mode.is_serving:
-            asked.detail_due = report.at + DETAIL_EVERY
-            asked.detail = report.detail
-        elif report.mode is not asked.mode:
-            asked.detail, asked.detail_due = None, 0.0  # another role has other details
-        if report.detail is None and asked.detail is not None:
-            report = replace(report, detail=asked.detail)
+            member.detail_due = report.at + DETAIL_INTERVAL
+            member.detail = report.detail
+        elif report.mode is not member.mode:
+            member.detail, member.detail_due = None, 0.0  # A different role has different details.
+        if report.detail is None and member.detail is not None:
+            report = replace(report, detail=member.detail)
         if report.mode.is_serving:
-            asked.due = min(asked.due, report.at + EVIDENCE_MAX_AGE - _MARGIN - report.duration)
-            if asked.report is not None and not asked.mode.is_serving and ensemble.key in now.configurations:
-                now.configurations[ensemble.key].due = 0.0  # only now can it say which voters it counts
-        asked.report, asked.reached = report, reached
-        now.reports.setdefault(ensemble.key, {})[pod.uid] = report
+            member.due = min(member.due, report.at + EVIDENCE_MAX_AGE - _EVIDENCE_MARGIN - report.duration)
+            if member.report is not None and not member.mode.is_serving and ensemble.key in state.configs:
+                state.configs[ensemble.key].due = 0.0  # A server can report its voter list only once it serves.
+        member.report, member.reached = report, reached
+        state.reports.setdefault(ensemble.key, {})[pod.uid] = report
 
-    async def _config(
-        self, now: _Round, ensemble: Ensemble, pods: Sequence[Pod], configuration: _Configuration
+    async def _read_config(
+        self, state: _WatchState, ensemble: Ensemble, pods: Sequence[Pod], schedule: _ConfigSchedule
     ) -> None:
-        def preference(pod: Pod) -> tuple[bool, bool]:
-            mode = now.members[pod.uid].mode if pod.uid in now.members else ServerMode.UNKNOWN
+        def rank_pod(pod: Pod) -> tuple[bool, bool]:
+            mode = state.members[pod.uid].mode if pod.uid in state.members else ServerMode.UNKNOWN
             return not mode.is_serving, mode is ServerMode.LEADER
 
         try:
-            reply = await self._members.config(ensemble, sorted(pods, key=preference))
+            reply = await self._members.read_config(ensemble, sorted(pods, key=rank_pod))
         except Exception as error:  # noqa: BLE001 - as above
             reply = NoResponse(report_handled_error(error, f"the configuration of {ensemble.name}"), self._clock.now())
         if self._limits is not None:
-            await self._note_limits(now, ensemble, pods, self._limits)
+            await self._note_limits(state, ensemble, pods, self._limits)
         match reply:
             case Success(config):
-                told = ConfigUpdate(ensemble.key, config, "", reply.at)
+                update = ConfigUpdate(ensemble.key, config, "", reply.at)
                 if config.has_pending_views:
-                    configuration.due = self._clock.now() + CONFIG_RETRY
-            case Rejection(message=why) | NoResponse(error=why):
-                told = ConfigUpdate(ensemble.key, None, why, reply.at, isinstance(reply, NoResponse) and reply.pending)
-                configuration.due = self._clock.now() + CONFIG_RETRY
-        now.configured[ensemble.key] = told
+                    schedule.due = self._clock.now() + CONFIG_RETRY_INTERVAL
+            case Rejection(message=reason) | NoResponse(error=reason):
+                update = ConfigUpdate(
+                    ensemble.key, None, reason, reply.at, isinstance(reply, NoResponse) and reply.pending
+                )
+                schedule.due = self._clock.now() + CONFIG_RETRY_INTERVAL
+        state.config_updates[ensemble.key] = update
 
-    async def _note_limits(self, now: _Round, ensemble: Ensemble, pods: Sequence[Pod], limits: LimitLookup) -> None:
+    async def _note_limits(
+        self, state: _WatchState, ensemble: Ensemble, pods: Sequence[Pod], limits: LimitLookup
+    ) -> None:
         """Look up the limits of the members that are up, and add a low one to the reports that were already sent."""
-        members = [(pod, now.members[pod.uid]) for pod in pods if pod.uid in now.members]
-        up = [pod for pod, asked in members if asked.mode.is_serving or (asked.report is None and not asked.absent)]
+        members = [(pod, state.members[pod.uid]) for pod in pods if pod.uid in state.members]
+        up = [pod for pod, member in members if member.mode.is_serving or (member.report is None and not member.absent)]
         await limits.look_up(ensemble, up, _LIMIT_WAIT)
-        for pod, asked in members:
-            if asked.report is not None and (report := limits.annotate(asked.report)) is not asked.report:
-                asked.report = now.reports.setdefault(ensemble.key, {})[pod.uid] = report
+        for pod, member in members:
+            if member.report is not None and (report := limits.annotate(member.report)) is not member.report:
+                member.report = state.reports.setdefault(ensemble.key, {})[pod.uid] = report
 
-    def _collect(self, now: _Round) -> Batch:
-        seen = self._clock.now()
-        deltas: list[Delta] = [PollResult(key, tuple(told.values()), seen) for key, told in now.reports.items()]
-        deltas.extend(now.configured.values())
-        now.reports, now.configured = {}, {}
-        before, now.lost = now.lost, _lost(now)
-        if not now.lost:
-            if before:  # nothing else would end the staleness of the configuration for a while
-                now.configurations = {key: _Configuration() for key in now.configurations}
+    def _collect_batch(self, state: _WatchState) -> Batch:
+        now = self._clock.now()
+        deltas: list[Delta] = [PollResult(key, tuple(reports.values()), now) for key, reports in state.reports.items()]
+        deltas.extend(state.config_updates.values())
+        state.reports, state.config_updates = {}, {}
+        previous, state.failure = state.failure, _unreachable_reason(state)
+        if not state.failure:
+            if previous:  # Otherwise the configuration would stay stale until its next read.
+                state.configs = {key: _ConfigSchedule() for key in state.configs}
             return tuple(deltas)
-        lost = tuple(SourceFailure(kind, now.lost, seen) for kind in self.kinds)
-        if before:  # each answer would make the sources live again, and only another reason is news
-            return lost if now.lost != before else ()
-        return (*(PollResult(key, told, seen) for key, told in self._unreached(now)), *lost)
+        failures = tuple(SourceFailure(kind, state.failure, now) for kind in self.kinds)
+        if previous:  # Any report would mark the sources as live again, so emit only a changed reason.
+            return failures if state.failure != previous else ()
+        return (*(PollResult(key, reports, now) for key, reports in self._iter_unknown_reports(state)), *failures)
 
-    def _unreached(self, now: _Round) -> Iterator[tuple[EnsembleKey, tuple[MemberReport, ...]]]:
-        """All members as unknown: when none can be reached, silence is not theirs."""
-        for ensemble, pods in self._population():
-            asked = (now.members[pod.uid].report for pod in pods if pod.uid in now.members)
+    def _iter_unknown_reports(self, state: _WatchState) -> Iterator[tuple[EnsembleKey, tuple[MemberReport, ...]]]:
+        """Yield all members as UNKNOWN. If none is reachable, the silence is no evidence about them."""
+        for ensemble, pods in self._list_ensembles():
+            reports = (state.members[pod.uid].report for pod in pods if pod.uid in state.members)
             yield (
                 ensemble.key,
-                tuple(replace(report, mode=ServerMode.UNKNOWN) for report in asked if report is not None),
+                tuple(replace(report, mode=ServerMode.UNKNOWN) for report in reports if report is not None),
             )
 
 
-def _lost(now: _Round) -> str:
-    """Why no member at all can be reached; empty when one can, or is still to be asked."""
-    if not now.members or any(asked.reached or asked.report is None for asked in now.members.values()):
+def _unreachable_reason(state: _WatchState) -> str:
+    """Return why no member is reachable, or "" if one is reachable or has not been polled yet."""
+    if not state.members or any(member.reached or member.report is None for member in state.members.values()):
         return ""
-    return next(asked.report.error for asked in now.members.values() if asked.report is not None)
+    return next(member.report.error for member in state.members.values() if member.report is not None)

@@ -8,10 +8,10 @@ import pytest
 from aiohttp import web
 
 from tests.unit.clients.kube.apiserver import ApiServer, always, cut, in_turn, node, page, refusal
-from zktui.clients.kube.connect import Connection
+from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Success
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 SETS = ApiResource("/apis/apps/v1", "statefulsets")
 NODES = ApiResource("/api/v1", "nodes", namespaced=False)
 PATH = "/apis/apps/v1/namespaces/zoo/statefulsets"

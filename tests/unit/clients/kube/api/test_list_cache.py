@@ -13,17 +13,17 @@ from aiohttp import web
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ApiServer, Handler, always, event, in_turn, node, page, refusal, streaming
 from zktui.clients.kube.api import list_cache
-from zktui.clients.kube.connect import Connection
+from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Success
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 ALL, ZOO = "/api/v1/pods", "/api/v1/namespaces/zoo/pods"
 
 
 @pytest.fixture(autouse=True)
 def lists_stay_young(monkeypatch):
-    monkeypatch.setattr(list_cache, "YOUNG", 3600.0)
+    monkeypatch.setattr(list_cache, "MAX_LIST_AGE", 3600.0)
 
 
 def pod(name: str, version: int) -> dict[str, Any]:
@@ -46,7 +46,7 @@ def serve(server: ApiServer, watch: Handler, *pods: dict[str, Any]) -> list[str]
     return asked
 
 
-async def names(connection: Connection) -> list[str]:
+async def names(connection: ClusterConnection) -> list[str]:
     reply = await connection.cluster.list_pods_on_node("node-1")
     assert isinstance(reply, Success)
     return sorted(found.name for found in reply.value)
@@ -80,7 +80,7 @@ async def test_a_node_is_watched_once_it_is_asked_for_again(server: ApiServer, o
 async def test_a_watch_that_is_behind_what_was_read_is_not_believed(
     server: ApiServer, open_to: Open, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(list_cache, "LAG", 0.02)
+    monkeypatch.setattr(list_cache, "CATCH_UP_TIMEOUT", 0.02)
     asked = serve(server, streaming(), pod("a", 9))
     connection = open_to()
     for _ in range(3):
@@ -180,7 +180,7 @@ async def test_pods_are_listed_for_a_decision_and_watched_while_it_is_waited(ser
 
 
 async def test_an_old_list_begins_no_watch(server, open_to, monkeypatch):
-    monkeypatch.setattr(list_cache, "YOUNG", 0.0)
+    monkeypatch.setattr(list_cache, "MAX_LIST_AGE", 0.0)
     serve(server, streaming(), pod("a", 9))
     connection = open_to()
     assert await names(connection) == ["a"]
@@ -202,7 +202,7 @@ async def test_the_watch_behind_the_screen_answers_while_it_is_open_and_never_fo
     server.on("GET", "/apis/policy/v1/poddisruptionbudgets", everywhere)
     server.on("GET", "/apis/policy/v1/namespaces/zoo/poddisruptionbudgets", always(page(budget("listed", "zoo"))))
     connection = open_to()
-    (source,) = (each for each in connection.sources(None) if each.kinds == (SourceKind.BUDGETS,))
+    (source,) = (each for each in connection.create_sources(None) if each.kinds == (SourceKind.BUDGETS,))
     async with aclosing(source.open()) as batches:
         await anext(batches)
         assert await seen(waiting=True) == ["watched"]

@@ -10,13 +10,13 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ApiServer, always, cut, in_turn, refusal, streaming
-from zktui.clients.kube.api.log_lines import LogBlocks, since_time
-from zktui.clients.kube.connect import Connection
+from zktui.clients.kube.api.log_lines import LogLineDecoder, to_since_time
+from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.interfaces import LogBatch, LogRange
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 KEY = PodKey("zoo", "zk-0", "uid-0")
 POD = "/api/v1/namespaces/zoo/pods/zk-0"
 RUNNING = {"running": {"startedAt": "2026-01-01T00:00:00Z"}}
@@ -32,7 +32,7 @@ def stamped(second: int, nano: int, text: str) -> bytes:
     return f"2026-01-01T00:00:{second:02d}.{nano:09d}Z {text}\n".encode()
 
 
-async def follow(connection: Connection, cursor: LogCursor | None = None, lines: int = 10**9) -> list[LogBatch]:
+async def follow(connection: ClusterConnection, cursor: LogCursor | None = None, lines: int = 10**9) -> list[LogBatch]:
     """Batches until the log ends or has told so many lines; closing ends the thread."""
     found: list[LogBatch] = []
     async with asyncio.timeout(DEADLINE), aclosing(connection.logs.follow(KEY, "zk", cursor=cursor)) as batches:
@@ -132,19 +132,19 @@ async def test_a_slow_reader_holds_the_stream_back(server: ApiServer, open_to: O
 
 
 def test_the_cursor_counts_lines_of_its_stamp_over_blocks() -> None:
-    blocks = LogBlocks(KEY, None)
+    blocks = LogLineDecoder(KEY, None)
     blocks.feed(stamped(1, 7, "a") + stamped(1, 7, "b"))
     blocks.feed(stamped(1, 7, "c"))
     assert blocks.cursor == LogCursor("2026-01-01T00:00:01.000000007Z", 3)
-    again = LogBlocks(KEY, blocks.cursor)
+    again = LogLineDecoder(KEY, blocks.cursor)
     told = again.feed(stamped(1, 6, "z") + b"".join(stamped(1, 7, text) for text in "abcd"))
     assert told == (LogLine("zk-0", "uid-0", "2026-01-01T00:00:01.000000007Z", "d"),)
     assert again.cursor == LogCursor("2026-01-01T00:00:01.000000007Z", 4)
 
 
 def test_since_time_has_no_fraction_and_keeps_its_zone() -> None:
-    assert since_time("2026-01-01T00:00:01.123456789+02:00") == "2026-01-01T00:00:01+02:00"
-    assert since_time("2026-01-01T00:00:01Z") == "2026-01-01T00:00:01Z"
+    assert to_since_time("2026-01-01T00:00:01.123456789+02:00") == "2026-01-01T00:00:01+02:00"
+    assert to_since_time("2026-01-01T00:00:01Z") == "2026-01-01T00:00:01Z"
 
 
 async def test_a_fault_of_our_own_ends_the_log_with_a_word_and_is_kept(
@@ -157,7 +157,7 @@ async def test_a_fault_of_our_own_ends_the_log_with_a_word_and_is_kept(
     def feed(*_: object) -> None:
         raise LookupError("a line like no other")
 
-    monkeypatch.setattr(LogBlocks, "feed", feed)
+    monkeypatch.setattr(LogLineDecoder, "feed", feed)
     server.on("GET", POD, always(pod(RUNNING)))
     server.on("GET", POD + "/log", streaming(stamped(1, 1, "a")))
     found = await follow(open_to())
@@ -165,7 +165,7 @@ async def test_a_fault_of_our_own_ends_the_log_with_a_word_and_is_kept(
     assert [thread.exc_type for thread in died] == [LookupError]
 
 
-async def read(connection: Connection, past: LogRange) -> list[LogBatch]:
+async def read(connection: ClusterConnection, past: LogRange) -> list[LogBatch]:
     async with asyncio.timeout(DEADLINE):
         return [batch async for batch in connection.logs.read(KEY, "zk", past)]
 

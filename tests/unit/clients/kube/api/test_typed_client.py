@@ -9,15 +9,15 @@ from aiohttp import web
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ApiServer, always, cut, in_turn, node, page, refusal, stall
 from tests.unit.clients.kube.conftest import SECURE
-from zktui.clients.kube.api.taints import taint_patch
-from zktui.clients.kube.connect import Connection
+from zktui.clients.kube.api.taints import build_taint_patch
+from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.rest.transport import Timeouts, Transport
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Success
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import DisruptionBudget, Lease, Node, PodKey, Taint, VolumeClaim
 from zktui.core.kube.overrides import Override, OverrideRule, OverrideValue
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 POD = PodKey("zoo", "zk-0", "uid-0")
 EVICTION = "/api/v1/namespaces/zoo/pods/zk-0/eviction"
 
@@ -105,7 +105,7 @@ async def test_a_change_without_an_answer_in_time_is_unanswered_and_was_sent_onc
     server: ApiServer, open_to: Open
 ) -> None:
     server.on("POST", EVICTION, stall)
-    reply = await open_to(timeouts=Timeouts(DEADLINE, DEADLINE, change=1.0)).cluster.evict(POD)
+    reply = await open_to(timeouts=Timeouts(DEADLINE, DEADLINE, write=1.0)).cluster.evict(POD)
     assert isinstance(reply, NoResponse)
     assert reply.sent
     assert "in time" in reply.error
@@ -153,7 +153,7 @@ async def test_cancelling_does_not_stop_a_change(
     arrived, go = asyncio.Event(), asyncio.Event()
     here = asyncio.get_running_loop()
     replies = asyncio.Queue()
-    change = Transport.change
+    change = Transport.write
 
     def record_change(*args, **kwargs):
         reply = change(*args, **kwargs)
@@ -165,7 +165,7 @@ async def test_cancelling_does_not_stop_a_change(
         await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(go.wait(), here))
         return web.json_response({"status": "Success"}, status=201)
 
-    monkeypatch.setattr(Transport, "change", record_change)
+    monkeypatch.setattr(Transport, "write", record_change)
     server.on("POST", EVICTION, handler)
     task = asyncio.create_task(open_to().cluster.evict(POD))
     await arrived.wait()
@@ -283,14 +283,17 @@ async def test_a_taint_is_changed_alone_and_only_on_the_node_as_it_was_read(serv
 
 
 def test_the_first_taint_of_a_node_makes_its_list() -> None:
-    assert taint_patch(Node("a", "u", "7"), OUT) == [PINNED, {"op": "add", "path": "/spec/taints", "value": [WRITTEN]}]
+    assert build_taint_patch(Node("a", "u", "7"), OUT) == [
+        PINNED,
+        {"op": "add", "path": "/spec/taints", "value": [WRITTEN]},
+    ]
 
 
 def test_a_taint_is_taken_off_by_its_key_and_effect() -> None:
     """Whatever value it has by now; the same key with another effect is another taint."""
     taints = (THEIRS, Taint("k/out", "NoSchedule"), Taint("k/out", "NoExecute", "other"))
     seen = Node("a", "u", "7", taints=taints, annotations={"z/by": "me", "x": "y"})
-    assert taint_patch(seen, OUT, present=False, annotations={"z/by": None, "never/there": None}) == [
+    assert build_taint_patch(seen, OUT, present=False, annotations={"z/by": None, "never/there": None}) == [
         {"op": "test", "path": "/metadata/uid", "value": "u"},
         {"op": "test", "path": "/spec/taints/2/key", "value": "k/out"},
         {"op": "test", "path": "/spec/taints/2/effect", "value": "NoExecute"},

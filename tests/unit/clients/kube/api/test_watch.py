@@ -25,22 +25,22 @@ from tests.unit.clients.kube.apiserver import (
     streaming,
 )
 from tests.unit.clients.kube.conftest import QUICK
-from zktui.clients.kube.api.heartbeat import Beat
-from zktui.clients.kube.api.watch import Events
-from zktui.clients.kube.connect import Connection
+from zktui.clients.kube.api.heartbeat import HeartbeatIntervals
+from zktui.clients.kube.api.watch import WatchEventDecoder
+from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.core.deltas import Batch, Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 NODES = "/api/v1/nodes"
 HOLD = streaming()
 
 
 async def gather(
-    connection: Connection, done: Callable[[list[Delta]], bool], kind: SourceKind = SourceKind.NODES
+    connection: ClusterConnection, done: Callable[[list[Delta]], bool], kind: SourceKind = SourceKind.NODES
 ) -> list[Delta]:
     """The deltas of a kind's source until `done`; whether its thread ends when it is closed is checked each time."""
-    source = next(source for source in connection.sources(None) if source.kinds == (kind,))
+    source = next(source for source in connection.create_sources(None) if source.kinds == (kind,))
     found: list[Delta] = []
     async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
         async for batch in batches:
@@ -196,7 +196,7 @@ async def test_a_server_that_freezes_is_noticed_by_the_heartbeat_although_the_st
             frozen.set()
         return count(SourceFailure, 1)(found)
 
-    found = await gather(open_to(rhythm=replace(QUICK, beat=Beat(0.05, 0.5))), until_lost)
+    found = await gather(open_to(intervals=replace(QUICK, heartbeat=HeartbeatIntervals(0.05, 0.5))), until_lost)
     lost = found[-1]
     assert isinstance(lost, SourceFailure)
     assert "did not answer in time" in lost.error
@@ -249,7 +249,7 @@ async def test_a_quiet_source_is_told_to_be_alive(server: ApiServer, open_to: Op
 async def test_a_silent_watch_is_taken_up_anew_without_being_lost(server: ApiServer, open_to: Open) -> None:
     watch = in_turn(HOLD, streaming(event("ADDED", node("b", "11"))))
     server.on("GET", NODES, by_query("watch", watch, always(page(node("a"), version="10"))))
-    found = await gather(open_to(rhythm=replace(QUICK, silence=0.2)), count(Upsert, 1))
+    found = await gather(open_to(intervals=replace(QUICK, idle_timeout=0.2)), count(Upsert, 1))
     assert kinds(found) == ["Reset", "Upsert"]
     assert watched_from(server) == ["10", "10"]
 
@@ -274,14 +274,14 @@ async def test_a_fault_of_our_own_is_a_loss_and_is_kept_and_the_watch_goes_on(
     """Otherwise its thread would end, and the nodes as they were would go on looking live."""
     died: list[threading.ExceptHookArgs] = []
     monkeypatch.setattr(threading, "excepthook", died.append)
-    real = Events.feed
+    real = WatchEventDecoder.feed
 
-    def feed(self: Events, data: bytes, at: float) -> list[Delta]:
+    def feed(self: WatchEventDecoder, data: bytes, at: float) -> list[Delta]:
         if not died:
             raise LookupError("token='hunter2'")
         return real(self, data, at)
 
-    monkeypatch.setattr(Events, "feed", feed)
+    monkeypatch.setattr(WatchEventDecoder, "feed", feed)
     changes = streaming(event("MODIFIED", node("a", "11")))
     server.on("GET", NODES, by_query("watch", changes, always(page(node("a"), version="10"))))
     found = await gather(open_to(), count(Upsert, 1))
@@ -293,7 +293,7 @@ async def test_a_fault_of_our_own_is_a_loss_and_is_kept_and_the_watch_goes_on(
 
 
 async def test_namespaces_narrow_what_is_watched(open_to: Open, server: ApiServer) -> None:
-    sources = open_to().sources("zoo")
+    sources = open_to().create_sources("zoo")
     assert {kind for source in sources for kind in source.kinds} == set(SourceKind) - {
         SourceKind.MEMBERS,
         SourceKind.CONFIG,

@@ -14,14 +14,14 @@ import yaml
 
 from zktui.clients.kube.auth import credentials
 from zktui.clients.kube.kubeconfig import loader
-from zktui.clients.kube.rest.endpoint import Access
+from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.demo.certificates import Certificate
 from zktui.util.errors import CredentialsRejectedError, UsageError
 
 SERVER = "https://127.0.0.1:6443"
 
 
-def access(folder: Path, user: dict[str, Any], **cluster: Any) -> Access:
+def access(folder: Path, user: dict[str, Any], **cluster: Any) -> ApiEndpoint:
     config = {
         "current-context": "here",
         "clusters": [{"name": "c", "cluster": {"server": SERVER, **cluster}}],
@@ -30,44 +30,44 @@ def access(folder: Path, user: dict[str, Any], **cluster: Any) -> Access:
     }
     file = folder / "config"
     file.write_text(yaml.safe_dump(config))
-    return Access.of(str(file), None, None)
+    return ApiEndpoint.from_kubeconfig(str(file), None, None)
 
 
 def test_a_token_file_is_read_again_as_it_is_renewed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "token").write_text("one")
     one = access(tmp_path, {"tokenFile": "token"})
-    assert ("Authorization", "Bearer one") in one.headers()
+    assert ("Authorization", "Bearer one") in one.build_headers()
     (tmp_path / "token").write_text("two")
-    assert ("Authorization", "Bearer one") in one.headers()
-    monkeypatch.setattr(credentials, "READ_AGAIN", 0.0)
-    assert ("Authorization", "Bearer two") in one.headers()
+    assert ("Authorization", "Bearer one") in one.build_headers()
+    monkeypatch.setattr(credentials, "TOKEN_FILE_TTL", 0.0)
+    assert ("Authorization", "Bearer two") in one.build_headers()
     (tmp_path / "token").unlink()
-    assert ("Authorization", "Bearer two") in one.headers(), "the server says when it is over"
+    assert ("Authorization", "Bearer two") in one.build_headers(), "the server says when it is over"
 
 
 def test_the_service_account_of_a_pod(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     own = Certificate.self_signed("10.0.0.1")
     for name, text in (("token", "pod"), ("ca.crt", own.certificate), ("namespace", "zoo\n")):
         (tmp_path / name).write_text(text)
-    monkeypatch.setattr(loader, "SERVICE_ACCOUNT", tmp_path)
+    monkeypatch.setattr(loader, "SERVICE_ACCOUNT_DIR", tmp_path)
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "none"))
     monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "10.0.0.1")
     monkeypatch.setenv("KUBERNETES_SERVICE_PORT", "6443")
-    found = Access.of(None, None, None)
-    assert (found.place.namespace, found.server) == ("zoo", "https://10.0.0.1:6443")
+    found = ApiEndpoint.from_kubeconfig(None, None, None)
+    assert (found.context.namespace, found.server) == ("zoo", "https://10.0.0.1:6443")
     monkeypatch.setenv("POD_NAMESPACE", "told")
-    assert Access.of(None, None, None).place.namespace == "told"
-    assert found.headers() == [("Authorization", "Bearer pod")]
+    assert ApiEndpoint.from_kubeconfig(None, None, None).context.namespace == "told"
+    assert found.build_headers() == [("Authorization", "Bearer pod")]
     assert handshake(found, own) == ""
     (tmp_path / "ca.crt").unlink()
     with pytest.raises(CredentialsRejectedError, match=r"is not there: .*ca\.crt"):
-        Access.of(None, None, None).prepare()
+        ApiEndpoint.from_kubeconfig(None, None, None).prepare()
 
 
 # -- TLS
 
 
-def handshake(client: Access, server: Certificate) -> str:
+def handshake(client: ApiEndpoint, server: Certificate) -> str:
     """Why the two don't agree, as OpenSSL puts it; empty when they do."""
     serving = server.server_context()
     up, down = ssl.MemoryBIO(), ssl.MemoryBIO()

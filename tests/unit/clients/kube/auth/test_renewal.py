@@ -26,14 +26,14 @@ from tests.unit.clients.kube.streaming.test_portforward import KEY
 from tests.unit.clients.kube.streaming.test_portforward import PATH as PORT
 from tests.unit.clients.kube.streaming.test_upgrade import saying_no
 from zktui.clients.kube.auth import oidc
-from zktui.clients.kube.connect import Connection, connect
+from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest import endpoint
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.core.interfaces import ApiResource, DialError, NoResponse, Rejection, Reply, Success
 from zktui.demo.certificates import Certificate
 
 pytestmark = SECURE
-Open = Callable[[str], Connection]
+Open = Callable[[str], ClusterConnection]
 GIVES = """\
 cat <<END
 {"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", "status": $status}
@@ -43,11 +43,11 @@ END"""
 @pytest.fixture
 def begin(monkeypatch: pytest.MonkeyPatch) -> Iterator[Open]:
     """A session that has its first login, and doesn't wait between two renewals."""
-    monkeypatch.setattr(endpoint, "RENEW_PAUSE", 0.0)
-    made: list[Connection] = []
+    monkeypatch.setattr(endpoint, "MIN_RENEW_INTERVAL", 0.0)
+    made: list[ClusterConnection] = []
 
-    def make(path: str) -> Connection:
-        made.append(connect(path, timeouts=Timeouts(2, 2, 2), rhythm=QUICK))
+    def make(path: str) -> ClusterConnection:
+        made.append(connect(path, timeouts=Timeouts(2, 2, 2), intervals=QUICK))
         made[-1].prepare()
         return made[-1]
 
@@ -87,7 +87,7 @@ def only(server: ApiServer, *tokens: str, method: str = "GET") -> None:
     server.on(method, "/api/v1/nodes/a", handler)
 
 
-def asked(connection: Connection) -> str | Reply[object]:
+def asked(connection: ClusterConnection) -> str | Reply[object]:
     """The token that the server took, or what came instead."""
     reply = asyncio.run(connection.cluster.get_node("a"))
     return reply.value.name if isinstance(reply, Success) else reply
@@ -97,7 +97,7 @@ def in_an_hour() -> str:
     return (datetime.now(UTC) + timedelta(hours=1)).isoformat()
 
 
-def at_last(connection: Connection, wanted: object) -> None:
+def at_last(connection: ClusterConnection, wanted: object) -> None:
     end = time.monotonic() + DEADLINE
     while asked(connection) != wanted:
         assert time.monotonic() < end
@@ -199,7 +199,7 @@ def test_a_plugin_that_ends_just_as_it_is_looked_after_is_heard(
 def test_one_renewal_serves_all_that_ask_at_once(
     server: ApiServer, tmp_path: Path, begin: Open, clock: Clock, monkeypatch: pytest.MonkeyPatch, told: bool
 ) -> None:
-    monkeypatch.setattr(endpoint, "RENEW_PAUSE", 10.0)
+    monkeypatch.setattr(endpoint, "MIN_RENEW_INTERVAL", 10.0)
     gives(tmp_path, token="one", **({"expirationTimestamp": in_an_hour()} if told else {}))
     script = f"echo x >> {tmp_path}/runs; . {tmp_path}/next\n{GIVES}"
     connection = begin(server.kubeconfig(tmp_path, plugin(tmp_path, script)))
@@ -295,17 +295,17 @@ def test_a_renewed_certificate_makes_new_connections(
 
     gives(tmp_path, **certificate(), expirationTimestamp=in_an_hour())
     connection = begin(server.kubeconfig(tmp_path, changing(tmp_path)))
-    before = connection._access.client
+    before = connection._endpoint.client
     gives(tmp_path, **certificate())
-    assert connection._access.client is before
+    assert connection._endpoint.client is before
     clock.ahead = 3600
-    assert connection._access.client is not before
+    assert connection._endpoint.client is not before
 
 
 def test_a_certificate_whose_file_is_renewed(
     server: ApiServer, tmp_path: Path, begin: Open, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(endpoint, "READ_AGAIN", 0.0)
+    monkeypatch.setattr(endpoint, "CERTIFICATE_RELOAD_INTERVAL", 0.0)
 
     def write() -> None:
         own = Certificate.self_signed("me")
@@ -313,11 +313,11 @@ def test_a_certificate_whose_file_is_renewed(
 
     write()
     connection = begin(server.kubeconfig(tmp_path, "{client-certificate: both.pem, client-key: both.pem}"))
-    before = connection._access.client
-    assert connection._access.client is before, "connections last as long as the certificate"
+    before = connection._endpoint.client
+    assert connection._endpoint.client is before, "connections last as long as the certificate"
     write()
     end = time.monotonic() + DEADLINE
-    while connection._access.client is before:
+    while connection._endpoint.client is before:
         assert time.monotonic() < end
 
 

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from zktui.clients.kube.codec import decode, structs
-from zktui.clients.kube.codec.scalars import micro_time, millicores, whole
+from zktui.clients.kube.codec.scalars import format_micro_time, parse_int_quantity, parse_millicores
 from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.objects import AffinityTerm, AttachLimits, HostPort, OwnerReference, Pod, SpreadConstraint, Taint
 from zktui.util.text import parse_timestamp
@@ -24,7 +24,7 @@ def pod(**parts: Any) -> Pod:
     body: dict[str, Any] = {"metadata": {"name": "p", "namespace": "zoo", "uid": "u"}, "spec": {}, "status": {}}
     for part, content in parts.items():
         body[part] = {**body[part], **content}
-    return decode.pod(decoded(body, structs.Pod))
+    return decode.decode_pod(decoded(body, structs.Pod))
 
 
 @pytest.mark.parametrize(
@@ -32,7 +32,7 @@ def pod(**parts: Any) -> Pod:
     [("2", 2000), ("500m", 500), ("1.5", 1500), ("1u", 1), ("100n", 1), ("0", 0), ("1k", 1_000_000), ("1e1", 10_000)],
 )
 def test_cpu_in_millicores_rounded_up(text: str, expected: int) -> None:
-    assert millicores(text) == expected
+    assert parse_millicores(text) == expected
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_cpu_in_millicores_rounded_up(text: str, expected: int) -> None:
     ],
 )
 def test_amounts(text: str, expected: int) -> None:
-    assert whole(text) == expected
+    assert parse_int_quantity(text) == expected
 
 
 def test_times() -> None:
@@ -60,7 +60,7 @@ def test_times() -> None:
     assert parse_timestamp("2026-01-01T02:00:00.5+02:00") == 1767225600.5
     assert parse_timestamp("2026-01-01T00:00:00.123456789Z") == 1767225600.123456
     assert parse_timestamp(None) is parse_timestamp("") is parse_timestamp("yesterday") is None
-    assert micro_time(1767225600.0) == "2026-01-01T00:00:00.000000Z"
+    assert format_micro_time(1767225600.0) == "2026-01-01T00:00:00.000000Z"
 
 
 def running(name: str = "c", ready: bool = True) -> dict[str, Any]:
@@ -227,7 +227,7 @@ def test_nodes_budgets_and_sets() -> None:
     conditions = [{"type": "Ready", "status": "Unknown"}, {"type": "DiskPressure", "status": "True"}]
     status = {"allocatable": {"cpu": "4", "memory": "1Ki", "pods": "110"}, "conditions": conditions}
     body: Any = {"metadata": {"name": "n"}, "spec": {"taints": [{"key": "t", "effect": "NoExecute"}]}, "status": status}
-    node = decode.node(decoded(body, structs.Node))
+    node = decode.decode_node(decoded(body, structs.Node))
     assert (node.ready, node.pressures, node.cpu, node.memory, node.pod_limit) == (
         None,
         ("DiskPressure",),
@@ -240,7 +240,7 @@ def test_nodes_budgets_and_sets() -> None:
         "spec": {"maxUnavailable": 1, "selector": {"matchExpressions": [{"key": "a", "operator": "Exists"}]}},
         "status": {"observedGeneration": 1, "disruptedPods": {"zk-0": "2026-01-01T00:00:00Z"}},
     }
-    budget = decode.budget(decoded(body, structs.Budget))
+    budget = decode.decode_budget(decoded(body, structs.PodDisruptionBudget))
     assert (budget.max_unavailable, budget.min_available, budget.is_current) == ("1", "", False)
     assert budget.selector == Selector((Requirement("a", "Exists"),))
     assert budget.disrupted_pods == {"zk-0": 1767225600.0}
@@ -254,16 +254,16 @@ def test_nodes_budgets_and_sets() -> None:
         },
         "status": {"replicas": 1, "readyReplicas": 1, "availableReplicas": 0},
     }
-    found = decode.statefulset(decoded(body, structs.StatefulSet))
+    found = decode.decode_statefulset(decoded(body, structs.StatefulSet))
     assert (found.replicas, found.partition, found.template_labels) == (1, 2, {"app": "zk"})
     assert (found.min_ready_seconds, found.ready_replicas, found.available_replicas) == (30, 1, 0)
     assert found.first_ordinal == 1
 
 
 def test_a_volume_without_affinity_can_go_anywhere_and_one_of_an_empty_term_nowhere() -> None:
-    free = decode.volume(decoded({"metadata": {}, "spec": {}}, structs.Volume))
+    free = decode.decode_volume(decoded({"metadata": {}, "spec": {}}, structs.PersistentVolume))
     required: Any = {"nodeAffinity": {"required": {"nodeSelectorTerms": [EMPTY]}}}
-    nowhere = decode.volume(decoded({"metadata": {}, "spec": required}, structs.Volume))
+    nowhere = decode.decode_volume(decoded({"metadata": {}, "spec": required}, structs.PersistentVolume))
     assert free.node_affinity is None
     assert nowhere.node_affinity == ()
 
@@ -279,7 +279,7 @@ def test_what_else_a_pod_takes_of_its_node() -> None:
     assert spec.other_requests == (("ephemeral-storage", 3 * 2**30), ("hugepages-2Mi", 4 * 2**20))
     assert spec.host_ports == (HostPort(2181), HostPort(53, "UDP", "10.0.0.1"))
     body: Any = {"status": {"allocatable": {"cpu": "4", "pods": "110", "ephemeral-storage": "1Ki"}}}
-    assert decode.node(decoded(body, structs.Node)).other_allocatable == {"ephemeral-storage": 1024}
+    assert decode.decode_node(decoded(body, structs.Node)).other_allocatable == {"ephemeral-storage": 1024}
 
 
 def test_policies_of_a_spread_and_namespaces_of_a_term() -> None:
@@ -306,7 +306,7 @@ def test_policies_of_a_spread_and_namespaces_of_a_term() -> None:
     ],
 )
 def test_who_attaches_a_volume(spec: Any, driver: str) -> None:
-    assert decode.volume(decoded({"metadata": {}, "spec": spec}, structs.Volume)).driver == driver
+    assert decode.decode_volume(decoded({"metadata": {}, "spec": spec}, structs.PersistentVolume)).driver == driver
 
 
 def test_where_a_volume_is_and_whose() -> None:
@@ -315,9 +315,11 @@ def test_where_a_volume_is_and_whose() -> None:
         "metadata": {"labels": {old: "a__b", region: "r__", "zone": "z"}},
         "spec": {"claimRef": {"namespace": "zoo", "name": "data-zk-0"}},
     }
-    volume = decode.volume(decoded(body, structs.Volume))
+    volume = decode.decode_volume(decoded(body, structs.PersistentVolume))
     assert volume.topology == (Requirement(old, "In", ("a", "b")),), "a list with an empty zone says nothing"
     assert volume.claim == ("zoo", "data-zk-0")
     drivers = [{"name": "x", "allocatable": {"count": 25}}, {"name": "y", "allocatable": None}, {"name": "z"}]
-    found = decode.attach_limits(decoded({"metadata": {"name": "n"}, "spec": {"drivers": drivers}}, structs.CsiNode))
+    found = decode.decode_attach_limits(
+        decoded({"metadata": {"name": "n"}, "spec": {"drivers": drivers}}, structs.CsiNode)
+    )
     assert found == AttachLimits("n", {"x": 25})

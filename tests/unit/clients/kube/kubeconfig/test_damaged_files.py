@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from zktui.clients.kube.kubeconfig.loader import choose
+from zktui.clients.kube.kubeconfig.loader import load_context
 from zktui.clients.kube.net import pem
 from zktui.demo.certificates import Certificate
 from zktui.util.errors import UsageError
@@ -59,7 +59,7 @@ def test_a_kubeconfig_is_read_or_refused(seed, tmp_path):
             words[at : at + rng.randint(0, 1)] = [rng.choice(PIECES)]
         file.write_text(" ".join(words), encoding="utf-8")
         try:
-            servers.append(choose(str(file), None, None).place.server)
+            servers.append(load_context(str(file), None, None).context.server)
         except UsageError as error:
             refusals.append(str(error))
     assert "https://127.0.0.1:1" in servers
@@ -70,4 +70,6 @@ def test_a_kubeconfig_is_read_or_refused(seed, tmp_path):
 def test_a_certificate_is_found_beside_one_that_is_cut_anywhere():
     whole, other = (Certificate.self_signed("127.0.0.1").certificate.encode() for _ in range(2))
     for at in range(1, len(other) - 1):
-        assert pem.certificates(other[:at] + b"\n" + whole + other[at:]) == pem.certificates(whole) != []
+        assert (
+            pem.extract_certificates(other[:at] + b"\n" + whole + other[at:]) == pem.extract_certificates(whole) != []
+        )

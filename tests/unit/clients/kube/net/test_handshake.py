@@ -16,7 +16,7 @@ import pytest
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.streaming.test_portforward import KEY
 from zktui.clients.kube.connect import connect
-from zktui.clients.kube.streaming.websocket import accept_of
+from zktui.clients.kube.streaming.websocket import compute_accept
 from zktui.core.interfaces import DialError
 from zktui.demo.certificates import Certificate
 
@@ -67,7 +67,7 @@ def read_request(sock):
 
 
 def switching_protocols(request, connection="Upgrade"):
-    accept = accept_of(re.search(r"Sec-WebSocket-Key: (\S+)", request)[1])
+    accept = compute_accept(re.search(r"Sec-WebSocket-Key: (\S+)", request)[1])
     return f"HTTP/1.1 101 OK\r\nConnection: {connection}\r\nSec-WebSocket-Accept: {accept}\r\n\r\n".encode()
 
 

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from zktui.clients.kube.net.proxy import Proxy, proxy_for
+from zktui.clients.kube.net.proxy import Proxy, find_proxy
 from zktui.util.errors import UsageError
 
 API = "https://api.test:6443"
@@ -112,7 +112,7 @@ def test_the_environments_proxy(
 ) -> None:
     for each in environment.split("|"):
         monkeypatch.setenv(*each.split("=", 1))
-    proxy = proxy_for(server)
+    proxy = find_proxy(server)
     assert (proxy and (proxy.scheme, proxy.host, proxy.port)) == expected
 
 
@@ -120,7 +120,7 @@ def test_the_environments_proxy(
 def test_the_kubeconfigs_proxy_counts_always(monkeypatch: pytest.MonkeyPatch, server: str) -> None:
     monkeypatch.setenv("NO_PROXY", "*")
     monkeypatch.setenv("HTTPS_PROXY", "http://other:1")
-    proxy = proxy_for(server, "socks5://us%40er:p%3Aw@p:1")
+    proxy = find_proxy(server, "socks5://us%40er:p%3Aw@p:1")
     assert proxy == Proxy("socks5", "p", 1, "proxy-url of the kubeconfig", "us@er", "p:w")
     assert str(proxy) == "proxy socks5://p:1 (proxy-url of the kubeconfig)"
     assert "p:w" not in repr(proxy)
@@ -143,7 +143,7 @@ REFUSED = [
 @pytest.mark.parametrize("text", REFUSED)
 def test_a_proxy_url_that_kubectl_refuses_is_named_and_not_told(text: str) -> None:
     with pytest.raises(UsageError, match="The proxy-url of the kubeconfig can't be used") as error:
-        proxy_for(API, text)
+        find_proxy(API, text)
     assert "SECRET" not in str(error.value)
     assert error.value.__suppress_context__ or error.value.__context__ is None
 
@@ -153,7 +153,7 @@ def test_a_variable_that_leads_nowhere_is_named(monkeypatch: pytest.MonkeyPatch,
     """Go takes these for hosts named `http` or none, and kubectl tells of those."""
     monkeypatch.setenv("https_proxy", text)
     with pytest.raises(UsageError, match=r"^https_proxy can't be used: it has to look like") as error:
-        proxy_for(API)
+        find_proxy(API)
     assert "SECRET" not in str(error.value)
 
 
@@ -164,7 +164,7 @@ def test_nothing_in_these_variables_is_a_fault(monkeypatch: pytest.MonkeyPatch) 
         for name in ("HTTPS_PROXY", "NO_PROXY"):
             monkeypatch.setenv(name, "".join(chance.choices(signs, k=chance.randrange(12))))
         try:
-            proxy = proxy_for(chance.choice([API, TEN, SIX]))
+            proxy = find_proxy(chance.choice([API, TEN, SIX]))
         except UsageError:
             continue
         assert proxy is None or (proxy.host and proxy.port < 65536)

@@ -21,10 +21,10 @@ from tests.unit.clients.kube.streaming.test_pod_exec import PATH as EXEC
 from tests.unit.clients.kube.streaming.test_pod_exec import saying
 from tests.unit.clients.kube.streaming.test_portforward import KEY, echo
 from tests.unit.clients.kube.streaming.test_portforward import PATH as PORT
-from zktui.clients.kube.connect import Connection, connect
+from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.net import http1, proxy_tunnel
-from zktui.clients.kube.net.proxy import ProxyFailed, proxy_for
-from zktui.clients.kube.rest.transport import Stream, Timeouts
+from zktui.clients.kube.net.proxy import ProxyError, find_proxy
+from zktui.clients.kube.rest.transport import ResponseStream, Timeouts
 from zktui.core.interfaces import DialError, NoResponse, Success
 from zktui.demo.certificates import Certificate
 from zktui.util.errors import ConnectionFailedError
@@ -50,7 +50,7 @@ def api(request: pytest.FixtureRequest, certificate: Certificate) -> Iterator[Ap
     server.stop()
 
 
-def through(folder: Path, server: str, proxy: str, certificate: Certificate | None = None) -> Connection:
+def through(folder: Path, server: str, proxy: str, certificate: Certificate | None = None) -> ClusterConnection:
     """A connection by a kubeconfig with this proxy-url."""
     cluster: dict[str, Any] = {"server": server, "proxy-url": proxy}
     if certificate is not None:
@@ -62,7 +62,7 @@ def through(folder: Path, server: str, proxy: str, certificate: Certificate | No
         "contexts": [{"name": "here", "context": {"cluster": "c", "user": "u"}}],
     }
     (folder / "config").write_text(json.dumps(config))
-    return connect(str(folder / "config"), timeouts=Timeouts(1, 1, 1), rhythm=QUICK)
+    return connect(str(folder / "config"), timeouts=Timeouts(1, 1, 1), intervals=QUICK)
 
 
 @pytest.mark.parametrize("account", [None, ("ops", PASSWORD)], ids=["open", "password"])
@@ -83,8 +83,8 @@ async def test_everything_goes_through_the_proxy(
         try:
             connection.prepare()
             assert connection.version == "v1.37.2"
-            stream = connection.cluster._transport.stream("/lines", {}, 1.0)
-            assert isinstance(stream, Stream)
+            stream = connection.cluster._transport.open_stream("/lines", {}, 1.0)
+            assert isinstance(stream, ResponseStream)
             assert stream.read() == b"one\n"
             stream.release()
             ran = await connection.executor.run(KEY, "server", ["hostname"])
@@ -200,9 +200,9 @@ def test_a_proxy_whose_name_is_none(tmp_path: Path) -> None:
 @pytest.mark.parametrize("scheme", ["http", "socks5"])
 def test_a_silent_proxy_is_given_up_in_time(scheme: str, socket_timeouts: list[float]) -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        proxy = proxy_for("", f"{scheme}://127.0.0.1:{listener.getsockname()[1]}")
-        with pytest.raises(ProxyFailed, match="did not answer in time"):
-            proxy_tunnel.connect("api.test", 443, proxy, None, "", time.monotonic() + 0.2)
+        proxy = find_proxy("", f"{scheme}://127.0.0.1:{listener.getsockname()[1]}")
+        with pytest.raises(ProxyError, match="did not answer in time"):
+            proxy_tunnel.open_tunnel("api.test", 443, proxy, None, "", time.monotonic() + 0.2)
         assert max(socket_timeouts) <= 0.2
 
 
@@ -227,19 +227,19 @@ def test_any_answer_of_a_proxy_ends_in_a_word_about_it() -> None:
             near.setblocking(False)
             near.send(b"".join(chance.choices(parts, k=chance.randrange(9))))
             near.shutdown(socket.SHUT_WR)
-            proxy = proxy_for("", f"{scheme}://u:p@p")
+            proxy = find_proxy("", f"{scheme}://u:p@p")
             assert proxy is not None
-            ask = proxy_tunnel._socks if proxy.socks else _tunnelled
+            ask = proxy_tunnel._handshake_socks if proxy.is_socks else _tunnelled
             try:
                 ask(far, proxy, "api.test", 443, time.monotonic() + DEADLINE)
             except TimeoutError:
                 pytest.fail("it waited for more although the proxy had closed the connection")
             except OSError as error:
-                assert str(proxy_tunnel._failed(proxy, error)).startswith("the proxy ")
+                assert str(proxy_tunnel._to_proxy_error(proxy, error)).startswith("the proxy ")
 
 
 def _tunnelled(sock: socket.socket, proxy: Any, host: str, port: int, deadline: float) -> None:
-    proxy_tunnel._tunnel(sock, proxy, f"{host}:{port}", deadline)
+    proxy_tunnel._handshake_http(sock, proxy, f"{host}:{port}", deadline)
 
 
 def test_the_status_of_a_connect_response_is_read() -> None:

@@ -15,18 +15,18 @@ from aiohttp import web
 from tests.unit.clients.kube.api.test_event_recorder import ON_NODE
 from tests.unit.clients.kube.apiserver import ANY, ApiServer, always, node, refusal
 from tests.unit.clients.kube.conftest import QUICK, SECURE
-from zktui.clients.kube.connect import Connection, connect
+from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import PodKey, Taint
 from zktui.util.errors import ConnectionFailedError, CredentialsRejectedError, UsageError, ZktuiError
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 KIND = '{"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", '
 
 
-def opened(path: str, context: str | None = None) -> Connection:
-    return connect(path, context, timeouts=Timeouts(1, 1, 1), rhythm=QUICK)
+def opened(path: str, context: str | None = None) -> ClusterConnection:
+    return connect(path, context, timeouts=Timeouts(1, 1, 1), intervals=QUICK)
 
 
 def prepared(path: str) -> ZktuiError:
@@ -89,7 +89,7 @@ def test_several_files_are_merged_and_the_first_current_context_counts(
     merged.write_text(merged.read_text().replace("current-context: here", "current-context: other"))
     monkeypatch.setenv("KUBECONFIG", os.pathsep.join([str(first), str(tmp_path / "missing"), str(merged)]))
     connection = connect(namespace="apps")
-    assert (connection.place.context, connection.place.namespace) == ("here", "apps")
+    assert (connection.context.context, connection.context.namespace) == ("here", "apps")
     connection.prepare()
     assert connection.version == "v1.37.2"
     connection.close()
@@ -216,7 +216,7 @@ async def test_only_a_change_that_stops_no_pod_is_resent_after_a_401(server, tmp
             "cordon": lambda: cluster.cordon(target, True),
             "uncordon": lambda: cluster.cordon(target, False),
             "annotation": lambda: cluster.annotate_node(target, {"a": "b"}),
-            "event": lambda: connection.announcer.record(ON_NODE),
+            "event": lambda: connection.event_recorder.record(ON_NODE),
             "eviction": lambda: cluster.evict(PodKey("zoo", "zk-0", "uid-0")),
             "taint": lambda: cluster.taint_node(target, Taint("out", "NoExecute")),
         }
@@ -237,7 +237,7 @@ async def test_impersonation_is_passed_on(server: ApiServer, tmp_path: Path) -> 
 def test_the_demo_is_known_by_its_context(server: ApiServer, tmp_path: Path) -> None:
     path = Path(server.kubeconfig(tmp_path))
     path.write_text(path.read_text().replace("here", "zktui-demo"))
-    assert opened(str(path)).place.demo
+    assert opened(str(path)).context.demo
 
 
 def test_no_key_stays_on_disk_and_no_thread_after_close(

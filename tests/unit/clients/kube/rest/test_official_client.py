@@ -82,8 +82,8 @@ async def test_every_kind_of_request_goes_through_the_official_client(server, tm
     user = "{token: secret, as: ann, as-groups: [dev, ops]}"
     with contextlib.closing(connect(server.kubeconfig(tmp_path, user))) as connection:
         connection.prepare()
-        connection._transport.change("PATCH", "/change", {}, bytes)
-        connection._transport.stream("/stream", {}, DEADLINE).release()
+        connection._transport.write("PATCH", "/change", {}, bytes)
+        connection._transport.open_stream("/stream", {}, DEADLINE).release()
         assert isinstance(await connection.executor.run(KEY, "zookeeper", ["both"]), Success)
         connection.dialer.dial(KEY, server.port, DEADLINE).close()
 
@@ -97,7 +97,7 @@ async def test_every_kind_of_request_goes_through_the_official_client(server, tm
 def test_a_json_patch_given_as_a_tuple_keeps_its_content_type(server, open_to):
     server.on("PATCH", "/change", always({}))
     operation = {"op": "test", "path": "/a", "value": 1}
-    open_to()._transport.change("PATCH", "/change", (operation,), bytes, official_client.JSON_PATCH)
+    open_to()._transport.write("PATCH", "/change", (operation,), bytes, official_client.JSON_PATCH)
     assert (server.seen[-1].content_type, server.bodies[-1]) == (official_client.JSON_PATCH, [operation])
 
 
@@ -108,7 +108,7 @@ def test_a_redirected_change_is_refused_and_sent_once(server, open_to, status, l
         return web.Response(status=status, headers={"Location": location})
 
     server.on("POST", ANY, redirect)
-    reply = open_to()._transport.change("POST", "/change", {}, bytes)
+    reply = open_to()._transport.write("POST", "/change", {}, bytes)
     assert isinstance(reply, Rejection)
     assert (reply.code, len(server.seen)) == (status, 1)
 
@@ -116,6 +116,6 @@ def test_a_redirected_change_is_refused_and_sent_once(server, open_to, status, l
 @SECURE
 def test_a_tls_failure_keeps_its_cause(server, open_to):
     server.certificate = type(server.certificate).self_signed("127.0.0.1")  # the kubeconfig trusts a different CA
-    reply = open_to()._transport.change("POST", "/change", {}, bytes)
+    reply = open_to()._transport.write("POST", "/change", {}, bytes)
     assert "shows a certificate that can't be trusted" in reply.error
     assert not reply.sent

@@ -11,12 +11,12 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ApiServer, Handler, always, cut, in_turn, node, page, refusal, streaming
-from zktui.clients.kube.connect import Connection
-from zktui.clients.kube.rest.transport import TRIES
+from zktui.clients.kube.connect import ClusterConnection
+from zktui.clients.kube.rest.transport import MAX_RETRIES
 from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.util.errors import ConnectionFailedError
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 ASK = ApiResource("/api/v1", "nodes", namespaced=False)
 REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
@@ -28,7 +28,7 @@ def busy(code: int = 429, seconds: str = "0") -> Handler:
     return handler  # type: ignore[return-value]
 
 
-REQUESTS: dict[str, tuple[str, str, object, Callable[[Connection], Awaitable[Reply[object]]]]] = {
+REQUESTS: dict[str, tuple[str, str, object, Callable[[ClusterConnection], Awaitable[Reply[object]]]]] = {
     "an object": ("GET", "/api/v1/nodes/a", node("a"), lambda to: to.cluster.get_node("a")),
     "a list": ("GET", "/api/v1/nodes", page(node("a")), lambda to: to.cluster.list_nodes()),
     "the version": ("GET", "/version", {"gitVersion": "v1.37.2"}, lambda to: to.cluster.version()),
@@ -49,7 +49,14 @@ async def test_a_throttled_request_is_sent_again(server: ApiServer, open_to: Ope
 
 @pytest.mark.parametrize(
     ("code", "seconds", "times"),
-    [(429, "0", 1 + TRIES), (503, "0", 1 + TRIES), (429, "", 1), (500, "", 1), (404, "0", 1), (429, "3600", 1)],
+    [
+        (429, "0", 1 + MAX_RETRIES),
+        (503, "0", 1 + MAX_RETRIES),
+        (429, "", 1),
+        (500, "", 1),
+        (404, "0", 1),
+        (429, "3600", 1),
+    ],
 )
 async def test_how_often_it_is_asked(server: ApiServer, open_to: Open, code: int, seconds: str, times: int) -> None:
     """As long as it is told to, and not where it would wait for nothing."""
@@ -78,7 +85,7 @@ async def test_a_question_is_put_again_where_its_connection_breaks(server: ApiSe
 
 
 async def test_a_wait_ends_with_its_asker(server: ApiServer, open_to: Open, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zktui.clients.kube.rest.transport.PATIENCE", 20 * DEADLINE)
+    monkeypatch.setattr("zktui.clients.kube.rest.transport.RETRY_TIMEOUT", 20 * DEADLINE)
     server.on("GET", "/api/v1/nodes", busy(seconds=f"{10 * DEADLINE:.0f}"))
     connection = open_to()
     question = asyncio.ensure_future(connection.cluster.list_nodes())

@@ -12,11 +12,11 @@ from aiohttp import web
 
 from tests.unit.clients.kube.apiserver import ApiServer, Handler, refusal, stall
 from tests.unit.clients.kube.conftest import SECURE
-from zktui.clients.kube.connect import Connection
+from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import PodKey
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 POD = PodKey("zoo", "zk-0", "uid-0")
 PATH = "/api/v1/namespaces/zoo/pods/zk-0/exec"
 SUCCESS: dict[str, Any] = {"metadata": {}, "status": "Success"}
@@ -49,7 +49,7 @@ def saying(*messages: tuple[int, bytes], status: object = SUCCESS, protocol: str
     return handler
 
 
-async def run(connection: Connection, *command: str, **options: Any) -> Reply[ExecResult]:
+async def run(connection: ClusterConnection, *command: str, **options: Any) -> Reply[ExecResult]:
     return await connection.executor.run(POD, "server", command or ("hostname",), **options)
 
 

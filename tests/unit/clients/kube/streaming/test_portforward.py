@@ -14,13 +14,13 @@ from aiohttp import WSMsgType, web
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ApiServer, refusal, stall
 from tests.unit.clients.kube.conftest import SECURE
-from zktui.clients.kube.connect import Connection
-from zktui.clients.kube.streaming.websocket import BINARY, BrokenFrame, FrameReader
+from zktui.clients.kube.connect import ClusterConnection
+from zktui.clients.kube.streaming.websocket import BINARY, FrameError, FrameReader
 from zktui.core.interfaces import DialError
 from zktui.core.interfaces.zookeeper import AckingSocket, TrackingDialer, TunnelLostError
 from zktui.core.kube.objects import PodKey
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 KEY = PodKey("zoo", "zk-0", "uid-0")
 PATH = "/api/v1/namespaces/zoo/pods/zk-0/portforward"
 
@@ -42,7 +42,7 @@ async def echo(request: web.Request) -> web.StreamResponse:
     return ws
 
 
-def dialled(connection: Connection) -> socket.socket:
+def dialled(connection: ClusterConnection) -> socket.socket:
     sock = connection.dialer.dial(KEY, 2181, DEADLINE)
     sock.settimeout(DEADLINE)
     return sock
@@ -263,9 +263,9 @@ def test_frames_come_in_any_pieces() -> None:
     ids=["close code 1006", "masked", "reserved bit", "unknown opcode", "1 TB"],
 )
 def test_frames_before_an_invalid_frame_are_delivered(invalid: bytes) -> None:
-    with pytest.raises(BrokenFrame):
+    with pytest.raises(FrameError):
         FrameReader().feed(invalid)
     reader = FrameReader()
     assert reader.feed(b"\x82\x03abc" + invalid) == [(BINARY, True, b"abc")]
-    with pytest.raises(BrokenFrame):
+    with pytest.raises(FrameError):
         reader.feed(b"\x82\x03abc")

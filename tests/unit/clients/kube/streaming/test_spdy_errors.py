@@ -49,7 +49,7 @@ def dial(server: ApiServer, open_to: Open, script: Script, *, hang_up: bool = Fa
 @pytest.fixture
 def long_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the wait outlast the socket's timeout, so that only the streams can end the connection."""
-    monkeypatch.setattr(portforward, "ERROR_WAIT", 10 * DEADLINE)
+    monkeypatch.setattr(portforward, "ERROR_STREAM_TIMEOUT", 10 * DEADLINE)
 
 
 @pytest.mark.usefixtures("long_wait")

@@ -27,17 +27,17 @@ from tests.unit.clients.kube.streaming.test_pod_exec import PATH as EXEC
 from tests.unit.clients.kube.streaming.test_portforward import KEY
 from tests.unit.clients.kube.streaming.test_portforward import PATH as PORT
 from tests.unit.demo.conftest import FakeRuntime, member
-from zktui.clients.kube.connect import Connection
+from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.streaming import upgrade
-from zktui.clients.kube.streaming.channels import Numbered
-from zktui.clients.kube.streaming.spdy_channels import Streams, Tunnelled
-from zktui.clients.kube.streaming.websocket import BrokenFrame
+from zktui.clients.kube.streaming.channels import WebSocketChannels
+from zktui.clients.kube.streaming.spdy_channels import SpdyChannels, TunneledSpdyChannels
+from zktui.clients.kube.streaming.websocket import FrameError
 from zktui.core.interfaces import DialError, Rejection, Success
 from zktui.demo.apiserver.pod_exec import serve_exec
 from zktui.demo.apiserver.portforward import TUNNEL, serve_portforward
 from zktui.util import spdy
 
-Open = Callable[..., Connection]
+Open = Callable[..., ClusterConnection]
 
 
 def pod_of(serve: Any) -> Handler:
@@ -198,7 +198,7 @@ def test_a_server_that_restarts_changes_no_protocol(server: ApiServer, open_to: 
         return await cut(request)
 
     server.on("GET", PORT, last_words)
-    client = connection._access.upgrade_client
+    client = connection._endpoint.upgrade_client
     send = client.request
 
     def request(*args: Any) -> Any:
@@ -252,7 +252,7 @@ def test_the_protocol_that_worked_is_first_again_after_an_outage(server: ApiServ
 def test_all_protocols_are_tried_again_however_often_it_is_asked(
     server: ApiServer, open_to: Open, echo: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(upgrade, "IN_VAIN", 1.0)
+    monkeypatch.setattr(upgrade, "NEGOTIATION_COOLDOWN", 1.0)
     for method in ("GET", "POST"):
         server.on(method, PORT, GATEWAYS["bad gateway"])
     dialer = open_to().dialer
@@ -354,7 +354,7 @@ def test_a_401_renews_the_login_and_asks_again(server: ApiServer, open_to: Open,
 
     server.on("GET", PORT, in_turn(unauthorized, pod_of(serve_portforward)))
     connection = open_to()
-    connection._access._tried_at = float("-inf")  # as after a while
+    connection._endpoint._attempted_at = float("-inf")  # as after a while
     connection.dialer.dial(KEY, echo, 3.0).close()
     assert len(server.seen) == 2
 
@@ -371,13 +371,18 @@ def test_any_bytes_end_in_channels_or_a_broken_frame() -> None:
     ]
     known += [b"\x82\x03abc", b"\x81\x00", b"\x88\x00", b"\x80\x7f" + b"\xff" * 8, b"\x80\x03\x00\x01\x00\x00\x00\x01"]
     for _ in range(3000):
-        streams = Streams({1: "error", 0: "data"}, {"port": "1"}, 0)
-        for channels in (Numbered(), Numbered(announced=True), streams, Tunnelled(Streams({0: "data"}, {}, 0))):
+        streams = SpdyChannels({1: "error", 0: "data"}, {"port": "1"}, 0)
+        for channels in (
+            WebSocketChannels(),
+            WebSocketChannels(port_prefix=True),
+            streams,
+            TunneledSpdyChannels(SpdyChannels({0: "data"}, {}, 0)),
+        ):
             parts = [chance.choice(known) if chance.random() < 0.7 else chance.randbytes(9) for _ in range(6)]
             try:
                 for part in parts:
                     assert all(isinstance(payload, bytes) for _, payload in channels.feed(part))
-            except BrokenFrame:
+            except FrameError:
                 continue
 
 

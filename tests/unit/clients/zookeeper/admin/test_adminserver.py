@@ -14,5 +14,5 @@ def test_the_connection_is_closed_after_a_timeout(reply):
         server.sendall(reply)
         # The traceback keeps the response alive, so garbage collection cannot close the socket.
         with pytest.raises(TimeoutError) as raised:
-            adminserver._put(client, "stats", 0.01)
+            adminserver._send_request(client, "stats", 0.01)
         assert client.fileno() == -1, raised.value

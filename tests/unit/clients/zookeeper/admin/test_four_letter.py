@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from zktui.clients.zookeeper.admin.four_letter import Ended, NoAnswer, exchange
+from zktui.clients.zookeeper.admin.four_letter import ClosedWithoutReplyError, NoReplyError, exchange
 from zktui.core.interfaces import DialError
 from zktui.core.interfaces.zookeeper import TunnelLostError
 
@@ -42,13 +42,13 @@ def ends() -> Iterator[tuple[Confirmed, socket.socket]]:
 
 def test_nothing_comes_back_and_nothing_confirms_that_the_question_came(ends: tuple[Confirmed, socket.socket]) -> None:
     with pytest.raises(DialError, match="slow or broken"):
-        exchange(ends[0], "srvr", 0.05, latest=0.1)
+        exchange(ends[0], "srvr", 0.05, max_wait=0.1)
 
 
 def test_a_server_that_had_the_question_and_says_nothing(ends: tuple[Confirmed, socket.socket]) -> None:
     ends[0].at = time.monotonic()
-    with pytest.raises(NoAnswer, match=r"no answer in 0\.05 s"):
-        exchange(ends[0], "srvr", 0.05, latest=60)
+    with pytest.raises(NoReplyError, match=r"no answer in 0\.05 s"):
+        exchange(ends[0], "srvr", 0.05, max_wait=60)
 
 
 def test_a_late_answer_is_awaited_while_the_way_is_slow(ends: tuple[Confirmed, socket.socket]) -> None:
@@ -61,7 +61,7 @@ def test_a_late_answer_is_awaited_while_the_way_is_slow(ends: tuple[Confirmed, s
 
     server = threading.Thread(target=answer)
     server.start()
-    assert exchange(sock, "srvr", 0.01, latest=60) == SRVR.decode()
+    assert exchange(sock, "srvr", 0.01, max_wait=60) == SRVR.decode()
     server.join()
 
 
@@ -74,5 +74,5 @@ def test_a_way_that_breaks_is_not_the_servers_end(ends: tuple[Confirmed, socket.
 
 def test_a_server_that_closes_without_an_answer(ends: tuple[Confirmed, socket.socket]) -> None:
     ends[1].shutdown(socket.SHUT_WR)
-    with pytest.raises(Ended, match="closed without an answer"):
+    with pytest.raises(ClosedWithoutReplyError, match="closed without an answer"):
         exchange(ends[0], "srvr", 5)

@@ -12,9 +12,9 @@ import pytest
 
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, Scripted, make_pod
 from zktui.clients.zookeeper.admin import member_poll
-from zktui.clients.zookeeper.admin.member_poll import Looker
-from zktui.clients.zookeeper.connection.endpoints import Approach
-from zktui.clients.zookeeper.connection.predial import Ahead
+from zktui.clients.zookeeper.admin.member_poll import MemberPoller
+from zktui.clients.zookeeper.connection.endpoints import Endpoint
+from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, ServerMode
@@ -70,19 +70,19 @@ def dialer(clock: Later) -> Long:
 
 
 @pytest.fixture
-def pool(dialer: Long, clock: Later) -> Iterator[Ahead]:
-    pool = Ahead(dialer, clock)
+def pool(dialer: Long, clock: Later) -> Iterator[PredialPool]:
+    pool = PredialPool(dialer, clock)
     yield pool
     pool.close()
 
 
 @pytest.fixture
-def looker(pool: Ahead, clock: Later) -> Looker:
-    return Looker(pool, clock)
+def looker(pool: PredialPool, clock: Later) -> MemberPoller:
+    return MemberPoller(pool, clock)
 
 
 def test_evidence_is_as_old_as_its_question_not_as_its_connection(
-    looker: Looker, dialer: Long, clock: Later, scripted: Make
+    looker: MemberPoller, dialer: Long, clock: Later, scripted: Make
 ) -> None:
     asked: list[float] = []
 
@@ -92,13 +92,13 @@ def test_evidence_is_as_old_as_its_question_not_as_its_connection(
 
     dialer.addresses["zk-0"] = scripted(answer).address
     began = clock.now()
-    report, reached = looker.look(Approach(2181), POD, 1.5, detail=False)
+    report, reached = looker.poll(Endpoint(2181), POD, 1.5, detail=False)
     assert (report.mode, reached) == (ServerMode.LEADER, True)
     assert began + dialer.takes <= report.at <= asked[0]
 
 
 def test_a_kept_connection_that_lost_its_server_is_not_the_new_servers_silence(
-    looker: Looker, pool: Ahead, dialer: Long, scripted: Make
+    looker: MemberPoller, pool: PredialPool, dialer: Long, scripted: Make
 ) -> None:
     """The container restarted: what was dialled before ends without an answer, once it is asked."""
 
@@ -108,15 +108,15 @@ def test_a_kept_connection_that_lost_its_server_is_not_the_new_servers_silence(
     dialer.takes = 0.1
     server = scripted(outlived)
     dialer.addresses["zk-0"] = server.address
-    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
-    while len(dialer.dialled) < 2 or pool.expected(POD, 2181):
+    assert looker.poll(Endpoint(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
+    while len(dialer.dialled) < 2 or pool.estimate_wait(POD, 2181):
         time.sleep(0.002)
-    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
+    assert looker.poll(Endpoint(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
     assert server.asked.count(b"srvr") == 3
 
 
 def test_a_kept_connection_that_lost_its_way_is_replaced(
-    looker: Looker, pool: Ahead, dialer: Long, scripted: Make, monkeypatch: pytest.MonkeyPatch
+    looker: MemberPoller, pool: PredialPool, dialer: Long, scripted: Make, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def dial(pod: PodKey, port: int, timeout: float) -> socket.socket:
         sock = Long.dial(dialer, pod, port, timeout)
@@ -125,34 +125,34 @@ def test_a_kept_connection_that_lost_its_way_is_replaced(
     monkeypatch.setattr(dialer, "dial", dial)
     dialer.takes = 0.1
     dialer.addresses["zk-0"] = scripted(lambda _word, _sock: SRVR).address
-    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
-    while len(dialer.dialled) < 2 or pool.expected(POD, 2181):
+    assert looker.poll(Endpoint(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
+    while len(dialer.dialled) < 2 or pool.estimate_wait(POD, 2181):
         time.sleep(0.002)
-    assert looker.look(Approach(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
+    assert looker.poll(Endpoint(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
 
 
 @pytest.mark.parametrize(("takes", "latest"), [(0.01, 0.7), (0.25, EVIDENCE_MAX_AGE)])
 def test_only_a_slow_way_has_more_time_than_its_server(
-    looker: Looker, dialer: Long, scripted: Make, monkeypatch: pytest.MonkeyPatch, takes: float, latest: float
+    looker: MemberPoller, dialer: Long, scripted: Make, monkeypatch: pytest.MonkeyPatch, takes: float, latest: float
 ) -> None:
     """A frozen server takes no connections any more after a while: who waited for it would have old answers of all."""
     dialer.takes = takes
     dialer.addresses["zk-0"] = scripted(lambda _word, _sock: SRVR).address
     given: list[float] = []
 
-    def exchange(sock: socket.socket, *_: object, latest: float) -> str:
+    def exchange(sock: socket.socket, *_: object, max_wait: float) -> str:
         sock.close()
-        given.append(latest)
+        given.append(max_wait)
         return SRVR.decode()
 
     monkeypatch.setattr(member_poll, "exchange", exchange)
-    looker.look(Approach(2181), POD, 0.7, detail=False)
+    looker.poll(Endpoint(2181), POD, 0.7, detail=False)
     assert given == [latest]
 
 
-def test_a_way_that_breaks_leaves_the_member_unknown(looker: Looker, dialer: Long, scripted: Make) -> None:
+def test_a_way_that_breaks_leaves_the_member_unknown(looker: MemberPoller, dialer: Long, scripted: Make) -> None:
     dialer.takes = 0.1
     dialer.broken = "the API server closed the connection without a reply"
     dialer.addresses["zk-0"] = scripted(lambda _word, _sock: SRVR).address
-    report, reached = looker.look(Approach(2181), POD, 1.5, detail=False)
+    report, reached = looker.poll(Endpoint(2181), POD, 1.5, detail=False)
     assert (report.mode, report.error, reached) == (ServerMode.UNKNOWN, dialer.broken, False)

@@ -12,11 +12,12 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, Scripted, make_pod
-from zktui.clients.zookeeper.admin.four_letter import NoAnswer, ask
+from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.admin.parsers import (
-    Unreadable,
-    closed,
+    ConfigParseError,
+    disabled_reason,
     format_excerpt,
+    has_all_mntr_keys,
     parse_conf,
     parse_config,
     parse_cons,
@@ -24,7 +25,6 @@ from zktui.clients.zookeeper.admin.parsers import (
     parse_mntr,
     parse_server,
     parse_srvr,
-    told_all,
 )
 from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import PodKey
@@ -71,8 +71,8 @@ def test_a_closed_word_is_unknown_with_the_servers_reason() -> None:
     sentence = "srvr is not executed because it is not in the whitelist."
     status = parse_srvr(sentence + "\n")
     assert (status.mode, status.error) == (ServerMode.UNKNOWN, sentence)
-    assert closed(sentence)
-    assert not closed(reply("srvr-3.9.4-follower"))
+    assert disabled_reason(sentence)
+    assert not disabled_reason(reply("srvr-3.9.4-follower"))
 
 
 @pytest.mark.parametrize(
@@ -141,7 +141,7 @@ def test_conf_without_a_membership(name: str, myid: int) -> None:
 
 def test_a_conf_that_is_cut_is_not_taken_for_a_smaller_ensemble() -> None:
     whole = reply("conf-3.9.4")
-    with pytest.raises(Unreadable, match="cut"):
+    with pytest.raises(ConfigParseError, match="cut"):
         parse_conf(whole[: whole.index("server.3")])
     assert parse_conf("conf is not executed because it is not in the whitelist.") is None
 
@@ -174,7 +174,7 @@ def test_the_forms_of_a_servers_line(line: str, server: Server) -> None:
 
 @pytest.mark.parametrize("line", ["", "zk-0", "fd00::1:2888:3888", "zk-0:2888:3888:king", "zk-0:x:y", "a:1:2|b"])
 def test_a_servers_line_that_is_not_understood_is_an_error(line: str) -> None:
-    with pytest.raises(Unreadable, match=r"server\.7"):
+    with pytest.raises(ConfigParseError, match=r"server\.7"):
         parse_config(f"server.1=zk-0:2888:3888\nserver.7={line}\nversion=0")
 
 
@@ -186,9 +186,9 @@ def test_groups_and_weights() -> None:
     assert [(s.group, s.weight) for s in config.servers] == [(1, 1), (1, 0), (2, 1)]
     assert config.is_hierarchical
     assert config.version == "1f"
-    with pytest.raises(Unreadable):
+    with pytest.raises(ConfigParseError):
         parse_config("server.x=zk-0:2888:3888")
-    with pytest.raises(Unreadable):
+    with pytest.raises(ConfigParseError):
         parse_config("weight.1=heavy")
 
 
@@ -208,7 +208,7 @@ def test_a_reply_longer_than_one_read_is_whole(scripted: Make) -> None:
 
     server = scripted(slowly)
     dialer = LoopbackDialer({"zk-0": server.address})
-    assert ask(dialer, make_pod("zk-0").key, 2181, "mntr", 5) == text
+    assert send_word(dialer, make_pod("zk-0").key, 2181, "mntr", 5) == text
     assert server.asked == [b"mntr"]
 
 
@@ -230,7 +230,7 @@ def test_a_whole_reply_is_not_waited_upon(scripted: Make, reply: str) -> None:
         return _hold(word, sock)
 
     dialer = LoopbackDialer({"zk-0": scripted(say_and_hold).address})
-    assert ask(dialer, make_pod("zk-0").key, 2181, "srvr", 5) in (reply, reply[: len(reply) // 2])
+    assert send_word(dialer, make_pod("zk-0").key, 2181, "srvr", 5) in (reply, reply[: len(reply) // 2])
 
 
 @pytest.mark.parametrize(("word", "recorded"), [("mntr", "mntr-3.9.4-leader.txt"), ("conf", "conf-3.9.4.txt")])
@@ -245,14 +245,14 @@ def test_a_reply_without_a_known_end_ends_when_it_falls_silent(
         return _hold(word, sock)
 
     dialer = LoopbackDialer({"zk-0": scripted(say_and_hold).address})
-    assert ask(dialer, make_pod("zk-0").key, 2181, word, 3600) == text
+    assert send_word(dialer, make_pod("zk-0").key, 2181, word, 3600) == text
     assert socket_timeouts[-1] < 10, "the last read waits for a short silence, not for the whole timeout"
 
 
 def test_conf_ends_with_the_version_of_a_membership_that_never_changed(
     scripted: Make, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("zktui.clients.zookeeper.admin.four_letter._QUIET", 1000.0)
+    monkeypatch.setattr("zktui.clients.zookeeper.admin.four_letter._QUIET_PERIOD", 1000.0)
     text = (REPLIES / "conf-3.9.4.txt").read_text()
 
     def say_and_hold(word: bytes, sock: socket.socket) -> bytes | None:
@@ -260,7 +260,7 @@ def test_conf_ends_with_the_version_of_a_membership_that_never_changed(
         return _hold(word, sock)
 
     dialer = LoopbackDialer({"zk-0": scripted(say_and_hold).address})
-    assert ask(dialer, make_pod("zk-0").key, 2181, "conf", 5) == text
+    assert send_word(dialer, make_pod("zk-0").key, 2181, "conf", 5) == text
 
 
 @pytest.mark.parametrize("recorded", ["mntr-3.6.4-leader", "mntr-3.9.4-leader", "mntr-3.9.4-follower"])
@@ -274,12 +274,12 @@ def test_mntr_ends_once_all_that_is_wanted_has_come(scripted: Make, recorded: st
         return _hold(word, sock)
 
     dialer = LoopbackDialer({"zk-0": scripted(say_and_hold).address})
-    told = ask(dialer, make_pod("zk-0").key, 2181, "mntr", 20, told_all)
+    told = send_word(dialer, make_pod("zk-0").key, 2181, "mntr", 20, has_all_mntr_keys)
     assert text.startswith(f"{told}\n")
     assert parse_mntr(told) == parse_mntr(text)
 
 
-@pytest.mark.parametrize("enough", [told_all, None])
+@pytest.mark.parametrize("enough", [has_all_mntr_keys, None])
 def test_a_server_can_say_all_of_a_reply_that_nobody_waits_for(
     scripted: Make, enough: Callable[[str], bool] | None
 ) -> None:
@@ -301,16 +301,16 @@ def test_a_server_can_say_all_of_a_reply_that_nobody_waits_for(
         return None
 
     dialer = LoopbackDialer({"zk-0": scripted(say_more).address})
-    assert parse_mntr(ask(dialer, make_pod("zk-0").key, 2181, "mntr", 20, enough)) == parse_mntr(text)
+    assert parse_mntr(send_word(dialer, make_pod("zk-0").key, 2181, "mntr", 20, enough)) == parse_mntr(text)
     assert sent.get(timeout=DEADLINE) is None
 
 
 def test_all_is_told_only_with_what_a_leader_alone_tells() -> None:
     lines = reply("mntr-3.9.4-leader").splitlines()
     last = next(number for number, line in enumerate(lines) if line.startswith("zk_quorum_size"))
-    assert not told_all("\n".join(lines[:last]))
-    assert told_all("\n".join(lines[: last + 1]))
-    assert not told_all(reply("mntr-3.4.14-leader")), "older releases are waited for: they tell less"
+    assert not has_all_mntr_keys("\n".join(lines[:last]))
+    assert has_all_mntr_keys("\n".join(lines[: last + 1]))
+    assert not has_all_mntr_keys(reply("mntr-3.4.14-leader")), "older releases are waited for: they tell less"
 
 
 def _hold(word: bytes, sock: socket.socket) -> bytes | None:
@@ -329,8 +329,8 @@ def test_silence_ends_at_the_deadline(
 ) -> None:
     dialer = LoopbackDialer({"zk-0": scripted(behave).address})
     began = time.monotonic()
-    with pytest.raises(NoAnswer, match=why):
-        ask(dialer, make_pod("zk-0").key, 2181, "srvr", 0.2)
+    with pytest.raises(NoReplyError, match=why):
+        send_word(dialer, make_pod("zk-0").key, 2181, "srvr", 0.2)
     assert time.monotonic() - began > 0.19
     assert max(socket_timeouts) <= 0.2
 
@@ -342,8 +342,8 @@ def test_a_trickle_does_not_extend_the_deadline(scripted: Make, socket_timeouts:
             time.sleep(0.01)
 
     dialer = LoopbackDialer({"zk-0": scripted(trickle).address})
-    with pytest.raises(NoAnswer, match=r"in 0\.3 s"):
-        ask(dialer, make_pod("zk-0").key, 2181, "srvr", 0.3)
+    with pytest.raises(NoReplyError, match=r"in 0\.3 s"):
+        send_word(dialer, make_pod("zk-0").key, 2181, "srvr", 0.3)
     assert max(socket_timeouts) <= 0.3
     assert socket_timeouts[-1] < socket_timeouts[0], "each read gets only the time that remains"
 
@@ -354,17 +354,17 @@ def test_an_endless_reply_and_an_empty_one(scripted: Make) -> None:
             sock.sendall(b"x" * 65536)
 
     dialer = LoopbackDialer({"zk-0": scripted(flood).address, "zk-1": scripted(lambda word, sock: None).address})
-    with pytest.raises(NoAnswer, match="does not end"):
-        ask(dialer, make_pod("zk-0").key, 2181, "srvr", 10)
-    with pytest.raises(NoAnswer, match="closed without an answer"):
-        ask(dialer, make_pod("zk-1").key, 2181, "srvr", 5)
+    with pytest.raises(NoReplyError, match="does not end"):
+        send_word(dialer, make_pod("zk-0").key, 2181, "srvr", 10)
+    with pytest.raises(NoReplyError, match="closed without an answer"):
+        send_word(dialer, make_pod("zk-1").key, 2181, "srvr", 5)
 
 
 def test_nobody_there_is_the_dialers_error(scripted: Make) -> None:
     server = scripted(lambda word, sock: None)
     server.close()
     with pytest.raises(DialError, match="connection refused"):
-        ask(LoopbackDialer({"zk-0": server.address}), make_pod("zk-0").key, 2181, "srvr", 1)
+        send_word(LoopbackDialer({"zk-0": server.address}), make_pod("zk-0").key, 2181, "srvr", 1)
 
 
 @pytest.mark.parametrize(
@@ -385,8 +385,8 @@ def test_what_a_forwarded_port_says_comes_with_the_reply(told: str, why: str) ->
         def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
             return Forwarded(fileno=near.detach())
 
-    with far, pytest.raises(NoAnswer, match=why) as error:
-        ask(Forwarding(), make_pod("zk-0").key, 2181, "srvr", 1)
+    with far, pytest.raises(NoReplyError, match=why) as error:
+        send_word(Forwarding(), make_pod("zk-0").key, 2181, "srvr", 1)
     assert "localhost" not in str(error.value)
 
 

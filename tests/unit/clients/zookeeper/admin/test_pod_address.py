@@ -14,8 +14,8 @@ from msgspec.structs import replace
 from tests.unit.clients.zookeeper.adminservers import VOTERS, Make, Ports, admin, stats
 from tests.unit.clients.zookeeper.servers import RealClock, Scripted, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.status.test_member_client import recorded, saying
-from zktui.clients.zookeeper.connection.endpoints import NoClients
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
 from zktui.core.zookeeper.types import MemberReport, ServerMode
@@ -55,7 +55,7 @@ class Bench:
     def __init__(self, server: Scripted) -> None:
         self.server = server
         self.ports, self.exec = Ports(), LocalExec()
-        self.members = PodMembers(self.ports, RealClock(), executor=self.exec)
+        self.members = PodMemberClient(self.ports, RealClock(), executor=self.exec)
         self.ensemble = replace(make_ensemble(), client_port=server.address[1])
         self.pod = replace(make_pod("zk-0", started=1.0), ip="127.0.0.1", ready=True)
 
@@ -79,8 +79,8 @@ async def test_a_bound_server_is_asked_by_exec_and_counts_as_down_once_it_exits(
         report = await bench.poll()
         assert (report.mode, report.source) == (ServerMode.LEADER, "srvr")
         assert "clientPortAddress" in report.note
-    with pytest.raises(NoClients, match="clientPortAddress"):
-        bench.members.for_sessions.dial(bench.pod.key, bench.ensemble.client_port, 1.0)
+    with pytest.raises(UnusablePortError, match="clientPortAddress"):
+        bench.members.session_dialer.dial(bench.pod.key, bench.ensemble.client_port, 1.0)
     assert isinstance(await bench.members.send_command(bench.ensemble, bench.pod, "conf"), Success)
     bench.server.close()
     report = await bench.poll()
@@ -88,7 +88,7 @@ async def test_a_bound_server_is_asked_by_exec_and_counts_as_down_once_it_exits(
 
 
 async def test_the_membership_of_a_bound_server_is_read_before_any_poll(bench: Bench) -> None:
-    reply = await bench.members.config(bench.ensemble, [bench.pod])
+    reply = await bench.members.read_config(bench.ensemble, [bench.pod])
     assert isinstance(reply, Success), reply
     assert (len(reply.value.voters), reply.value.server_ids) == (3, {bench.pod.uid: 1})
 
@@ -103,7 +103,7 @@ async def test_admin_server_stands_in_without_exec(bench: Bench, scripted: Make)
     bench.ports.open["zk-0", 8080] = scripted(admin(replies, [])).address
     report = await bench.poll()
     assert (report.mode, report.source) == (ServerMode.FOLLOWER, "AdminServer")
-    assert isinstance(await bench.members.config(bench.ensemble, [bench.pod]), Success)
+    assert isinstance(await bench.members.read_config(bench.ensemble, [bench.pod]), Success)
     del bench.ports.open["zk-0", 8080]
     assert (await bench.poll()).mode is ServerMode.UNREACHABLE
 

@@ -15,10 +15,10 @@ from msgspec.structs import replace
 from tests.unit.clients.zookeeper.admin.test_zoo_cfg import Containers
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, Scripted, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.status.test_member_client import closed, recorded, saying
-from zktui.clients.zookeeper.admin.server_id import Identity, of_session, parse_configuration
+from zktui.clients.zookeeper.admin.server_id import ServerIdentity, identity_from_session, parse_configuration
 from zktui.clients.zookeeper.membership import voters
-from zktui.clients.zookeeper.protocol.types import Refusal, SessionLost
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionLostError
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import Success
 from zktui.core.zookeeper.types import EnsembleConfig, Server
 
@@ -38,21 +38,21 @@ class Bench:
         """They are of ZooKeeper 3.4."""
         self.quorum = True
         self.opened: list[str] = []
-        monkeypatch.setattr(voters, "Session", self._session)
+        monkeypatch.setattr(voters, "ZooKeeperSession", self._session)
         self.dialer = LoopbackDialer(dict.fromkeys(NAMES, scripted(saying({b"conf": closed("conf")})).address))
         self.containers = Containers()
-        self.members = PodMembers(self.dialer, RealClock(), executor=self.containers)
+        self.members = PodMemberClient(self.dialer, RealClock(), executor=self.containers)
         self.pods = [make_pod(name, started=1000.0) for name in NAMES]
 
     def _session(self, _: object, pod: Any, port: int) -> Any:
         def open_(_: float) -> None:
             if not self.quorum:
-                raise SessionLost("it takes no sessions")
+                raise SessionLostError("it takes no sessions")
             self.opened.append(pod.name)
 
         def call(*_: object) -> tuple[bytes, Mock]:
             if self.old:
-                raise Refusal("it is gone", gone=True)
+                raise RequestRejectedError("it is gone", no_node=True)
             return self.shown.encode(), Mock(mtime=2_000_000)
 
         # A signed number, as it comes over the wire.
@@ -65,7 +65,7 @@ class Bench:
         self.dialer.addresses[name] = self._scripted(saying({b"conf": text})).address
 
     async def config(self) -> EnsembleConfig:
-        reply = await self.members.config(make_ensemble(), self.pods)
+        reply = await self.members.read_config(make_ensemble(), self.pods)
         assert isinstance(reply, Success), reply
         return reply.value
 
@@ -153,15 +153,15 @@ def test_a_session_s_id_begins_with_the_server_s() -> None:
         servers = [Server(myid, "") for myid in rng.sample(range(1, 1000), 5)]
         myid = rng.choice(servers).myid
         session = (myid & 0xFF) << 56 | rng.getrandbits(56)
-        who = of_session(session - (1 << 64) * rng.choice((0, session >> 63)))
+        who = identity_from_session(session - (1 << 64) * rng.choice((0, session >> 63)))
         alike = [server.myid for server in servers if server.myid % 256 == myid % 256]
-        assert who.among(servers) == (myid if alike == [myid] else None)
-        assert who.over(Identity(myid)).among(servers) == myid
+        assert who.resolve(servers) == (myid if alike == [myid] else None)
+        assert who.with_fallback(ServerIdentity(myid)).resolve(servers) == myid
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "null", '{"server_id": "1"}', '{"server_id": true}', '{"error": "x"}'])
 def test_what_admin_server_does_not_say_is_not_known(text: str) -> None:
-    assert parse_configuration(text.encode()) == Identity()
+    assert parse_configuration(text.encode()) == ServerIdentity()
 
 
 def test_conf_tells_it_in_every_version() -> None:

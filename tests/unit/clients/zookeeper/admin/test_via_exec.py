@@ -14,7 +14,7 @@ from tests.unit.clients.zookeeper.adminservers import Ports
 from tests.unit.clients.zookeeper.connection.test_endpoints import Tls
 from tests.unit.clients.zookeeper.servers import RealClock, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.status.test_member_client import recorded
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Reply, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import MemberReport, ServerMode
@@ -63,7 +63,7 @@ def server(authority: Authority) -> Iterator[Tls]:
 async def looks(server: Tls, conf: Path, times: int = 2) -> tuple[list[MemberReport], Container]:
     ports, container = Ports(), Container(conf, server.address[1])
     ports.open["zk-0", 2181] = server.address
-    members = PodMembers(ports, RealClock(), executor=container)
+    members = PodMemberClient(ports, RealClock(), executor=container)
     try:
         return [await members.poll(make_ensemble(), make_pod("zk-0"), 1.0) for _ in range(times)], container
     finally:

@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, Scripted, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.status.test_member_client import recorded, saying
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleConfig
@@ -65,7 +65,7 @@ class Bench:
         self.scripted = scripted
         self.dialer = LoopbackDialer({})
         self.containers = Containers()
-        self.members = PodMembers(self.dialer, RealClock(), executor=self.containers)
+        self.members = PodMemberClient(self.dialer, RealClock(), executor=self.containers)
         self.pods = [make_pod(f"zk-{n}", started=998.0) for n in range(3)]
 
     def serve(self, version: str, *names: str) -> None:
@@ -75,7 +75,7 @@ class Bench:
             self.dialer.addresses[name] = self.scripted(saying(replies)).address
 
     async def config(self) -> Reply[EnsembleConfig]:
-        return await self.members.config(make_ensemble(), self.pods)
+        return await self.members.read_config(make_ensemble(), self.pods)
 
 
 @pytest.fixture

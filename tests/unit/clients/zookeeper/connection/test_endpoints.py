@@ -17,8 +17,8 @@ from tests.unit.clients.zookeeper.admin.test_zoo_cfg import Containers
 from tests.unit.clients.zookeeper.adminservers import NOT_SERVING, VOTERS, Make, Ports, admin, stats
 from tests.unit.clients.zookeeper.servers import RealClock, Scripted, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.status.test_member_client import closed, recorded, saying
-from zktui.clients.zookeeper.connection.endpoints import NoClients
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import LogBatch, NoResponse, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
 from zktui.core.log_buffer import LogCursor, LogLine
@@ -35,7 +35,7 @@ class Bench:
         self.scripted = scripted
         self.ports = Ports()
         self.containers = containers
-        self.members = PodMembers(self.ports, RealClock(), executor=containers)
+        self.members = PodMemberClient(self.ports, RealClock(), executor=containers)
         self.pods = [replace(make_pod(name, started=998.0), spec=PodSpec((container,))) for name in NAMES]
         self.ensemble = make_ensemble()
         self.commands: dict[str, list[str]] = {name: [] for name in NAMES}
@@ -55,10 +55,10 @@ class Bench:
         self.ports.open[name, 8080] = self.scripted(admin(told, self.commands[name])).address
 
     async def look(self, pod: Pod) -> MemberReport:
-        return (await self.members.look(self.ensemble, pod, detail=False)).report
+        return (await self.members.poll_for_display(self.ensemble, pod, detail=False)).report
 
     async def config(self) -> EnsembleConfig:
-        reply = await self.members.config(self.ensemble, self.pods)
+        reply = await self.members.read_config(self.ensemble, self.pods)
         assert isinstance(reply, Success), reply
         return reply.value
 
@@ -98,9 +98,9 @@ async def test_what_is_no_zookeeper_is_asked_once(plain: Bench) -> None:
         report = await plain.look(plain.pods[0])
         assert report.mode is ServerMode.UNKNOWN
         assert report.error.startswith("what answers on port 2181 is no ZooKeeper server: ClickHouse Keeper")
-    assert not isinstance(await plain.members.config(plain.ensemble, plain.pods[:1]), Success)
-    with pytest.raises(NoClients):
-        plain.members.for_sessions.dial(plain.pods[0].key, 2181, 1.0)
+    assert not isinstance(await plain.members.read_config(plain.ensemble, plain.pods[:1]), Success)
+    with pytest.raises(UnusablePortError):
+        plain.members.session_dialer.dial(plain.pods[0].key, 2181, 1.0)
     assert server.asked == [b"srvr"]
     assert set(plain.ports.dialled) == {("zk-0", 2181)}, "nor is its port 8080 tried"
     again = replace(plain.pods[0], restarts=1)
@@ -187,7 +187,7 @@ async def test_a_port_that_turns_out_to_speak_tls_is_asked_so(plain: Bench, cert
     server = Tls({b"srvr": recorded("srvr-3.9.4-leader")}, Authority() if certificates else None)
     plain.ports.open["zk-0", 2181] = server.address
     try:
-        first = (await plain.members.look(plain.ensemble, plain.pods[0], 0.3, detail=False)).report
+        first = (await plain.members.poll_for_display(plain.ensemble, plain.pods[0], 0.3, detail=False)).report
         second = await plain.look(plain.pods[0])
     finally:
         server.close()
@@ -230,7 +230,7 @@ async def test_a_follower_that_has_just_begun_hides_no_leader(plain: Bench, monk
         now = RealClock().now()
         return Success(now, now) if pod.name == "zk-0" else NoResponse("no session in 1 s", now)
 
-    monkeypatch.setattr(plain.members, "led", led)
+    monkeypatch.setattr(plain.members, "check_leader", led)
     old, leader, new = plain.pods
     reports = [await plain.look(pod) for pod in (leader, old)]
     while len(through) < 3:
@@ -246,7 +246,7 @@ async def test_a_follower_that_has_just_begun_hides_no_leader(plain: Bench, monk
 async def test_who_gives_no_session_names_the_word_to_open(plain: Bench) -> None:
     for name in NAMES:
         plain.serve(name, 2181, {b"srvr": recorded("srvr-3.9.4-follower"), b"conf": closed("conf")})
-    reply = await plain.members.config(plain.ensemble, plain.pods)
+    reply = await plain.members.read_config(plain.ensemble, plain.pods)
     assert "conf is closed (4lw.commands.whitelist opens it)" in str(reply)
 
 
@@ -264,7 +264,7 @@ async def test_zoo_cfg_names_the_port_where_the_manifest_does_not(scripted: Make
     ensemble: Ensemble = make_ensemble()
     with made(scripted, Container("zookeeper", "zookeeper:3.9"), containers) as bench:
         bench.serve("zk-0", 2191, {b"srvr": recorded("srvr-3.9.4-leader")})
-        report = (await bench.members.look(ensemble, bench.pods[0], detail=False)).report
+        report = (await bench.members.poll_for_display(ensemble, bench.pods[0], detail=False)).report
         assert report.mode is ServerMode.LEADER
         await bench.look(bench.pods[0])
         assert sorted(set(bench.ports.dialled)) == [("zk-0", 2181), ("zk-0", 2191)]
@@ -318,7 +318,7 @@ async def test_who_answers_nobody_has_said_its_role_in_its_log(
     server = Tls({b"srvr": ""}, Authority())
     with made(scripted, SECURED) as bench:
         bench.members.close(1.0)
-        bench.members = PodMembers(bench.ports, RealClock(), logs=Said(*lines))
+        bench.members = PodMemberClient(bench.ports, RealClock(), logs=Said(*lines))
         bench.ensemble = replace(bench.ensemble, client_port=3181)
         bench.ports.open["zk-0", 3181] = server.address
         report = await bench.look(bench.pods[0])
@@ -331,7 +331,7 @@ async def test_without_a_quorum_its_log_tells_which_server_it_is(scripted: Make)
     logs = Logs()
     with made(scripted, PLAIN, Containers()) as bench:
         bench.members.close(1.0)
-        bench.members = PodMembers(bench.ports, RealClock(), executor=bench.containers, logs=logs)
+        bench.members = PodMemberClient(bench.ports, RealClock(), executor=bench.containers, logs=logs)
         for name in NAMES:
             bench.serve(name, 2181, {b"srvr": NOT_SERVING, b"conf": NOT_SERVING})
         for _ in range(2):

@@ -31,9 +31,9 @@ from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.connection.counted_socket import LINGER_CUT
 from zktui.clients.zookeeper.connection.limiter import CountedExecutor
 from zktui.clients.zookeeper.connection.max_connections import ConnectionLimit, find_declared_limit, parse_config_limit
-from zktui.clients.zookeeper.connection.slots import MemberSlots, NoSlot, Purpose, Slot
-from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.clients.zookeeper.znode_connect import PodLinks
+from zktui.clients.zookeeper.connection.slots import MemberSlots, NoSlotError, Slot, SlotPurpose
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
+from zktui.clients.zookeeper.znode_connect import PodConnector
 from zktui.core.interfaces import ExecResult, Reply, Success
 from zktui.core.interfaces.znodes import (
     AclEntry,
@@ -132,10 +132,10 @@ class Bench:
     def __init__(self) -> None:
         self.dialer = LoopbackDialer({})
         self.containers = Containers()
-        self.members = PodMembers(self.dialer, RealClock(), threads=8, executor=self.containers)
+        self.members = PodMemberClient(self.dialer, RealClock(), threads=8, executor=self.containers)
 
     def open_link(self, pod: Pod, *, writable: bool = False) -> ZnodeClient:
-        links = PodLinks(self.members.for_sessions, self.members.limiter, "", self.members.limits)
+        links = PodConnector(self.members.session_dialer, self.members.limiter, "", self.members.limits)
         return links.open(ENSEMBLE, [pod], ClientCredentials(writable=writable))
 
 
@@ -254,10 +254,10 @@ async def test_a_command_in_the_pod_takes_the_connection_until_it_is_cancelled(b
 def test_background_sessions_leave_a_connection_for_safety_reads_and_end_when_the_limit_drops() -> None:
     slots, evicted = MemberSlots(), threading.Event()
     slots.set_limit(ConnectionLimit(4))
-    slots.acquire(Slot(2181, Purpose.BACKGROUND, evicted.set), 0.0)
-    with pytest.raises(NoSlot):
-        slots.acquire(Slot(2181, Purpose.BACKGROUND), 0.0)
-    slots.acquire(Slot(2181, Purpose.BRIEF), 0.0)
+    slots.acquire(Slot(2181, SlotPurpose.BACKGROUND, evicted.set), 0.0)
+    with pytest.raises(NoSlotError):
+        slots.acquire(Slot(2181, SlotPurpose.BACKGROUND), 0.0)
+    slots.acquire(Slot(2181, SlotPurpose.BRIEF), 0.0)
     assert not evicted.is_set()
     slots.set_limit(ConnectionLimit(3))
     assert evicted.is_set()
@@ -372,14 +372,14 @@ async def test_a_sync_session_is_kept_only_where_there_is_room(
     bench: Bench, relay: Relay, limit: int, is_kept: bool
 ) -> None:
     for _ in range(2):
-        assert isinstance(await bench.members.led(ENSEMBLE, make_member(limit), DEADLINE), Success)
+        assert isinstance(await bench.members.check_leader(ENSEMBLE, make_member(limit), DEADLINE), Success)
     await wait_until(lambda: relay.open == is_kept)
     assert sum(word != b"conf" for word in relay.server.asked) == (1 if is_kept else 2)
 
 
 async def test_the_probe_leaves_out_a_member_with_a_low_limit_and_says_why(bench: Bench, relay: Relay) -> None:
     bench.dialer.addresses["zk-1"] = bench.dialer.addresses["ready"]
-    probe = SessionProbe(bench.members.for_probe, RealClock(), limits=bench.members.limits)
+    probe = SessionProbe(bench.members.probe_dialer, RealClock(), limits=bench.members.limits)
     probe.start(ENSEMBLE, [make_member(3), make_member(4, "zk-1")])
     await wait_until(lambda: probe.summarize().operations > 2 and relay.total and not relay.open)
     summary = await probe.stop()

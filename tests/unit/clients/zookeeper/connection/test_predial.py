@@ -13,7 +13,7 @@ import pytest
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.servers import left_behind
 from zktui.clients.zookeeper.connection import predial
-from zktui.clients.zookeeper.connection.predial import Ahead
+from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import PodKey
 
@@ -81,9 +81,9 @@ def far(clock: Hands) -> Iterator[Far]:
 
 
 @pytest.fixture
-def pool(far: Far, clock: Hands) -> Iterator[Ahead]:
+def pool(far: Far, clock: Hands) -> Iterator[PredialPool]:
     before = set(threading.enumerate())
-    pool = Ahead(far, clock)
+    pool = PredialPool(far, clock)
     yield pool
     pool.close()
     far.open.set()
@@ -96,84 +96,86 @@ def ended(server: socket.socket) -> bool:
     return server.recv(1) == b""
 
 
-def test_the_next_connection_stands_before_it_is_asked_for(pool: Ahead, far: Far) -> None:
-    first = pool.take(POD, 2181, 1.5)
+def test_the_next_connection_stands_before_it_is_asked_for(pool: PredialPool, far: Far) -> None:
+    first = pool.acquire(POD, 2181, 1.5)
     until(lambda: len(far.servers) == 2)
-    until(lambda: pool.expected(POD, 2181) == 0.0)
+    until(lambda: pool.estimate_wait(POD, 2181) == 0.0)
     far.open.clear()  # nothing more can be dialled
-    second = pool.take(POD, 2181, 1.5)
-    assert (first.kept, second.kept) == (False, True)
+    second = pool.acquire(POD, 2181, 1.5)
+    assert (first.predialed, second.predialed) == (False, True)
     second.sock.sendall(b"srvr")
     assert far.servers[1].recv(4) == b"srvr"
     first.sock.close()
     second.sock.close()
 
 
-def test_what_is_dialled_quickly_is_not_dialled_ahead(pool: Ahead, far: Far) -> None:
+def test_what_is_dialled_quickly_is_not_dialled_ahead(pool: PredialPool, far: Far) -> None:
     far.takes = 0.01
     for count in range(1, 4):
-        pool.take(POD, 2181, 1.5).sock.close()
+        pool.acquire(POD, 2181, 1.5).sock.close()
         assert len(far.servers) == count
 
 
 def test_a_dial_outlives_the_question_that_could_not_wait(
-    pool: Ahead, far: Far, monkeypatch: pytest.MonkeyPatch
+    pool: PredialPool, far: Far, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(predial, "PATIENCE", 0.0)
+    monkeypatch.setattr(predial, "MAX_DIAL_WAIT", 0.0)
     far.open.clear()
     with pytest.raises(DialError, match="no connection"):
-        pool.take(POD, 2181, 0.0)
+        pool.acquire(POD, 2181, 0.0)
     far.open.set()
-    until(lambda: bool(far.servers) and pool.expected(POD, 2181) == 0.0)
-    taken = pool.take(POD, 2181, 0.0)
-    assert taken.kept
+    until(lambda: bool(far.servers) and pool.estimate_wait(POD, 2181) == 0.0)
+    taken = pool.acquire(POD, 2181, 0.0)
+    assert taken.predialed
     taken.sock.close()
 
 
-def test_a_connection_that_ended_or_waited_too_long_is_not_used(pool: Ahead, far: Far, clock: Hands) -> None:
-    pool.take(POD, 2181, 1.5).sock.close()
-    until(lambda: len(far.servers) == 2 and pool.expected(POD, 2181) == 0.0)
+def test_a_connection_that_ended_or_waited_too_long_is_not_used(pool: PredialPool, far: Far, clock: Hands) -> None:
+    pool.acquire(POD, 2181, 1.5).sock.close()
+    until(lambda: len(far.servers) == 2 and pool.estimate_wait(POD, 2181) == 0.0)
     far.servers[1].close()  # its server ended
-    taken = pool.take(POD, 2181, 1.5)
-    assert not taken.kept
+    taken = pool.acquire(POD, 2181, 1.5)
+    assert not taken.predialed
     taken.sock.close()
-    until(lambda: len(far.servers) == 4 and pool.expected(POD, 2181) == 0.0)
-    clock.at += predial.KEPT  # ZooKeeper is about to close it
-    taken = pool.take(POD, 2181, 1.5)
-    assert not taken.kept
+    until(lambda: len(far.servers) == 4 and pool.estimate_wait(POD, 2181) == 0.0)
+    clock.at += predial.MAX_IDLE_SECONDS  # ZooKeeper is about to close it
+    taken = pool.acquire(POD, 2181, 1.5)
+    assert not taken.predialed
     assert ended(far.servers[3])
     taken.sock.close()
 
 
-def test_an_unused_connection_is_closed_in_time(pool: Ahead, far: Far, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(predial, "KEPT", 0.05)
-    pool.take(POD, 2181, 1.5).sock.close()
+def test_an_unused_connection_is_closed_in_time(pool: PredialPool, far: Far, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(predial, "MAX_IDLE_SECONDS", 0.05)
+    pool.acquire(POD, 2181, 1.5).sock.close()
     until(lambda: len(far.servers) == 2)
     assert ended(far.servers[1])
 
 
-def test_closing_ends_what_is_open(pool: Ahead, far: Far) -> None:
-    taken = pool.take(POD, 2181, 1.5)
+def test_closing_ends_what_is_open(pool: PredialPool, far: Far) -> None:
+    taken = pool.acquire(POD, 2181, 1.5)
     until(lambda: len(far.servers) == 2)
     pool.close()
     assert ended(far.servers[1])
     with pytest.raises(DialError, match="closing"):
-        pool.take(POD, 2181, 1.5)
+        pool.acquire(POD, 2181, 1.5)
     taken.sock.close()
 
 
-def test_a_refusal_is_the_dialers_own(pool: Ahead, far: Far) -> None:
+def test_a_refusal_is_the_dialers_own(pool: PredialPool, far: Far) -> None:
     far.refuse = DialError("pods zk-0 is forbidden (403)")
     with pytest.raises(DialError, match="forbidden"):
-        pool.take(POD, 2181, 1.5)
+        pool.acquire(POD, 2181, 1.5)
     far.refuse = None
-    pool.take(POD, 2181, 1.5).sock.close()
+    pool.acquire(POD, 2181, 1.5).sock.close()
 
 
-def test_as_many_are_under_way_as_questions_come_while_one_is_dialled(pool: Ahead, far: Far, clock: Hands) -> None:
+def test_as_many_are_under_way_as_questions_come_while_one_is_dialled(
+    pool: PredialPool, far: Far, clock: Hands
+) -> None:
     far.takes, far.last = 2.4, 1  # three round trips of 800 ms
-    pool.take(POD, 2181, 1.5, patient=True).sock.close()
-    until(lambda: len(far.servers) == 4 and pool.expected(POD, 2181) == 0.0)
-    taken = pool.take(POD, 2181, 1.5)
-    assert taken.kept
+    pool.acquire(POD, 2181, 1.5, wait_for_dial=True).sock.close()
+    until(lambda: len(far.servers) == 4 and pool.estimate_wait(POD, 2181) == 0.0)
+    taken = pool.acquire(POD, 2181, 1.5)
+    assert taken.predialed
     taken.sock.close()

@@ -11,7 +11,7 @@ import pytest
 
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, Scripted, make_ensemble, make_pod
 from zktui.clients.zookeeper.membership import voters
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import Success
 
 CLOSED = b"conf is not executed because it is not in the whitelist.\n"
@@ -29,19 +29,19 @@ async def test_a_pod_that_is_gone_is_forgotten_with_its_session(
         sessions[pod.name].append(made)
         return made
 
-    monkeypatch.setattr(voters, "Session", session)
+    monkeypatch.setattr(voters, "ZooKeeperSession", session)
     pods = [make_pod(name, started=1.0) for name in sessions]
     dialer = LoopbackDialer({pod.name: scripted(lambda word, sock: CLOSED).address for pod in pods})
     clock = Mock(wraps=RealClock())
-    members = PodMembers(dialer, clock)
+    members = PodMemberClient(dialer, clock)
     try:
         for _ in range(2):
-            assert isinstance(await members.config(make_ensemble(), pods), Success)
+            assert isinstance(await members.read_config(make_ensemble(), pods), Success)
         assert [len(made) for made in sessions.values()] == [1, 1]
         clock.now.side_effect = lambda: time.monotonic() + 100
-        await members.config(make_ensemble(), pods[1:])
+        await members.read_config(make_ensemble(), pods[1:])
         assert [made[0].close.called for made in sessions.values()] == [True, False]
-        await members.config(make_ensemble(), pods)
+        await members.read_config(make_ensemble(), pods)
         assert [len(made) for made in sessions.values()] == [2, 1]
     finally:
         members.close()

@@ -12,9 +12,9 @@ import pytest
 
 from tests.unit.clients.zookeeper.admin.test_zoo_cfg import Containers
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, Scripted, make_ensemble, make_pod
-from zktui.clients.zookeeper.admin.parsers import Unreadable, parse_config
+from zktui.clients.zookeeper.admin.parsers import ConfigParseError, parse_config
 from zktui.clients.zookeeper.membership import voters
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import Success
 from zktui.core.zookeeper.quorum_verifier import format_voters, is_quorum
 from zktui.core.zookeeper.types import VoterView
@@ -49,7 +49,7 @@ def test_an_observer_needs_no_group() -> None:
     ],
 )
 def test_groups_with_which_no_server_starts_are_not_guessed_at(groups: str, why: str) -> None:
-    with pytest.raises(Unreadable, match=why):
+    with pytest.raises(ConfigParseError, match=why):
         parse_config(f"{LINES}{groups}\n")
 
 
@@ -86,7 +86,7 @@ async def test_who_votes_is_no_count_where_weights_are_in_use(
             call=Mock(return_value=(text.encode(), Mock(mtime=at * 1000))),
         )
 
-    monkeypatch.setattr(voters, "Session", session)
+    monkeypatch.setattr(voters, "ZooKeeperSession", session)
     closed = scripted(lambda word, sock: b"conf is not executed because it is not in the whitelist.\n")
 
     def view(_: bytes, sock: socket.socket) -> bytes:
@@ -100,9 +100,9 @@ async def test_who_votes_is_no_count_where_weights_are_in_use(
     containers = Containers()
     containers.files = {"zk-0": written} if written is not None else {}
     pods = [make_pod(name, started=1000.0) for name in told]
-    members = PodMembers(dialer, RealClock(), executor=containers)
+    members = PodMemberClient(dialer, RealClock(), executor=containers)
     try:
-        reply = await members.config(make_ensemble(), pods)
+        reply = await members.read_config(make_ensemble(), pods)
     finally:
         members.close(2.0)
     assert isinstance(reply, Success) and reply.value.is_hierarchical

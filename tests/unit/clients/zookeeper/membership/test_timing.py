@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
-from zktui.clients.zookeeper.membership.timing import Timings
+from zktui.clients.zookeeper.membership.timing import TimingReader
 from zktui.core.kube.objects import Container, Pod, PodSpec
 from zktui.core.zookeeper.timing import ServerTiming
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
@@ -21,7 +21,7 @@ class Files:
     def __init__(self) -> None:
         self.written: EnsembleConfig | str = EnsembleConfig((), timing=WRITTEN)
         self.asked: list[str] = []
-        self.timings = Timings(self._file)
+        self.timings = TimingReader(self._file)
 
     async def _file(self, ensemble: Ensemble, pod: Pod, started: float | None) -> EnsembleConfig | str:
         self.asked.append(pod.name)

@@ -10,7 +10,7 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT
 from zktui.core.interfaces import Success
 from zktui.core.zookeeper.quorum import assemble_members, check_removal, evaluate_quorum
@@ -60,7 +60,7 @@ async def _led_by_one_that_never_followed(servers: ZooKeepers) -> Reading:
 
 async def _serving(servers: ZooKeepers) -> dict[str, MemberReport]:
     """Once one leads and two follow, by answers that are evidence at one and the same moment."""
-    members = PodMembers(LoopbackDialer(servers.addresses), RealClock())
+    members = PodMemberClient(LoopbackDialer(servers.addresses), RealClock())
     deadline = time.monotonic() + CLUSTER_DEADLINE
     try:
         while True:
@@ -85,12 +85,14 @@ async def _read(servers: ZooKeepers, *, admin: bool) -> Reading:
     dialer = LoopbackDialer(servers.addresses)
     if admin:
         dialer.admin = {name: (host, DEFAULT_ADMIN_PORT) for name, host in servers.hosts.items()}
-    members = PodMembers(dialer, RealClock())
+    members = PodMemberClient(dialer, RealClock())
     # Kubernetes tells it in whole seconds.
     pods = [make_pod(name, started=float(int(servers.started[name]))) for name in servers.hosts]
     deadline = time.monotonic() + CLUSTER_DEADLINE
     try:
-        while not (isinstance(reply := await members.config(ENSEMBLE, pods), Success) and _told(reply.value, admin)):
+        while not (
+            isinstance(reply := await members.read_config(ENSEMBLE, pods), Success) and _told(reply.value, admin)
+        ):
             assert time.monotonic() < deadline, reply
             await asyncio.sleep(0.1)
     finally:

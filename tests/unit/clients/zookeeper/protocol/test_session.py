@@ -11,10 +11,10 @@ from kazoo.client import KazooClient
 from kazoo.handlers.threading import SequentialThreadingHandler
 
 from tests.unit.clients.zookeeper.servers import RealClock, make_ensemble, make_pod
-from zktui.clients.zookeeper.protocol.session import Session
-from zktui.clients.zookeeper.protocol.session_pool import KeptSessions
-from zktui.clients.zookeeper.protocol.types import SessionLost
-from zktui.clients.zookeeper.status.leader_check import Vouching
+from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
+from zktui.clients.zookeeper.protocol.session_pool import SessionPool
+from zktui.clients.zookeeper.protocol.types import SessionLostError
+from zktui.clients.zookeeper.status.leader_check import LeaderLivenessCheck
 from zktui.core.kube.objects import PodKey
 
 pytestmark = pytest.mark.usefixtures("no_threads_left")
@@ -34,7 +34,7 @@ class Silent:
 
 def test_one_that_is_closed_while_it_begins_leaves_nothing_open(monkeypatch: pytest.MonkeyPatch) -> None:
     silent = Silent()
-    session = Session(silent, make_pod("zk-0").key, 2181)
+    session = ZooKeeperSession(silent, make_pod("zk-0").key, 2181)
     begin: Any = KazooClient.start_async
     make: Any = SequentialThreadingHandler.create_socket_pair
     made: list[socket.socket] = []
@@ -51,7 +51,7 @@ def test_one_that_is_closed_while_it_begins_leaves_nothing_open(monkeypatch: pyt
 
     monkeypatch.setattr(KazooClient, "start_async", beginning)
     monkeypatch.setattr(SequentialThreadingHandler, "create_socket_pair", making)
-    with pytest.raises(SessionLost):
+    with pytest.raises(SessionLostError):
         session.open(5.0)
     session.close(20.0)
     for server in silent.servers:
@@ -60,32 +60,34 @@ def test_one_that_is_closed_while_it_begins_leaves_nothing_open(monkeypatch: pyt
 
 
 @pytest.fixture
-def closed(monkeypatch: pytest.MonkeyPatch) -> list[Session]:
-    closed: list[Session] = []
+def closed(monkeypatch: pytest.MonkeyPatch) -> list[ZooKeeperSession]:
+    closed: list[ZooKeeperSession] = []
 
-    def close(session: Session) -> None:
+    def close(session: ZooKeeperSession) -> None:
         closed.append(session)
 
-    monkeypatch.setattr(Session, "close", close)
+    monkeypatch.setattr(ZooKeeperSession, "close", close)
     return closed
 
 
-def test_one_whose_question_outlasts_the_end_is_closed(monkeypatch: pytest.MonkeyPatch, closed: list[Session]) -> None:
-    vouching = Vouching(Silent(), RealClock())
+def test_one_whose_question_outlasts_the_end_is_closed(
+    monkeypatch: pytest.MonkeyPatch, closed: list[ZooKeeperSession]
+) -> None:
+    vouching = LeaderLivenessCheck(Silent(), RealClock())
 
-    def answered(session: Session, *_: object) -> None:
+    def answered(session: ZooKeeperSession, *_: object) -> None:
         assert vouching.take_sessions() == []  # the program ends here
 
-    monkeypatch.setattr(Session, "open", lambda *_: None)
-    monkeypatch.setattr(Session, "call", answered)
-    vouching.ask(make_ensemble(), make_pod("zk-0").key, 1.0)
+    monkeypatch.setattr(ZooKeeperSession, "open", lambda *_: None)
+    monkeypatch.setattr(ZooKeeperSession, "call", answered)
+    vouching.check(make_ensemble(), make_pod("zk-0").key, 1.0)
     assert len(closed) == 1
     assert vouching.take_sessions() == []
 
 
-def test_one_that_was_lost_while_nobody_asked_is_closed(closed: list[Session]) -> None:
-    kept = KeptSessions[str]()
-    lost = Session(Silent(), make_pod("zk-0").key, 2181)
-    kept.keep("zk-0", lost)
+def test_one_that_was_lost_while_nobody_asked_is_closed(closed: list[ZooKeeperSession]) -> None:
+    kept = SessionPool[str]()
+    lost = ZooKeeperSession(Silent(), make_pod("zk-0").key, 2181)
+    kept.put("zk-0", lost)
     assert kept.take("zk-0") is None
     assert closed == [lost]

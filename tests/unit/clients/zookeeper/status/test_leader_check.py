@@ -10,11 +10,11 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
-from zktui.clients.zookeeper.admin.four_letter import NoAnswer, ask
+from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.admin.parsers import parse_srvr
-from zktui.clients.zookeeper.protocol.types import SessionLost
-from zktui.clients.zookeeper.status.leader_check import Vouching
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.protocol.types import SessionLostError
+from zktui.clients.zookeeper.status.leader_check import LeaderLivenessCheck
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import DialError
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, EnsembleConfig, Server, ServerMode
@@ -25,8 +25,8 @@ ENSEMBLE = make_ensemble()
 
 
 @pytest.fixture
-def vouching(zookeepers: ZooKeepers) -> Iterator[Vouching]:
-    vouching = Vouching(LoopbackDialer(zookeepers.addresses), RealClock())
+def vouching(zookeepers: ZooKeepers) -> Iterator[LeaderLivenessCheck]:
+    vouching = LeaderLivenessCheck(LoopbackDialer(zookeepers.addresses), RealClock())
     yield vouching
     for session in vouching.take_sessions():
         session.close(1.0)
@@ -40,8 +40,8 @@ def roles(servers: ZooKeepers) -> dict[ServerMode, str]:
         found: dict[ServerMode, str] = {}
         for name in servers.hosts:
             try:
-                found[parse_srvr(ask(dialer, make_pod(name).key, 2181, "srvr", 2.0)).mode] = name
-            except (NoAnswer, OSError):
+                found[parse_srvr(send_word(dialer, make_pod(name).key, 2181, "srvr", 2.0)).mode] = name
+            except (NoReplyError, OSError):
                 found[ServerMode.UNREACHABLE] = name
         if found.keys() == {ServerMode.LEADER, ServerMode.FOLLOWER}:
             return found
@@ -49,15 +49,17 @@ def roles(servers: ZooKeepers) -> dict[ServerMode, str]:
         time.sleep(0.1)
 
 
-def test_a_follower_tells_a_leader_that_lives_from_a_frozen_one(vouching: Vouching, zookeepers: ZooKeepers) -> None:
+def test_a_follower_tells_a_leader_that_lives_from_a_frozen_one(
+    vouching: LeaderLivenessCheck, zookeepers: ZooKeepers
+) -> None:
     found = roles(zookeepers)
     follower = make_pod(found[ServerMode.FOLLOWER]).key
     began = time.monotonic()
-    assert vouching.ask(ENSEMBLE, follower, 5.0) >= began
+    assert vouching.check(ENSEMBLE, follower, 5.0) >= began
     zookeepers.freeze(found[ServerMode.LEADER])
     try:
-        with pytest.raises(SessionLost):
-            vouching.ask(ENSEMBLE, follower, 1.0)
+        with pytest.raises(SessionLostError):
+            vouching.check(ENSEMBLE, follower, 1.0)
     finally:
         zookeepers.thaw(found[ServerMode.LEADER])
 
@@ -68,7 +70,7 @@ async def test_a_leader_behind_a_slow_way_is_no_lost_quorum(zookeepers: ZooKeepe
     dialer = LoopbackDialer(zookeepers.addresses)
     pods = [make_pod(name) for name in zookeepers.hosts]
     servers = tuple(Server(number, pod.name) for number, pod in enumerate(pods, 1))
-    members = PodMembers(dialer, RealClock())
+    members = PodMemberClient(dialer, RealClock())
 
     async def health() -> QuorumHealth:
         reports = [await members.poll(ENSEMBLE, pod, 0.5, detail=False) for pod in pods]

@@ -26,9 +26,9 @@ from tests.unit.clients.zookeeper.servers import (
     make_pod,
 )
 from zktui.clients.zookeeper.client_probe import SessionProbe
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
-from zktui.clients.zookeeper.znode_connect import PodLinks
+from zktui.clients.zookeeper.znode_connect import PodConnector
 from zktui.core.deltas import PollResult
 from zktui.core.interfaces import BrowserError, BrowserSession, NoResponse, Success
 from zktui.core.kube.objects import Pod
@@ -49,9 +49,9 @@ class Live:
     def __init__(self, servers: ZooKeepers) -> None:
         self.servers = servers
         self.dialer = LoopbackDialer(servers.addresses)
-        self.members = PodMembers(self.dialer, RealClock())
+        self.members = PodMemberClient(self.dialer, RealClock())
         self.pods = [make_pod(name) for name in servers.hosts]
-        self.trees = LinkTrees(lambda: PodLinks(self.dialer, self.dialer, ""))
+        self.trees = LinkTrees(lambda: PodConnector(self.dialer, self.dialer, ""))
 
     def pod(self, name: str) -> Pod:
         return next(pod for pod in self.pods if pod.name == name)
@@ -73,7 +73,7 @@ class Live:
         """The configuration once all have told which voters they count: one reading does not wait for the last."""
         deadline = time.monotonic() + CLUSTER_DEADLINE
         while True:
-            reply = await self.members.config(ENSEMBLE, self.pods)
+            reply = await self.members.read_config(ENSEMBLE, self.pods)
             if isinstance(reply, Success) and all(count.servers for count in (reply.value.voter_views or {}).values()):
                 return reply
             assert time.monotonic() < deadline, reply
@@ -113,7 +113,7 @@ async def test_which_voters_each_counts_is_asked_once(live: Live) -> None:
     counts = first.value.voter_views or {}
     assert [counts[pod.uid].voters for pod in live.pods] == [{1, 2, 3}] * 3
     dialled = len(live.dialer.dialled)
-    again = await live.members.config(ENSEMBLE, live.pods)
+    again = await live.members.read_config(ENSEMBLE, live.pods)
     assert isinstance(again, Success)
     assert again.value.servers == first.value.servers
     assert len(live.dialer.dialled) == dialled
@@ -154,7 +154,7 @@ async def test_a_frozen_leader_is_silent_while_followers_still_follow(live: Live
         silent = await live.members.check_synced_read(ENSEMBLE, live.pod(leader), timeout=1.0)
         assert isinstance(silent, NoResponse)
         requested_at = time.monotonic()
-        moved = await asyncio.wait_for(live.members.config(ENSEMBLE, [live.pod(leader), *live.pods]), DEADLINE)
+        moved = await asyncio.wait_for(live.members.read_config(ENSEMBLE, [live.pod(leader), *live.pods]), DEADLINE)
         assert moved.at >= requested_at
     finally:
         live.servers.thaw(leader)
@@ -334,10 +334,10 @@ async def test_nothing_is_left_behind_and_nothing_printed(live: Live, capfd: pyt
     files = _open_files()
     tree = live.trees.open(ENSEMBLE, live.pods)
     probe = SessionProbe(live.dialer, RealClock())
-    members = PodMembers(live.dialer, RealClock())
+    members = PodMemberClient(live.dialer, RealClock())
     probe.start(ENSEMBLE, live.pods)
     await tree.get_children("/")
-    await members.config(ENSEMBLE, live.pods)
+    await members.read_config(ENSEMBLE, live.pods)
     for pod in live.pods:
         await members.check_synced_read(ENSEMBLE, pod)
     logging.getLogger("kazoo.client").warning("a connection is lost, says kazoo")

@@ -21,8 +21,8 @@ from tests.unit.clients.zookeeper.servers import (
     make_ensemble,
     make_pod,
 )
-from zktui.clients.zookeeper.connection.predial import DIALLING
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.connection.predial import DIAL_TIMEOUT
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import DialError, NoResponse, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import ServerMode
@@ -56,15 +56,17 @@ async def dialer() -> LoopbackDialer:
 
 
 @pytest.fixture
-async def members(dialer: LoopbackDialer) -> AsyncIterator[PodMembers]:
+async def members(dialer: LoopbackDialer) -> AsyncIterator[PodMemberClient]:
     before = set(threading.enumerate())
-    members = PodMembers(dialer, RealClock())
+    members = PodMemberClient(dialer, RealClock())
     yield members
     members.close(1.0)
     assert [name for name in left_behind(before) if name.startswith("zk-")] == []
 
 
-async def test_srvr_alone_makes_a_whole_report(members: PodMembers, dialer: LoopbackDialer, scripted: Make) -> None:
+async def test_srvr_alone_makes_a_whole_report(
+    members: PodMemberClient, dialer: LoopbackDialer, scripted: Make
+) -> None:
     server = scripted(saying({b"srvr": recorded("srvr-3.9.4-leader"), b"mntr": closed("mntr")}))
     dialer.addresses["zk-0"] = server.address
     before = time.monotonic()
@@ -76,7 +78,7 @@ async def test_srvr_alone_makes_a_whole_report(members: PodMembers, dialer: Loop
 
 
 async def test_mntr_that_is_closed_is_not_asked_again(
-    members: PodMembers, dialer: LoopbackDialer, scripted: Make
+    members: PodMemberClient, dialer: LoopbackDialer, scripted: Make
 ) -> None:
     server = scripted(saying({b"srvr": recorded("srvr-3.9.4-leader"), b"mntr": closed("mntr")}))
     dialer.addresses["zk-0"] = server.address
@@ -88,14 +90,14 @@ async def test_mntr_that_is_closed_is_not_asked_again(
 
 
 async def test_mntr_adds_details_and_its_silence_takes_nothing_away(
-    members: PodMembers, dialer: LoopbackDialer, scripted: Make
+    members: PodMemberClient, dialer: LoopbackDialer, scripted: Make
 ) -> None:
     replies = {b"srvr": recorded("srvr-3.9.4-leader"), b"mntr": recorded("mntr-3.9.4-leader")}
     dialer.addresses["zk-0"] = scripted(saying(replies)).address
     report = await members.poll(make_ensemble(), make_pod("zk-0"))
     assert report.detail is not None
     assert report.detail.synced_followers == 2
-    assert (await members.look(make_ensemble(), make_pod("zk-0"), detail=False)).report.detail is None
+    assert (await members.poll_for_display(make_ensemble(), make_pod("zk-0"), detail=False)).report.detail is None
 
     def mute_mntr(word: bytes, sock: socket.socket) -> bytes | None:
         if word == b"mntr":
@@ -109,11 +111,11 @@ async def test_mntr_adds_details_and_its_silence_takes_nothing_away(
 
 
 async def test_where_only_mntr_is_open_the_role_comes_from_it(
-    members: PodMembers, dialer: LoopbackDialer, scripted: Make
+    members: PodMemberClient, dialer: LoopbackDialer, scripted: Make
 ) -> None:
     replies = {b"srvr": closed("srvr"), b"mntr": recorded("mntr-3.9.4-follower")}
     dialer.addresses["zk-0"] = scripted(saying(replies)).address
-    report, _ = await members.look(make_ensemble(), make_pod("zk-0"), detail=False)
+    report, _ = await members.poll_for_display(make_ensemble(), make_pod("zk-0"), detail=False)
     assert (report.mode, report.source, report.version, report.zxid) == (ServerMode.FOLLOWER, "mntr", "3.9.4", None)
     dialer.addresses["zk-1"] = scripted(saying({b"srvr": closed("srvr"), b"mntr": closed("mntr")})).address
     report = await members.poll(make_ensemble(), make_pod("zk-1"))
@@ -128,7 +130,7 @@ def _hold(word: bytes, sock: socket.socket) -> bytes | None:
 
 
 async def test_silence_is_a_report_with_its_reason(
-    members: PodMembers, dialer: LoopbackDialer, scripted: Make, socket_timeouts: list[float]
+    members: PodMemberClient, dialer: LoopbackDialer, scripted: Make, socket_timeouts: list[float]
 ) -> None:
     gone = scripted(_hold)
     gone.close()
@@ -142,23 +144,23 @@ async def test_silence_is_a_report_with_its_reason(
         "the connection was closed without an answer",
     ]
     assert reports[0].duration > 0.29
-    assert max(seconds for seconds in socket_timeouts if seconds != DIALLING) <= 0.3
+    assert max(seconds for seconds in socket_timeouts if seconds != DIAL_TIMEOUT) <= 0.3
 
 
 async def test_what_is_not_the_members_fault_does_not_make_it_silent(
-    members: PodMembers, dialer: LoopbackDialer
+    members: PodMemberClient, dialer: LoopbackDialer
 ) -> None:
     dialer.refuse["zk-0"] = DialError("not permitted: create pods/portforward in default")
-    report, reached = await members.look(make_ensemble(), make_pod("zk-0"))
+    report, reached = await members.poll_for_display(make_ensemble(), make_pod("zk-0"))
     assert (report.mode, report.source, reached) == (ServerMode.UNKNOWN, "", False)
     assert report.error == "not permitted: create pods/portforward in default"
     slow = DialError("the API server did not answer")
     slow.__cause__ = TimeoutError()
     dialer.refuse["zk-0"] = slow
-    report, reached = await members.look(make_ensemble(), make_pod("zk-0"))
+    report, reached = await members.poll_for_display(make_ensemble(), make_pod("zk-0"))
     assert (report.mode, reached) == (ServerMode.UNKNOWN, False)
     dialer.refuse["zk-0"] = DialError(errno.ECONNREFUSED, "connection refused")
-    report, reached = await members.look(make_ensemble(), make_pod("zk-0"))
+    report, reached = await members.poll_for_display(make_ensemble(), make_pod("zk-0"))
     assert (report.mode, reached) == (ServerMode.UNREACHABLE, True)
 
 
@@ -171,11 +173,11 @@ async def test_what_is_not_the_members_fault_does_not_make_it_silent(
     ],
 )
 async def test_a_pod_without_a_server_is_not_dialled(
-    members: PodMembers, dialer: LoopbackDialer, pod: Pod, why: str
+    members: PodMemberClient, dialer: LoopbackDialer, pod: Pod, why: str
 ) -> None:
     report = await members.poll(make_ensemble(), pod)
     assert (report.mode, report.error) == (ServerMode.UNREACHABLE, why)
-    config = await members.config(make_ensemble(), [pod])
+    config = await members.read_config(make_ensemble(), [pod])
     synced = await members.check_synced_read(make_ensemble(), pod)
     assert isinstance(config, NoResponse)
     assert isinstance(synced, NoResponse)
@@ -185,7 +187,7 @@ async def test_a_pod_without_a_server_is_not_dialled(
 
 
 async def test_many_slow_members_are_polled_concurrently(
-    members: PodMembers, dialer: LoopbackDialer, scripted: Make
+    members: PodMemberClient, dialer: LoopbackDialer, scripted: Make
 ) -> None:
     all_connected = threading.Barrier(12, timeout=DEADLINE)
 
@@ -202,13 +204,13 @@ async def test_many_slow_members_are_polled_concurrently(
 
 
 async def test_configuration_from_conf_where_no_session_can_be_had(
-    members: PodMembers, dialer: LoopbackDialer, scripted: Make
+    members: PodMemberClient, dialer: LoopbackDialer, scripted: Make
 ) -> None:
     dialer.addresses["zk-0"] = scripted(saying({b"conf": closed("conf")})).address
     own_line = recorded("conf-3.9.4").replace("server.1=127.7.90.1", "server.1=0.0.0.0")
     dialer.addresses["zk-1"] = scripted(saying({b"conf": own_line})).address
     pods = [make_pod("zk-0"), make_pod("zk-1")]
-    reply = await members.config(make_ensemble(), pods)
+    reply = await members.read_config(make_ensemble(), pods)
     assert isinstance(reply, Success)
     assert (reply.value.source, len(reply.value.voters), reply.value.at) == ("conf", 3, reply.at)
     assert reply.value.find_server(pods[1], pods) == reply.value.servers[0]
@@ -216,7 +218,7 @@ async def test_configuration_from_conf_where_no_session_can_be_had(
 
 
 async def test_conf_is_enough_when_all_sessions_hang(
-    members: PodMembers, dialer: LoopbackDialer, scripted: Make
+    members: PodMemberClient, dialer: LoopbackDialer, scripted: Make
 ) -> None:
     """As with a frozen leader: followers answer `conf`, through a kubelet not at once, and finish no session."""
 
@@ -227,7 +229,7 @@ async def test_conf_is_enough_when_all_sessions_hang(
         return recorded("conf-3.9.4").encode()
 
     dialer.addresses = {"zk-0": scripted(_hold).address, "zk-1": scripted(hang).address, "zk-2": scripted(hang).address}
-    reply = await members.config(make_ensemble(), [make_pod(f"zk-{n}") for n in range(3)])
+    reply = await members.read_config(make_ensemble(), [make_pod(f"zk-{n}") for n in range(3)])
     assert isinstance(reply, Success), reply
     assert (reply.value.source, len(reply.value.voters)) == ("conf", 3)
     counts = reply.value.voter_views or {}
@@ -235,17 +237,17 @@ async def test_conf_is_enough_when_all_sessions_hang(
 
 
 async def test_no_configuration_says_why_of_each_member(
-    members: PodMembers, dialer: LoopbackDialer, scripted: Make
+    members: PodMemberClient, dialer: LoopbackDialer, scripted: Make
 ) -> None:
     dialer.addresses["zk-0"] = scripted(saying({b"conf": recorded("conf-3.4.14")})).address
     dialer.refuse["zk-1"] = DialError(errno.ECONNREFUSED, "connection refused")
-    reply = await members.config(make_ensemble(), [make_pod("zk-0"), make_pod("zk-1")])
+    reply = await members.read_config(make_ensemble(), [make_pod("zk-0"), make_pod("zk-1")])
     assert isinstance(reply, NoResponse)
     assert reply.error == "zk-0: ZooKeeper 3.4.x does not report its voters; zk-1: connection refused"
 
 
 async def test_a_synced_read_of_a_member_without_quorum_is_not_answered(
-    members: PodMembers, dialer: LoopbackDialer, scripted: Make
+    members: PodMemberClient, dialer: LoopbackDialer, scripted: Make
 ) -> None:
     dialer.addresses |= {"zk-0": scripted(saying({})).address, "zk-1": scripted(_hold).address}
     refused = await members.check_synced_read(make_ensemble(), make_pod("zk-0"))
@@ -256,10 +258,10 @@ async def test_a_synced_read_of_a_member_without_quorum_is_not_answered(
 
 
 async def test_after_close_nothing_is_asked_and_nothing_raised(dialer: LoopbackDialer) -> None:
-    members = PodMembers(dialer, RealClock())
+    members = PodMemberClient(dialer, RealClock())
     members.close()
     members.close()
     assert (await members.poll(make_ensemble(), make_pod("zk-0"))).mode is ServerMode.UNKNOWN
-    assert isinstance(await members.config(make_ensemble(), [make_pod("zk-0")]), NoResponse)
+    assert isinstance(await members.read_config(make_ensemble(), [make_pod("zk-0")]), NoResponse)
     assert isinstance(await members.check_synced_read(make_ensemble(), make_pod("zk-0")), NoResponse)
     assert dialer.dialled == []

@@ -22,8 +22,8 @@ from tests.unit.clients.zookeeper.servers import (
     make_ensemble,
     make_pod,
 )
-from zktui.clients.zookeeper.status.member_client import PodMembers
-from zktui.clients.zookeeper.status.role_poll import FIGURES, Following, Line, read
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
+from zktui.clients.zookeeper.status.role_poll import STATS_MAX_AGE, AdminConnection, LeaderReply, parse_leader_reply
 from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, ServerMode
 from zktui.demo.kubelet import zk_distribution
@@ -91,14 +91,14 @@ class Member:
         self.server = Scripted(lambda word, _: self.srvr.encode() if word == b"srvr" else None)
         self.dialer = LoopbackDialer({"zk-0": self.server.address})
         self.dialer.admin["zk-0"] = self.admin.address
-        self.members = PodMembers(self.dialer, self.clock)
+        self.members = PodMemberClient(self.dialer, self.clock)
 
     @property
     def words(self) -> int:
         return self.server.asked.count(b"srvr")
 
     async def look(self) -> MemberReport:
-        report, reached = await self.members.look(ENSEMBLE, POD, detail=False)
+        report, reached = await self.members.poll_for_display(ENSEMBLE, POD, detail=False)
         assert reached
         return report
 
@@ -134,7 +134,7 @@ async def test_a_quiet_member_is_asked_over_one_connection_and_its_report_is_as_
         report = await member.look()
         assert (report.mode, report.znodes, report.source) == (ServerMode.LEADER, 5, "srvr")
         assert report.at >= asked
-        assert report.metrics_age == FIGURES, "only its role was asked for"
+        assert report.metrics_age == STATS_MAX_AGE, "only its role was asked for"
     assert member.words == words
     assert len(member.admin.connections) == 1
 
@@ -142,7 +142,7 @@ async def test_a_quiet_member_is_asked_over_one_connection_and_its_report_is_as_
 async def test_its_figures_are_asked_for_by_the_clients_port_from_time_to_time(member: Member) -> None:
     await member.settled()
     words = member.words
-    member.clock.skipped += FIGURES
+    member.clock.skipped += STATS_MAX_AGE
     member.srvr = member.srvr.replace("Node count: 5", "Node count: 6")
     report = await member.look()
     assert (report.znodes, report.metrics_age) == (6, 0.0)
@@ -212,7 +212,7 @@ async def test_without_an_adminserver_it_is_asked_by_srvr_and_that_port_is_left_
     [
         (b"", None),
         (b"HTTP/1.1 200 OK\r\nContent-Length: 36\r\n\r\n{", None),
-        (b'HTTP/1.1 200 OK\r\ncontent-length: 36\r\n\r\n{"is_leader": false, "leader_id": 3}\n', Following(False, 3)),
+        (b'HTTP/1.1 200 OK\r\ncontent-length: 36\r\n\r\n{"is_leader": false, "leader_id": 3}\n', LeaderReply(False, 3)),
         (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]", False),
         (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{]", False),
         (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", False),
@@ -221,8 +221,8 @@ async def test_without_an_adminserver_it_is_asked_by_srvr_and_that_port_is_left_
     ],
 )
 def test_replies_are_read_as_far_as_they_are_understood(reply: bytes, told: object) -> None:
-    assert read(reply) == told
-    assert type(read(reply)) is type(told)
+    assert parse_leader_reply(reply) == told
+    assert type(parse_leader_reply(reply)) is type(told)
 
 
 @pytest.fixture(scope="module")
@@ -238,7 +238,7 @@ def servers(
 
 @pytest.mark.cluster
 async def test_real_servers_say_whom_they_follow_over_one_connection(servers: ZooKeepers) -> None:
-    members = PodMembers(LoopbackDialer(servers.addresses), Clock())
+    members = PodMemberClient(LoopbackDialer(servers.addresses), Clock())
     pods = [make_pod(name) for name in servers.hosts]
     modes: list[ServerMode] = []
     try:
@@ -250,6 +250,6 @@ async def test_real_servers_say_whom_they_follow_over_one_connection(servers: Zo
         members.close(1.0)
     leader = modes.index(ServerMode.LEADER) + 1
     for host, mode in zip(servers.hosts.values(), modes, strict=True):
-        _, line = await asyncio.get_running_loop().create_connection(Line, host, DEFAULT_ADMIN_PORT)
-        assert [await line.ask(10) for _ in range(3)] == [Following(mode is ServerMode.LEADER, leader)] * 3
+        _, line = await asyncio.get_running_loop().create_connection(AdminConnection, host, DEFAULT_ADMIN_PORT)
+        assert [await line.query_leader(10) for _ in range(3)] == [LeaderReply(mode is ServerMode.LEADER, leader)] * 3
         line.close()

@@ -13,11 +13,11 @@ from tests.unit.clients.zookeeper.adminservers import Ports
 from tests.unit.clients.zookeeper.connection.test_endpoints import Tls
 from tests.unit.clients.zookeeper.servers import RealClock, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.status.test_member_client import recorded
-from zktui.clients.zookeeper.admin.via_exec import Inside
-from zktui.clients.zookeeper.admin.zoo_cfg import WrittenMembership
-from zktui.clients.zookeeper.connection.endpoints import Approach
-from zktui.clients.zookeeper.membership.timing import Timings
-from zktui.clients.zookeeper.status.member_client import PodMembers
+from zktui.clients.zookeeper.admin.via_exec import TlsExecClient
+from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
+from zktui.clients.zookeeper.connection.endpoints import Endpoint
+from zktui.clients.zookeeper.membership.timing import TimingReader
+from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.processes import Process, parse_processes
@@ -30,7 +30,7 @@ LEADER = recorded("srvr-3.9.4-leader")
 @pytest.mark.parametrize("first", ["timeout", "refused"])
 async def test_tls_is_detected_after_a_first_attempt_that_showed_nothing(first: str) -> None:
     ports, server = Ports(), Tls({b"srvr": LEADER}, None)
-    members = PodMembers(ports, RealClock())
+    members = PodMemberClient(ports, RealClock())
     try:
         with socket.create_server(("127.0.0.1", 0)) as slow:
             if first == "timeout":
@@ -65,9 +65,9 @@ def build_process() -> Process:
 
 @pytest.mark.parametrize(("slow", "answered", "calls"), [(1, True, 5), (100, False, 3)])
 async def test_a_slow_openssl_is_retried_at_once_but_not_for_ever(slow: int, answered: bool, calls: int) -> None:
-    executor, approach = SlowExec(slow), Approach(2181, process=build_process())
-    inside = Inside(RealClock(), executor, WrittenMembership(executor))
-    replies = [await inside.ask(make_ensemble(), make_pod("zk-0"), approach, 1.0) for _ in range(5)]
+    executor, approach = SlowExec(slow), Endpoint(2181, process=build_process())
+    inside = TlsExecClient(RealClock(), executor, ZooCfgReader(executor))
+    replies = [await inside.send_srvr(make_ensemble(), make_pod("zk-0"), approach, 1.0) for _ in range(5)]
     assert (replies[1] is not None, executor.calls) == (answered, calls)
 
 
@@ -77,7 +77,7 @@ async def test_closing_cancels_the_reads_of_timing() -> None:
             await asyncio.Event().wait()
         return "forbidden"
 
-    before, timings = asyncio.all_tasks(), Timings(read)
+    before, timings = asyncio.all_tasks(), TimingReader(read)
     await timings.read(make_ensemble(), [make_pod("zk-0"), make_pod("zk-1")], EnsembleConfig(()))
     (task,) = asyncio.all_tasks() - before
     timings.close()
@@ -89,10 +89,10 @@ async def test_closing_cancels_the_reads_of_timing() -> None:
 
 async def test_closing_cancels_the_questions_for_the_membership() -> None:
     ports = Ports()
-    members, before = PodMembers(ports, RealClock()), asyncio.all_tasks()
+    members, before = PodMemberClient(ports, RealClock()), asyncio.all_tasks()
     with socket.create_server(("127.0.0.1", 0)) as hung:
         ports.open["zk-0", 2181] = hung.getsockname()[:2]
-        reading = asyncio.create_task(members.config(make_ensemble(), [make_pod("zk-0")]))
+        reading = asyncio.create_task(members.read_config(make_ensemble(), [make_pod("zk-0")]))
         await asyncio.sleep(0)
         questions = asyncio.all_tasks() - before - {reading}
         assert questions

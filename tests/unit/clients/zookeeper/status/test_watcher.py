@@ -10,7 +10,7 @@ from itertools import pairwise
 from msgspec.structs import replace
 
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
-from zktui.clients.zookeeper.status.member_client import Look
+from zktui.clients.zookeeper.status.member_client import PollOutcome
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
 from zktui.core.deltas import Batch, ConfigUpdate, PollResult, SourceFailure, SourceKind
 from zktui.core.interfaces import NoResponse, Reply, Success
@@ -78,7 +78,9 @@ class FakeMembers:
         self.configs: list[tuple[float, tuple[str, ...]]] = []
         self.config_reply: EnsembleConfig | None = CONFIG
 
-    async def look(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> Look:
+    async def poll_for_display(
+        self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True
+    ) -> PollOutcome:
         asked = self.clock.now()
         self.asked.append((asked - 1000.0, pod.name, detail))
         self.at_once[pod.name] = self.at_once.get(pod.name, 0) + 1
@@ -88,13 +90,13 @@ class FakeMembers:
         finally:
             self.at_once[pod.name] -= 1
         if pod.name in self.unreached:
-            return Look(MemberReport(pod.key, asked, ServerMode.UNREACHABLE, error=self.why), reached=False)
+            return PollOutcome(MemberReport(pod.key, asked, ServerMode.UNREACHABLE, error=self.why), reached=False)
         mode = ServerMode.LEADER if pod.name == "zk-2" else ServerMode.FOLLOWER
         told = MemberDetail(watches=7) if detail else None
         took = self.clock.now() - asked
-        return Look(MemberReport(pod.key, asked, mode, source="srvr", duration=took, detail=told), reached=True)
+        return PollOutcome(MemberReport(pod.key, asked, mode, source="srvr", duration=took, detail=told), reached=True)
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         asked = self.clock.now()
         self.configs.append((asked - 1000.0, tuple(pod.name for pod in pods)))
         await self.clock.sleep(0.01)

@@ -27,14 +27,14 @@ async def test_an_answer_that_cannot_be_read_is_one_members(
     told: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with watching() as watched:
-        real = watched.members.look
+        real = watched.members.poll_for_display
 
         async def look(ensemble: Any, pod: Any, timeout: float = 1.5, *, detail: bool = True) -> Any:
             if pod.name == "zk-1":
                 raise LookupError("an answer like no other")
             return await real(ensemble, pod, timeout, detail=detail)
 
-        monkeypatch.setattr(watched.members, "look", look)
+        monkeypatch.setattr(watched.members, "poll_for_display", look)
         await watched.clock.run(3.2)
         reports = [r for delta in watched.of(PollResult) if isinstance(delta, PollResult) for r in delta.reports]
     assert {(r.mode, r.error) for r in reports if r.pod.name == "zk-1"} == {(ServerMode.UNKNOWN, WHY)}
@@ -52,7 +52,7 @@ async def test_a_configuration_that_cannot_be_read_is_said_to_be_unknown(
         async def config(*_: object) -> Any:
             raise LookupError("a configuration like no other")
 
-        monkeypatch.setattr(watched.members, "config", config)
+        monkeypatch.setattr(watched.members, "read_config", config)
         await watched.clock.run(1.0)
         (configured,) = watched.of(ConfigUpdate)
     assert isinstance(configured, ConfigUpdate)

@@ -34,7 +34,7 @@ class Played:
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberReport:
         return self.seen.reports[pod.uid]
 
-    async def config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+    async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         assert self.seen.config.value is not None
         return Success(self.seen.config.value, 0.0)
 
