@@ -6,7 +6,7 @@ from zktui.core.interfaces.znodes import WatchEventType, ZnodeErrorReason
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.demo.__main__ import State
-from zktui.logs.parser import Level as LogLevel
+from zktui.logs.parser import LogLevel
 from zktui.maintenance.model.eviction_result import Outcome
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import ActionKind, GateName, PlanAct, Standing

@@ -35,7 +35,7 @@ from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import AclEntry, CreateMode, WatchEventType
 from zktui.core.kube.objects import Node
 from zktui.core.log_buffer import LogLine
-from zktui.logs.incident.from_logs import SIGNS
+from zktui.logs.incident.from_logs import SIGNATURES
 from zktui.maintenance.state.out_of_service import OutOfService
 from zktui.operations.rollout.apply import Conflict, Outcome, Verdict, as_json
 from zktui.util.errors import ZktuiError
@@ -74,7 +74,7 @@ async def test_check(world, tmp_path, describe_output):
 async def test_incident(world, tmp_path, describe_output):
     world.logs.past["uid-zk-1"] = [line(1, 0, "LEADING - LEADER ELECTION TOOK - 230 MS")]
     await incident(world.session(tmp_path), IncidentRequest(output="json"))
-    assert_golden("incident", [*describe_output("incident"), *(f"incident event: {sign.kind}" for sign in SIGNS)])
+    assert_golden("incident", [*describe_output("incident"), *(f"incident event: {sign.kind}" for sign in SIGNATURES)])
 
 
 def test_logs():

@@ -21,7 +21,7 @@ from zktui.clients.kube.codec.decode import encode_lease
 from zktui.clients.kube.codec.structs import get_decoder
 from zktui.config.loader import read_config
 from zktui.core.kube.objects import Node
-from zktui.logs.incident.from_events import from_events
+from zktui.logs.incident.from_events import convert_kube_events
 from zktui.maintenance.model.run import STATE_ANNOTATION
 from zktui.maintenance.state.journal import read, to_json
 from zktui.maintenance.state.journal_header import place_in
@@ -179,9 +179,9 @@ def test_events():
     stored = [e for e in events["items"] if e["reason"].startswith("Zktui") and e["involvedObject"]["kind"] == "Node"]
     nodes = {event["involvedObject"]["name"] for event in stored}
     assert stored
-    for event, entry in zip(stored, from_events(stored, (), nodes, 0, math.inf), strict=True):
+    for event, entry in zip(stored, convert_kube_events(stored, (), nodes, 0, math.inf), strict=True):
         assert entry.kind == event["reason"]
-        assert entry.wall == datetime.fromisoformat(event["firstTimestamp"]).timestamp()
+        assert entry.timestamp == datetime.fromisoformat(event["firstTimestamp"]).timestamp()
         assert entry.text.endswith(event["message"])
 
 

@@ -1,1 +1,1 @@
-"""What the members' logs say: lines read, grouped into events, searched and merged, for both front ends."""
+"""Parses the members' logs, groups the lines into events, and searches and merges them for both front ends."""

@@ -1,4 +1,4 @@
-"""Older lines put before those that are kept already, with none told twice."""
+"""Inserts older log lines before the buffered ones, without duplicates."""
 
 from __future__ import annotations
 
@@ -9,87 +9,91 @@ from heapq import merge
 from operator import attrgetter
 
 from zktui.core.log_buffer import LogLine, LogRing
-from zktui.logs.buffer import Shown
-from zktui.logs.merge import Order, sort_key
+from zktui.logs.buffer import LogBuffer
+from zktui.logs.merge import LineKeyer, stamp_sort_key
 
-LARGEST = 2_000_000
-"""Older lines that are kept, the newest of them."""
-ROOM = 200_000
-"""Lines that may come after them before the first ones go."""
-SLICE = 5_000
-"""Lines between two turns of the event loop."""
+MAX_BACKFILL_LINES = 2_000_000
+"""At most this many older lines are kept. The newest of them have priority."""
+HEADROOM_LINES = 200_000
+"""The number of lines that can follow the backfilled ones before the oldest are dropped."""
+CHUNK_LINES = 5_000
+"""The number of lines that are processed before yielding to the event loop."""
 
 
-async def with_past(shown: Shown, past: AsyncIterator[list[LogLine]]) -> tuple[Shown, int]:
-    """The lines shown with what `past` has before them, and how many that are. Members' lines are merged by time."""
-    total = shown.ring.total
-    first = {line.uid: sort_key(line.stamp) for line in shown.ring.list_first_lines()}
-    markers = set(shown.ring.list_markers())
-    oldest = min(first.values(), default="~")
-    second = min([oldest, *(marker.stamp for marker in markers)])[:19]
-    made, older = Shown(LARGEST), LogRing(LARGEST)
-    made.choose(shown.choice)
-    async for lines in past:
-        if not older.total and max(map(attrgetter("stamp"), lines), default="") < second:
-            made.extend(lines)  # older than all that is kept: there is nothing to merge them with
+async def backfill_history(buffer: LogBuffer, history: AsyncIterator[list[LogLine]]) -> tuple[LogBuffer, int]:
+    """Return a buffer with the older lines from `history` merged in by time, and the number of lines added."""
+    total = buffer.ring.total
+    first_keys = {line.uid: stamp_sort_key(line.stamp) for line in buffer.ring.list_first_lines()}
+    markers = set(buffer.ring.list_markers())
+    oldest = min(first_keys.values(), default="~")
+    cutoff = min([oldest, *(marker.stamp for marker in markers)])[:19]
+    merged, older = LogBuffer(MAX_BACKFILL_LINES), LogRing(MAX_BACKFILL_LINES)
+    merged.set_filter(buffer.filter)
+    async for lines in history:
+        if not older.total and max(map(attrgetter("stamp"), lines), default="") < cutoff:
+            merged.extend(lines)  # older than everything buffered, so no merge is needed
         else:
             older.extend(
                 [
                     line
                     for line in lines
-                    if (line not in markers if line.marker else sort_key(line.stamp) < first.get(line.uid, oldest))
+                    if (
+                        line not in markers
+                        if line.marker
+                        else stamp_sort_key(line.stamp) < first_keys.get(line.uid, oldest)
+                    )
                 ]
             )
-            made.ring.capacity = max(1, LARGEST - len(older))
-            made.extend(())
+            merged.ring.capacity = max(1, MAX_BACKFILL_LINES - len(older))
+            merged.extend(())
         await asyncio.sleep(0)
-    count = made.ring.total + len(older)
+    count = merged.ring.total + len(older)
     if not count:
-        return shown, 0
-    made.ring.capacity = min(count, LARGEST) + max(total - shown.ring.first, ROOM)
-    kept = (line for _, line in shown.ring.iter_from(0, total))
+        return buffer, 0
+    merged.ring.capacity = min(count, MAX_BACKFILL_LINES) + max(total - buffer.ring.first, HEADROOM_LINES)
+    buffered = (line for _, line in buffer.ring.iter_from(0, total))
     batch: list[LogLine] = []
-    for _, line in merge(_keyed(_taken(older)), _keyed(kept), key=_key):
+    for _, line in merge(_with_sort_keys(_drain(older)), _with_sort_keys(buffered), key=_get_sort_key):
         batch.append(line)
-        if len(batch) >= SLICE:
-            made.extend(batch)
+        if len(batch) >= CHUNK_LINES:
+            merged.extend(batch)
             batch = []
             await asyncio.sleep(0)
-    made.extend(batch)
-    while made.choice != shown.choice or made.searching:  # the reader has changed the filter meanwhile
-        if made.choice != shown.choice:
-            made.choose(shown.choice)
-        made.look_back(SLICE)
+    merged.extend(batch)
+    while merged.filter != buffer.filter or merged.is_scanning:  # the user may have changed the filter meanwhile
+        if merged.filter != buffer.filter:
+            merged.set_filter(buffer.filter)
+        merged.scan_older(CHUNK_LINES)
         await asyncio.sleep(0)
-    made.extend([line for _, line in shown.ring.iter_from(total)])  # they have come in the meantime
-    return made, count
+    merged.extend([line for _, line in buffer.ring.iter_from(total)])  # lines that arrived meanwhile
+    return merged, count
 
 
-def _taken(ring: LogRing) -> Iterator[LogLine]:
-    """All of its lines, each of which it forgets soon after: there is no room for two of a million."""
+def _drain(ring: LogRing) -> Iterator[LogLine]:
+    """Yield all lines, and drop each chunk from the ring afterwards, so that a million lines are not held twice."""
     while len(ring):
-        upto = min(ring.first + SLICE, ring.total)
-        yield from [line for _, line in ring.iter_from(0, upto)]
-        ring.drop_before(upto)
+        stop = min(ring.first + CHUNK_LINES, ring.total)
+        yield from [line for _, line in ring.iter_from(0, stop)]
+        ring.drop_before(stop)
 
 
-def with_late(shown: Shown, late: Iterable[LogLine]) -> Shown:
-    """The lines kept with these among them where their time puts them. For a few thousand: it takes one turn."""
-    made = Shown(shown.ring.capacity)
-    kept = (line for _, line in shown.ring.iter_from(0))
-    made.extend([line for _, line in merge(_keyed(kept), _keyed(late), key=_key)])
-    made.choose(shown.choice)
-    return made
+def merge_late_lines(buffer: LogBuffer, late: Iterable[LogLine]) -> LogBuffer:
+    """Return a buffer with the `late` lines merged in by time. It never yields, so pass a few thousand at most."""
+    merged = LogBuffer(buffer.ring.capacity)
+    buffered = (line for _, line in buffer.ring.iter_from(0))
+    merged.extend([line for _, line in merge(_with_sort_keys(buffered), _with_sort_keys(late), key=_get_sort_key)])
+    merged.set_filter(buffer.filter)
+    return merged
 
 
-def _keyed(lines: Iterable[LogLine]) -> Iterator[tuple[str, LogLine]]:
-    """Keys that never fall: the lines keep their order."""
-    orders = defaultdict[str, Order](Order)
+def _with_sort_keys(lines: Iterable[LogLine]) -> Iterator[tuple[str, LogLine]]:
+    """Yield each line with a non-decreasing sort key, which preserves the order of the lines."""
+    keyers = defaultdict[str, LineKeyer](LineKeyer)
     highest = ""
     for line in lines:
-        highest = max(highest, orders[line.uid].of(line))
+        highest = max(highest, keyers[line.uid].assign_key(line))
         yield highest, line
 
 
-def _key(item: tuple[str, LogLine]) -> str:
+def _get_sort_key(item: tuple[str, LogLine]) -> str:
     return item[0]

@@ -1,4 +1,4 @@
-"""The lines kept of a merged log, and which of them are shown."""
+"""Buffers the lines of a merged log, and tracks which of them pass the filter."""
 
 from __future__ import annotations
 
@@ -8,53 +8,53 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from zktui.core.log_buffer import LogLine, LogRing
-from zktui.logs.filter import Choice, is_poll
-from zktui.logs.parser import Grouper, all_headed
+from zktui.logs.filter import LogFilter, is_poll
+from zktui.logs.parser import EventGrouper, all_start_events
 from zktui.util.indexed_queue import SortedIntQueue, make_uint32_queue
 
 
-class Moved(NamedTuple):
-    """How the rows changed: some went at the top, some came at the end."""
+class RowChange(NamedTuple):
+    """The number of rows that were dropped at the top and added at the end."""
 
     dropped: int
     added: int
 
 
-class Shown:
-    """The newest `capacity` lines; rows are those of them whose event is wanted, or all of them."""
+class LogBuffer:
+    """The newest `capacity` log lines. Its rows are the lines whose event passes the filter."""
 
     def __init__(self, capacity: int) -> None:
         self.ring = LogRing(capacity)
-        self.choice = Choice()
+        self.filter = LogFilter()
         self._rows: SortedIntQueue | None = SortedIntQueue()
-        """Numbers of the lines shown; None while all are."""
+        """The numbers of the visible lines, or None while all are visible."""
         self._polls = SortedIntQueue()
-        """Numbers of the lines kept that tell of polls."""
-        self._back = make_uint32_queue()
-        """For each line kept, how far above it its event began."""
-        self._grouper = Grouper()
-        self._upto = 0
+        """The numbers of the buffered lines that only log a poll."""
+        self._head_offsets = make_uint32_queue()
+        """For each buffered line, its distance from the first line of its event."""
+        self._grouper = EventGrouper()
+        self._scanned_from = 0
 
     def __len__(self) -> int:
         return len(self.ring) if self._rows is None else len(self._rows)
 
     @property
-    def kept(self) -> int:
-        """Lines kept of those that would be shown without a choice."""
-        return len(self.ring) - (0 if self.choice.polls else len(self._polls))
+    def unfiltered_count(self) -> int:
+        """The number of buffered lines that would be visible without the text, level and member filters."""
+        return len(self.ring) - (0 if self.filter.show_polls else len(self._polls))
 
     @property
-    def searching(self) -> bool:
-        """Older lines have not been looked at yet."""
-        return self._upto > self.ring.first
+    def is_scanning(self) -> bool:
+        """Whether older lines remain to be checked against the filter."""
+        return self._scanned_from > self.ring.first
 
     @property
-    def looked_at(self) -> int:
-        """Lines from this number on were looked at."""
-        return self._upto
+    def scanned_from(self) -> int:
+        """The number of the oldest line that has been checked against the filter."""
+        return self._scanned_from
 
-    def number_at(self, row: int) -> int:
-        """The line's number for ever. Raises IndexError below the last row."""
+    def get_line_number(self, row: int) -> int:
+        """Return the permanent number of the line in a row. Raises IndexError if there is no such row."""
         if row < 0:
             raise IndexError(row)
         if self._rows is not None:
@@ -63,139 +63,146 @@ class Shown:
             raise IndexError(row)
         return self.ring.first + row
 
-    def line_at(self, row: int) -> LogLine:
-        """Raises IndexError below the last row."""
-        return self.ring[self.number_at(row)]
+    def get_line(self, row: int) -> LogLine:
+        """Return the line in a row. Raises IndexError if there is no such row."""
+        return self.ring[self.get_line_number(row)]
 
-    def row_of(self, number: int) -> int:
-        """The row in which this line is shown, or else the next one below; len(self) where there is none."""
+    def find_row(self, number: int) -> int:
+        """Return the row of this line, or of the next visible line, or the number of rows if there is neither."""
         if self._rows is None:
             return min(max(0, number - self.ring.first), len(self.ring))
         return self._rows.bisect(number)
 
-    def lines(self, start: int, upto: int) -> Iterator[tuple[int, LogLine]]:
-        """Those shown now, from number `start` up to `upto`. The work is done by whoever reads them."""
-        numbered = self.ring.iter_from(start, upto)
+    def iter_lines(self, start: int, stop: int) -> Iterator[tuple[int, LogLine]]:
+        """Iterate lazily over the currently visible lines with numbers from `start` to `stop` (exclusive)."""
+        numbered = self.ring.iter_from(start, stop)
         if self._rows is None:
             return numbered
-        return _among(numbered, self._rows.slice(self.row_of(start), self.row_of(upto)))
+        return _select_by_number(numbered, self._rows.slice(self.find_row(start), self.find_row(stop)))
 
     def clear(self) -> None:
         self.ring.clear()
         self._polls.clear()
-        self._back.clear()
+        self._head_offsets.clear()
         self._grouper.clear()
-        self.choose(self.choice)
+        self.set_filter(self.filter)
 
-    # -- lines that come
+    # -- appending lines
 
-    def extend(self, lines: Sequence[LogLine]) -> Moved:
+    def extend(self, lines: Sequence[LogLine]) -> RowChange:
         """Append lines, oldest first."""
-        number, before, last = self.ring.total, len(self), self.ring.first
+        number, before, old_first = self.ring.total, len(self), self.ring.first
         self.ring.extend(lines)
-        back, polls = self._group(lines, number)
+        head_offsets, polls = self._group_lines(lines, number)
         first = self.ring.first
-        self._back.extend(back)
-        self._back.drop(len(self._back) - len(self.ring))
+        self._head_offsets.extend(head_offsets)
+        self._head_offsets.drop(len(self._head_offsets) - len(self.ring))
         self._polls.extend(polls)
         self._polls.drop_below(first)
-        self._upto = max(self._upto, first)
+        self._scanned_from = max(self._scanned_from, first)
         if self._rows is None:
-            dropped = first - last
-            return Moved(dropped, len(self) + dropped - before)
-        if not self.choice.narrow:
-            hidden = set(() if self.choice.polls else polls)
+            dropped = first - old_first
+            return RowChange(dropped, len(self) + dropped - before)
+        if not self.filter.is_restrictive:
+            hidden = set(() if self.filter.show_polls else polls)
             self._rows.extend(filterfalse(hidden.__contains__, range(number, self.ring.total)))
-        elif not any(back):
-            wants = self.choice.wants
-            self._rows.extend([n for n, line in enumerate(lines, number) if wants(line)])
+        elif not any(head_offsets):
+            matches_line = self.filter.matches_line
+            self._rows.extend([n for n, line in enumerate(lines, number) if matches_line(line)])
         else:
-            self._rows.extend(self._of_events(number))
+            self._rows.extend(self._refilter_from(number))
         dropped = self._rows.drop_below(first)
-        return Moved(dropped, len(self) + dropped - before)
+        return RowChange(dropped, len(self) + dropped - before)
 
-    def _group(self, lines: Sequence[LogLine], number: int) -> tuple[list[int], list[int]]:
-        """For each line how far above it its event began; and the numbers of those that are polls."""
-        back, polls = [0] * len(lines), set[int]()
+    def _group_lines(self, lines: Sequence[LogLine], number: int) -> tuple[list[int], list[int]]:
+        """Return each line's distance from the start of its event, and the numbers of the lines that log a poll."""
+        head_offsets, polls = [0] * len(lines), set[int]()
         numbers: Iterable[int] = range(number, number + len(lines))
-        if all_headed(lines):  # only the last line of each pod matters to what follows
+        if all_start_events(lines):  # only each pod's last line affects later grouping
             polls.update(compress(numbers, map(is_poll, map(attrgetter("text"), lines))))
             numbers = dict(zip(map(attrgetter("uid"), lines), numbers, strict=True)).values()
-        for at in numbers:
-            line = lines[at - number]
-            if up := at - self._grouper.head(at, line):
-                back[at - number] = up
+        for line_number in numbers:
+            line = lines[line_number - number]
+            if offset := line_number - self._grouper.find_head(line_number, line):
+                head_offsets[line_number - number] = offset
             elif not line.marker and is_poll(line.text):
-                polls.add(at)
-                self._grouper.over(line.uid)
-        return back, sorted(polls)
+                polls.add(line_number)
+                self._grouper.end_event(line.uid)
+        return head_offsets, sorted(polls)
 
-    def _of_events(self, number: int) -> list[int]:
-        """Numbers to be shown among the lines from this one on, and above it where an event goes on."""
+    def _refilter_from(self, number: int) -> list[int]:
+        """Return the visible line numbers from `number` on, and from earlier if an event spans that line.
+
+        The rows in that range are removed, so the caller must append the result.
+        """
         assert self._rows is not None
-        start = self._whole_from(max(number, self.ring.first), self.ring.total)
-        shown = self._wanted(start, self.ring.total)
+        start = self._find_event_boundary(max(number, self.ring.first), self.ring.total)
+        visible = self._filter_range(start, self.ring.total)
         self._rows.truncate(self._rows.bisect(start))
-        self._upto = min(self._upto, start)
-        return shown
+        self._scanned_from = min(self._scanned_from, start)
+        return visible
 
-    def _whole_from(self, start: int, upto: int) -> int:
-        """The last number up to `start` from which on no event is cut in two that has lines before `upto`."""
+    def _find_event_boundary(self, start: int, stop: int) -> int:
+        """Return the highest line number, at most `start`, that splits no event with lines before `stop`."""
         first = self.ring.first
         while True:
-            back = self._back.slice(start - first, upto - first)
-            lowest = max(first, min((n - up for n, up in enumerate(back, start)), default=start))
+            head_offsets = self._head_offsets.slice(start - first, stop - first)
+            lowest = max(first, min((n - offset for n, offset in enumerate(head_offsets, start)), default=start))
             if lowest == start:
                 return start
-            start, upto = lowest, start
+            start, stop = lowest, start
 
-    def _wanted(self, start: int, upto: int) -> list[int]:
-        """Numbers of the lines to be shown from `start` up to `upto`, where no event is cut in two."""
+    def _filter_range(self, start: int, stop: int) -> list[int]:
+        """Return the numbers of the visible lines from `start` to `stop`. The range must not split an event."""
         first = self.ring.first
-        lines = list(self.ring.iter_from(start, upto))
-        back = self._back.slice(start - first, upto - first)
-        heads = {start + at - up for at, up in enumerate(back) if up}
+        lines = list(self.ring.iter_from(start, stop))
+        head_offsets = self._head_offsets.slice(start - first, stop - first)
+        heads = {start + i - offset for i, offset in enumerate(head_offsets) if offset}
         if not heads:
-            wants = self.choice.wants
-            return [number for number, line in lines if wants(line)]
+            matches_line = self.filter.matches_line
+            return [number for number, line in lines if matches_line(line)]
         events: dict[int, list[LogLine]] = {}
-        for (number, line), up in zip(lines, back, strict=True):
-            if up or number in heads:
-                events.setdefault(number - up, []).append(line)
-        wanted = {head: self.choice(event) for head, event in events.items()}
-        wants = self.choice.wants
+        for (number, line), offset in zip(lines, head_offsets, strict=True):
+            if offset or number in heads:
+                events.setdefault(number - offset, []).append(line)
+        passes = {head: self.filter(event) for head, event in events.items()}
+        matches_line = self.filter.matches_line
         return [
             number
-            for (number, line), up in zip(lines, back, strict=True)
-            if (wanted[number - up] if up or number in heads else wants(line))
+            for (number, line), offset in zip(lines, head_offsets, strict=True)
+            if (passes[number - offset] if offset or number in heads else matches_line(line))
         ]
 
-    # -- another choice
+    # -- changing the filter
 
-    def choose(self, choice: Choice) -> None:
-        """Nothing is shown until `look_back` was called; it goes on as long as `searching`."""
-        self.choice = choice
-        if choice.everything:
+    def set_filter(self, log_filter: LogFilter) -> None:
+        """Replace the filter. No buffered line is visible until `scan_older` is called, repeatedly while
+        `is_scanning`.
+        """
+        self.filter = log_filter
+        if log_filter.accepts_all:
             self._rows = None
-            self._upto = self.ring.first
+            self._scanned_from = self.ring.first
         else:
             self._rows = SortedIntQueue()
-            self._upto = self.ring.total
+            self._scanned_from = self.ring.total
 
-    def look_back(self, count: int) -> int:
-        """Look at `count` older lines or a few more, so that events stay whole. Returns how many came at the top."""
-        upto, first = self._upto, self.ring.first
-        if self._rows is None or upto <= first:
+    def scan_older(self, count: int) -> int:
+        """Filter `count` older lines, or a few more to complete an event. Return how many rows were added at the
+        top.
+        """
+        stop, first = self._scanned_from, self.ring.first
+        if self._rows is None or stop <= first:
             return 0
-        start = self._whole_from(max(first, upto - count), upto)
-        found = self._wanted(start, upto)
-        self._rows.prepend_numbers(found)
-        self._upto = start
-        return len(found)
+        start = self._find_event_boundary(max(first, stop - count), stop)
+        visible = self._filter_range(start, stop)
+        self._rows.prepend_numbers(visible)
+        self._scanned_from = start
+        return len(visible)
 
 
-def _among(numbered: Iterator[tuple[int, LogLine]], rising: Iterable[int]) -> Iterator[tuple[int, LogLine]]:
-    for number in rising:
+def _select_by_number(numbered: Iterator[tuple[int, LogLine]], numbers: Iterable[int]) -> Iterator[tuple[int, LogLine]]:
+    for number in numbers:
         for item in numbered:
             if item[0] == number:
                 yield item

@@ -1,4 +1,4 @@
-"""Lines as text for a file or the clipboard, and where they are saved."""
+"""Formats log lines for a file or the clipboard, and saves them."""
 
 from __future__ import annotations
 
@@ -11,27 +11,27 @@ from zktui.core.log_buffer import LogLine
 from zktui.util.text import sanitize
 
 
-def written(line: LogLine) -> str:
-    """Time, member and the line as it was logged; tabs stay, and what a terminal would obey is made visible."""
+def format_log_line(line: LogLine) -> str:
+    """Return the time, the member and the logged text. Tabs are kept, and other control characters are made visible."""
     text = "\t".join(map(sanitize, line.text.split("\t")))
     return " ".join(filter(None, (sanitize(line.stamp), sanitize(line.pod), f"── {text} ──" if line.marker else text)))
 
 
-def file_name(ensemble: str, wall: float) -> str:
-    return f"{ensemble or 'zookeeper'}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime(wall))}Z.log"
+def suggest_file_name(ensemble: str, timestamp: float) -> str:
+    return f"{ensemble or 'zookeeper'}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime(timestamp))}Z.log"
 
 
-def path_of(name: str) -> Path:
-    """The file that was typed, with ~ for the home folder. Raises RuntimeError where there is none."""
+def expand_path(name: str) -> Path:
+    """Return the absolute path for a typed file name. Raises RuntimeError if it starts with ~ and there is no home."""
     return Path(name.strip()).expanduser().absolute()
 
 
-def save(path: Path, lines: Iterable[LogLine]) -> int:
-    """Write a new file that only its user can read. Returns its lines; raises OSError, also where there is one."""
+def save_lines(path: Path, lines: Iterable[LogLine]) -> int:
+    """Write the lines to a new file with mode 0600, and return their number. Raises OSError, as when it exists."""
     count = 0
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     with os.fdopen(descriptor, "w", encoding="utf-8", errors="backslashreplace") as file:
         for line in lines:
-            file.write(written(line) + "\n")
+            file.write(format_log_line(line) + "\n")
             count += 1
     return count

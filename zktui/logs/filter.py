@@ -1,8 +1,6 @@
-"""Picks the wanted events out of a merged log as it passes by, with lines around them.
+"""Filters the events of a merged log by member, level and text, optionally with context lines.
 
-Which events of a merged log are wanted: by member, level and text.
-
-Which lines tell of no more than that a server was asked, by probes and by zktui itself.
+It also recognizes the lines that only log a poll by a probe or by zktui.
 """
 
 from __future__ import annotations
@@ -16,165 +14,169 @@ from msgspec import Struct, field
 
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.own_sessions import is_own_session, starts_with_own_session
-from zktui.logs.parser import RANKS, Grouper, Level, gravity
-from zktui.logs.pattern import Needle
+from zktui.logs.parser import LEVEL_RANKS, EventGrouper, LogLevel, infer_level
+from zktui.logs.pattern import SearchQuery
 
-_NO_SESSION = "(no session established for client)"
-_SAID_NOTHING = "Unable to read additional data from client, "
-"""With session 0x0 a connection that ends without a word: a probe of the port, or one dialled and not needed."""
-_NO_ID = re.compile(r", session = 0x0\b")
-_SESSION = re.compile(r"ession(?:id)?(?::| =)? 0x([0-9a-f]+)")
+_NO_SESSION_TEXT = "(no session established for client)"
+_NO_DATA_TEXT = "Unable to read additional data from client, "
+"""With session 0x0, this marks a connection that sent nothing: a port probe, or an unused connection."""
+_ZERO_SESSION_PATTERN = re.compile(r", session = 0x0\b")
+_SESSION_PATTERN = re.compile(r"ession(?:id)?(?::| =)? 0x([0-9a-f]+)")
 
 
 def is_poll(text: str) -> bool:
-    """Whether a server only says that it was asked a four-letter word, or tells of a session of this program's own.
+    """Return whether a line only logs a four-letter word or one of zktui's own sessions.
 
-    Readiness probes and whoever watches an ensemble, zktui too, cause such lines every second (NettyServerCnxn and
-    NIOServerCnxn, "Processing srvr command from /10.2.0.7:51788"). ZooKeeper 3.4 logs two more for each question, of
-    its connection's begin and end; where a client connects, the line of its session names the same address.
+    Readiness probes and monitors, including zktui, cause such lines every second (NettyServerCnxn and NIOServerCnxn,
+    "Processing srvr command from /10.2.0.7:51788"). ZooKeeper 3.4 also logs the opening and closing of each query's
+    connection. Hiding those loses no client address, because a client's session line includes it.
     """
     if " command from /" in text:
         return "Processing " in text
     if " socket connection f" in text:
-        return "Accepted socket connection from /" in text or _NO_SESSION in text or _of_no_client(text)
-    return _of_no_client(text)
+        return (
+            "Accepted socket connection from /" in text or _NO_SESSION_TEXT in text or _is_own_or_empty_connection(text)
+        )
+    return _is_own_or_empty_connection(text)
 
 
-def _of_no_client(text: str) -> bool:
-    """About a session of ours, or a connection that said nothing. The slow expressions are tried last."""
+def _is_own_or_empty_connection(text: str) -> bool:
+    """Return whether a line is about a zktui session or a connection that sent nothing. Slow patterns run last."""
     rest = text.partition(" 0x")[2]
     if not (rest and (rest[0] == "0" or " 0x" in rest or starts_with_own_session(rest))):
         return False
-    if (at := text.find(_SAID_NOTHING)) >= 0 and _NO_ID.search(text, at) is not None:
+    if (index := text.find(_NO_DATA_TEXT)) >= 0 and _ZERO_SESSION_PATTERN.search(text, index) is not None:
         return True
-    found = _SESSION.search(text)
-    return found is not None and is_own_session(int(found[1], 16))
+    match = _SESSION_PATTERN.search(text)
+    return match is not None and is_own_session(int(match[1], 16))
 
 
-class Choice(Struct, frozen=True):
-    """An event is wanted whole or not at all: a stack trace stays with the message that it belongs to."""
+class LogFilter(Struct, frozen=True):
+    """A filter that accepts or rejects whole events, so that a stack trace stays with its message."""
 
-    needle: Needle = field(default_factory=Needle)
-    level: Level = Level.NONE
-    """The least level; NONE wants all."""
-    hidden: frozenset[str] = frozenset()
-    """Names of pods that are left out."""
-    polls: bool = False
-    """Lines too that tell of no more than four-letter words and sessions of zktui's own."""
-
-    @property
-    def narrow(self) -> bool:
-        """It leaves out more than polls."""
-        return bool(self.needle or self.level or self.hidden)
+    query: SearchQuery = field(default_factory=SearchQuery)
+    level: LogLevel = LogLevel.NONE
+    """The minimum level. NONE accepts every level."""
+    hidden_pods: frozenset[str] = frozenset()
+    """The names of the pods whose lines are excluded."""
+    show_polls: bool = False
+    """Whether to include the lines that only log four-letter words and zktui's own sessions."""
 
     @property
-    def everything(self) -> bool:
-        return self.polls and not self.narrow
+    def is_restrictive(self) -> bool:
+        """Whether the filter excludes more than polls."""
+        return bool(self.query or self.level or self.hidden_pods)
 
-    def wants(self, line: LogLine) -> bool:
-        """Whether an event of this one line is wanted."""
-        if line.marker or line.pod in self.hidden:
-            return line.pod not in self.hidden
-        if self.needle and not self.needle.passes(line.text, line.pod):
+    @property
+    def accepts_all(self) -> bool:
+        return self.show_polls and not self.is_restrictive
+
+    def matches_line(self, line: LogLine) -> bool:
+        """Return whether an event that consists of this line passes the filter."""
+        if line.marker or line.pod in self.hidden_pods:
+            return line.pod not in self.hidden_pods
+        if self.query and not self.query.matches(line.text, line.pod):
             return False
-        if self.level and RANKS[gravity(line.text)] < RANKS[self.level]:
+        if self.level and LEVEL_RANKS[infer_level(line.text)] < LEVEL_RANKS[self.level]:
             return False
-        return self.polls or not is_poll(line.text)
+        return self.show_polls or not is_poll(line.text)
 
     def __call__(self, event: Sequence[LogLine]) -> bool:
-        """Whether this event is wanted, by all of its lines so far."""
+        """Return whether an event passes the filter, based on all its lines so far."""
         first = event[0]
-        if len(event) == 1 or first.marker or first.pod in self.hidden:
-            return self.wants(first)
-        if self.level and not any(RANKS[gravity(line.text)] >= RANKS[self.level] for line in event):
+        if len(event) == 1 or first.marker or first.pod in self.hidden_pods:
+            return self.matches_line(first)
+        if self.level and not any(LEVEL_RANKS[infer_level(line.text)] >= LEVEL_RANKS[self.level] for line in event):
             return False
-        if self.needle and not self.needle.passes("\n".join(line.text for line in event), first.pod):
+        if self.query and not self.query.matches("\n".join(line.text for line in event), first.pod):
             return False
-        return self.polls or not is_poll(first.text)
+        return self.show_polls or not is_poll(first.text)
 
 
 @dataclass(slots=True)
 class _Entry:
     number: int
-    """Among the lines that could be shown."""
+    """The line's position among those that could be emitted."""
     line: LogLine
-    given: bool = False
+    emitted: bool = False
 
 
-class Sifter:
-    """An event is given whole, also where a line far into its stack trace is what it was wanted for."""
+class StreamFilter:
+    """Applies a `LogFilter` to a stream. A matching event is emitted whole, even if only a late line of it matches."""
 
-    def __init__(self, choice: Choice, context: int = 0) -> None:
-        """`context` lines before and after are given too."""
-        self._choice = choice
+    def __init__(self, log_filter: LogFilter, context: int = 0) -> None:
+        """Create a filter that also emits `context` lines before and after each match."""
+        self._filter = log_filter
         self._before: deque[_Entry] = deque(maxlen=context)
         self._context = context
         self._after = 0
-        """Lines that are still to be given behind the last wanted one."""
-        self._grouper = Grouper()
+        """The number of context lines that remain to be emitted after the last match."""
+        self._grouper = EventGrouper()
         self._number = 0
         self._events: dict[str, list[_Entry]] = {}
-        """By the pod's UID, the event that may go on and was not wanted so far."""
-        self._wanted: set[str] = set()
-        """UIDs whose event that may go on is wanted."""
-        self._last = -1
+        """The open event of each pod that has not matched so far, by pod UID."""
+        self._matched: set[str] = set()
+        """The UIDs of the pods whose open event has matched."""
+        self._last_emitted = -1
 
-    def sift(self, lines: Sequence[LogLine]) -> list[LogLine | None]:
-        """What is to be given of these lines, and of those before them; None where some were left out between."""
-        choice = self._choice
-        if not (choice.needle or choice.level):
-            return [line for line in lines if choice.wants(line)]
-        given: list[_Entry] = []
+    def feed(self, lines: Sequence[LogLine]) -> list[LogLine | None]:
+        """Return the lines to emit, which may include earlier ones. None marks a gap of omitted lines."""
+        log_filter = self._filter
+        if not (log_filter.query or log_filter.level):
+            return [line for line in lines if log_filter.matches_line(line)]
+        output: list[_Entry] = []
         for line in lines:
-            if line.pod in self._choice.hidden:
+            if line.pod in self._filter.hidden_pods:
                 continue
             number, self._number = self._number, self._number + 1
-            first = self._grouper.head(number, line) == number
-            if first and not (line.marker or self._choice.polls) and is_poll(line.text):
-                self._grouper.over(line.uid)
+            starts_event = self._grouper.find_head(number, line) == number
+            if starts_event and not (line.marker or self._filter.show_polls) and is_poll(line.text):
+                self._grouper.end_event(line.uid)
                 self._number = number
                 continue
-            self._see(_Entry(number, line), first, given)
-        return self._with_gaps(given)
+            self._feed_entry(_Entry(number, line), starts_event, output)
+        return self._mark_gaps(output)
 
-    def _see(self, entry: _Entry, first: bool, given: list[_Entry]) -> None:
+    def _feed_entry(self, entry: _Entry, starts_event: bool, output: list[_Entry]) -> None:
         uid = entry.line.uid
-        if first:
-            self._wanted.discard(uid)
+        if starts_event:
+            self._matched.discard(uid)
             self._events[uid] = []
-        if uid not in self._wanted:
+        if uid not in self._matched:
             event = self._events.setdefault(uid, [])
             event.append(entry)
-            if not self._choice([each.line for each in event]):
+            if not self._filter([queued.line for queued in event]):
                 if self._after:
                     self._after -= 1
-                    self._give(entry, given)
+                    self._emit(entry, output)
                 elif self._context:
                     self._before.append(entry)
                 return
-            self._wanted.add(uid)
-            for each in sorted({each.number: each for each in (*self._before, *event)}.values(), key=_number):
-                self._give(each, given)
+            self._matched.add(uid)
+            for queued in sorted(
+                {queued.number: queued for queued in (*self._before, *event)}.values(), key=_get_number
+            ):
+                self._emit(queued, output)
             self._before.clear()
             event.clear()
         else:
-            self._give(entry, given)
+            self._emit(entry, output)
         self._after = self._context
 
-    def _give(self, entry: _Entry, given: list[_Entry]) -> None:
-        if not entry.given:
-            entry.given = True
-            given.append(entry)
+    def _emit(self, entry: _Entry, output: list[_Entry]) -> None:
+        if not entry.emitted:
+            entry.emitted = True
+            output.append(entry)
 
-    def _with_gaps(self, given: Sequence[_Entry]) -> list[LogLine | None]:
-        found: list[LogLine | None] = []
-        for entry in given:
-            if self._context and self._last >= 0 and entry.number > self._last + 1:
-                found.append(None)
-            self._last = max(self._last, entry.number)
-            found.append(entry.line)
-        return found
+    def _mark_gaps(self, entries: Sequence[_Entry]) -> list[LogLine | None]:
+        lines: list[LogLine | None] = []
+        for entry in entries:
+            if self._context and self._last_emitted >= 0 and entry.number > self._last_emitted + 1:
+                lines.append(None)
+            self._last_emitted = max(self._last_emitted, entry.number)
+            lines.append(entry.line)
+        return lines
 
 
-def _number(entry: _Entry) -> int:
+def _get_number(entry: _Entry) -> int:
     return entry.number

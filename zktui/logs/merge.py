@@ -1,49 +1,51 @@
-"""The order of merged logs: by the kubelets' times, and each member's lines as it wrote them."""
+"""Sort keys that merge logs by the kubelets' timestamps, and keep each member's lines in their written order."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from zktui.core.log_buffer import LogLine
-from zktui.logs.parser import LONGEST, YEAR, all_headed, begins
+from zktui.logs.parser import MAX_EVENT_LINES, YEAR_PREFIX, all_start_events, starts_event
 
 
-def sort_key(stamp: str) -> str:
-    """Orders RFC 3339 stamps in UTC, with any number of digits of a second, as text: `…:20Z` before `…:20.5Z`."""
+def stamp_sort_key(stamp: str) -> str:
+    """Return a key that sorts UTC RFC 3339 stamps of any precision as text, so that `…:20Z` precedes `…:20.5Z`."""
     return stamp.removesuffix("Z")
 
 
-class Order:
-    """Keys for the lines of one member. They never fall, so that merging by them keeps its order, also when its node's
-    clock was set back; all lines of an event have its first one's, so that none of another member comes between.
+class LineKeyer:
+    """Assigns merge keys to the lines of one member.
+
+    The keys never decrease, so a merge keeps the member's order even if its node's clock was set back. All lines of an
+    event get the key of its first line, so that no other member's line comes between them.
     """
 
     __slots__ = ("_headed", "_more", "key")
 
     def __init__(self) -> None:
         self.key = ""
-        """The newest one given."""
+        """The most recently assigned key."""
         self._headed = False
         self._more = 0
 
-    def of_all(self, lines: Sequence[LogLine]) -> list[str]:
-        """As `of` for each."""
+    def assign_keys(self, lines: Sequence[LogLine]) -> list[str]:
+        """Return the key of each line, like `assign_key`."""
         keys = [line[2].removesuffix("Z") for line in lines]
-        if keys and self.key <= keys[0] and keys == sorted(keys) and all_headed(lines):
-            self.of(lines[-1])
+        if keys and self.key <= keys[0] and keys == sorted(keys) and all_start_events(lines):
+            self.assign_key(lines[-1])
             return keys
-        return [self.of(line) for line in lines]
+        return [self.assign_key(line) for line in lines]
 
-    def of(self, line: LogLine) -> str:
+    def assign_key(self, line: LogLine) -> str:
         _, _, stamp, text, marker = line
         if marker:
             self._headed = False
             return self.key
-        if text[:3] == YEAR or begins(text):
+        if text[:3] == YEAR_PREFIX or starts_event(text):
             self._headed, self._more = True, 0
-        elif self._headed and self._more < LONGEST:
+        elif self._headed and self._more < MAX_EVENT_LINES:
             self._more += 1
             return self.key
-        if (key := sort_key(stamp)) > self.key:
+        if (key := stamp_sort_key(stamp)) > self.key:
             self.key = key
         return self.key

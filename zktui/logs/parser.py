@@ -1,8 +1,7 @@
-"""Reads log lines for their level, message and source, in whatever pattern the server was set up to write them.
+"""Parses the level, message and source of log lines in any common layout, and groups the lines into events.
 
-Every expression here takes time in proportion to the line's length: whatever stands in a log comes from outside.
-
-Which lines are one event: a message that has several lines, or a stack trace with what it is about.
+An event is a message of one or more lines, including its stack trace. Log content is untrusted, so every pattern here
+runs in linear time.
 """
 
 from __future__ import annotations
@@ -16,8 +15,8 @@ from typing import NamedTuple, cast
 from zktui.core.log_buffer import LogLine
 
 
-class Level(enum.StrEnum):
-    """The level of a log event; NONE for a line that says none, such as one of a stack trace."""
+class LogLevel(enum.StrEnum):
+    """The level of a log event. NONE is for a line without a level, such as a line of a stack trace."""
 
     NONE = ""
     TRACE = "TRACE"
@@ -28,220 +27,231 @@ class Level(enum.StrEnum):
     FATAL = "FATAL"
 
 
-RANKS = {level: rank for rank, level in enumerate(Level)}
-"""Worse is higher."""
-_BY_NAME = {level.value: level for level in Level}
-"""Asking the enumeration itself takes as long as the rest of reading a line."""
+LEVEL_RANKS = {level: rank for rank, level in enumerate(LogLevel)}
+"""A more severe level has a higher rank."""
+_LEVELS_BY_NAME = {level.value: level for level in LogLevel}
+"""A lookup through the enum itself would take as long as the rest of parsing a line."""
 
 
-class Event(NamedTuple):
-    level: Level
+class ParsedLine(NamedTuple):
+    level: LogLevel
     message: str
     source: str = ""
-    """Thread, class and line number as the pattern has them; empty for a line of unknown form."""
+    """The thread, class and line number as the layout has them, or "" if the layout is unknown."""
 
 
-_LEVELS = "TRACE|DEBUG|INFO|WARN|ERROR|FATAL"
-_TIME = r"\[?(?:\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d(?:[,.]\d+)?(?:Z|[+-]\d\d:?\d\d)?\]?"
+_LEVEL_REGEX = "TRACE|DEBUG|INFO|WARN|ERROR|FATAL"
+_TIME_REGEX = r"\[?(?:\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d(?:[,.]\d+)?(?:Z|[+-]\d\d:?\d\d)?\]?"
 
 # conf/logback.xml of ZooKeeper 3.8 and 3.9, and the log4j.properties before it, all write
 # `%d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] - %m%n`; thread names hold brackets themselves.
-_ZOOKEEPER = re.compile(
+_ZOOKEEPER_PATTERN = re.compile(
     r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d[,.]\d+ +(?:\[myid:[^\]]*\] +)?- +"
-    rf"({_LEVELS}) +\[(.*?)\] - (.*)",
+    rf"({_LEVEL_REGEX}) +\[(.*?)\] - (.*)",
     re.DOTALL,
 )
-_HEADED = re.compile(rf"{_TIME} +(?:\[(?P<thread>.{{0,200}}?)\] +)?(?P<level>{_LEVELS}) +(?P<rest>.*)", re.DOTALL)
-"""log4j, logback, Confluent's and Strimzi's images: what stands behind the level differs."""
-_LOGGER = re.compile(r"(?:\[(?P<thread>[^\]]{1,200})\] +)?(?P<logger>[\w$]+(?:\.[\w$]+)+(?: \([^ )]*\))?)(?: --?|:) ")
-"""`%c - %m` and `[%t] %c: %m`."""
-_CLASS = re.compile(r"[\w$]+(?:\.[\w$]+)+(?::\d+)?")
-_SCRIPT = re.compile(
-    rf"(?P<name>[\w-]{{1,40}}) +\d\d:\d\d:\d\d[.,]\d+ +(?P<level>{_LEVELS}) +==> ?(?P<rest>.*)", re.DOTALL
+_GENERIC_PATTERN = re.compile(
+    rf"{_TIME_REGEX} +(?:\[(?P<thread>.{{0,200}}?)\] +)?(?P<level>{_LEVEL_REGEX}) +(?P<rest>.*)", re.DOTALL
 )
-"""What the scripts of Bitnami's images write around their servers' logs."""
-_COLOUR = re.compile(r"\x1b\[[\d;]{0,20}m")
-_WORD = re.compile(rf"\b({_LEVELS})(?:ING)?\b")
-_FAR = 60
-"""Cells into a line of unknown form within which a word is taken for its level."""
+"""Matches the layouts of log4j, logback, Confluent and Strimzi, which differ only after the level."""
+_LOGGER_PATTERN = re.compile(
+    r"(?:\[(?P<thread>[^\]]{1,200})\] +)?(?P<logger>[\w$]+(?:\.[\w$]+)+(?: \([^ )]*\))?)(?: --?|:) "
+)
+"""Matches `%c - %m` and `[%t] %c: %m`."""
+_CLASS_PATTERN = re.compile(r"[\w$]+(?:\.[\w$]+)+(?::\d+)?")
+_BITNAMI_PATTERN = re.compile(
+    rf"(?P<name>[\w-]{{1,40}}) +\d\d:\d\d:\d\d[.,]\d+ +(?P<level>{_LEVEL_REGEX}) +==> ?(?P<rest>.*)", re.DOTALL
+)
+"""Matches the lines that the scripts in Bitnami's images write around the server's log."""
+_ANSI_COLOR_PATTERN = re.compile(r"\x1b\[[\d;]{0,20}m")
+_LEVEL_WORD_PATTERN = re.compile(rf"\b({_LEVEL_REGEX})(?:ING)?\b")
+_LEVEL_SEARCH_CHARS = 60
+"""In a line with an unknown layout, a level is recognized only within this many leading characters."""
 
 
-def read(text: str) -> Event:
-    """What a raw log line says."""
-    match = _ZOOKEEPER.match(text)
+def parse_log_line(text: str) -> ParsedLine:
+    """Return the level, message and source of a raw log line."""
+    match = _ZOOKEEPER_PATTERN.match(text)
     if match is not None:
-        return Event(_BY_NAME[match[1]], match[3], match[2])
-    if text.startswith("{") and (event := _of_json(text)) is not None:
-        return event
-    if (match := _HEADED.match(text)) is not None:
-        return _headed(match)
-    if " ==> " in text and (match := _SCRIPT.match(_COLOUR.sub("", text))) is not None:
-        return Event(_BY_NAME[match["level"]], match["rest"], match["name"])
-    found = _WORD.search(text, 0, _FAR)
-    return Event(_BY_NAME[found[1]] if found else Level.NONE, text)
+        return ParsedLine(_LEVELS_BY_NAME[match[1]], match[3], match[2])
+    if text.startswith("{") and (parsed := _parse_json(text)) is not None:
+        return parsed
+    if (match := _GENERIC_PATTERN.match(text)) is not None:
+        return _parse_generic(match)
+    if " ==> " in text and (match := _BITNAMI_PATTERN.match(_ANSI_COLOR_PATTERN.sub("", text))) is not None:
+        return ParsedLine(_LEVELS_BY_NAME[match["level"]], match["rest"], match["name"])
+    level_match = _LEVEL_WORD_PATTERN.search(text, 0, _LEVEL_SEARCH_CHARS)
+    return ParsedLine(_LEVELS_BY_NAME[level_match[1]] if level_match else LogLevel.NONE, text)
 
 
-def _headed(match: re.Match[str]) -> Event:
-    level, thread, rest = _BY_NAME[match["level"]], match["thread"] or "", match["rest"]
-    logger = _LOGGER.match(rest)
+def _parse_generic(match: re.Match[str]) -> ParsedLine:
+    level, thread, rest = _LEVELS_BY_NAME[match["level"]], match["thread"] or "", match["rest"]
+    logger = _LOGGER_PATTERN.match(rest)
     if logger is not None:
-        return Event(
+        return ParsedLine(
             level, rest[logger.end() :], ":".join(filter(None, (thread or logger["thread"], logger["logger"])))
         )
-    # `%m (%c)` and `%m (%c) [%t]`: from the end, since a message may have brackets too.
+    # `%m (%c)` and `%m (%c) [%t]` are parsed from the end, because a message may contain brackets too.
     body = rest
-    if rest.endswith("]") and (at := rest.rfind(") [")) >= 0:
-        body, thread = rest[: at + 1], rest[at + 3 : -1]
-    at = body.rfind(" (")
-    if at < 0 or not body.endswith(")") or _CLASS.fullmatch(body, at + 2, len(body) - 1) is None:
-        return Event(level, rest, thread)
-    return Event(level, body[:at], ":".join(filter(None, (thread, body[at + 2 : -1]))))
+    if rest.endswith("]") and (index := rest.rfind(") [")) >= 0:
+        body, thread = rest[: index + 1], rest[index + 3 : -1]
+    index = body.rfind(" (")
+    if index < 0 or not body.endswith(")") or _CLASS_PATTERN.fullmatch(body, index + 2, len(body) - 1) is None:
+        return ParsedLine(level, rest, thread)
+    return ParsedLine(level, body[:index], ":".join(filter(None, (thread, body[index + 2 : -1]))))
 
 
-# -- JSON lines: Logstash's encoder, log4j 2's layouts, ECS, and whatever else has a level
+# -- JSON lines: Logstash's encoder, log4j 2's layouts, ECS, and any other format with a level
 
-_NAMED = {"WARNING": "WARN", "ERR": "ERROR", "SEVERE": "ERROR", "CRITICAL": "FATAL", "NOTICE": "INFO"}
-_OF_LEVEL = ("level", "severity", "log.level", "loglevel", "levelname", "lvl")
-_OF_MESSAGE = ("message", "msg", "text", "log")
-_OF_LOGGER = ("logger_name", "loggername", "logger", "log.logger", "class")
-_OF_THREAD = ("thread_name", "threadname", "thread", "process.thread.name")
-_OF_TRACE = ("stack_trace", "error.stack_trace", "exception", "stacktrace", "thrown.extendedstacktrace")
-_LARGEST = 1_000_000
-"""Characters of a line that is read as JSON."""
-_DEEP = 3
+_LEVEL_ALIASES = {"WARNING": "WARN", "ERR": "ERROR", "SEVERE": "ERROR", "CRITICAL": "FATAL", "NOTICE": "INFO"}
+_LEVEL_FIELDS = ("level", "severity", "log.level", "loglevel", "levelname", "lvl")
+_MESSAGE_FIELDS = ("message", "msg", "text", "log")
+_LOGGER_FIELDS = ("logger_name", "loggername", "logger", "log.logger", "class")
+_THREAD_FIELDS = ("thread_name", "threadname", "thread", "process.thread.name")
+_TRACE_FIELDS = ("stack_trace", "error.stack_trace", "exception", "stacktrace", "thrown.extendedstacktrace")
+_MAX_JSON_CHARS = 1_000_000
+"""A longer line is not parsed as JSON."""
+_MAX_JSON_DEPTH = 3
 
 
-def _of_json(text: str) -> Event | None:
-    """None for what is no JSON object, or says nothing that is known here."""
-    if len(text) > _LARGEST:
+def _parse_json(text: str) -> ParsedLine | None:
+    """Parse a JSON line. Return None if it is not an object, or has neither a level nor a message."""
+    if len(text) > _MAX_JSON_CHARS:
         return None
     try:
-        found = cast("object", json.loads(text))
+        document = cast("object", json.loads(text))
     except (ValueError, RecursionError):
         return None
     fields = dict[str, str]()
-    _flatten(found, "", fields, _DEEP)
-    level = next((_level(fields[name]) for name in _OF_LEVEL if name in fields), None)
+    _flatten(document, "", fields, _MAX_JSON_DEPTH)
+    level = next((_parse_level(fields[name]) for name in _LEVEL_FIELDS if name in fields), None)
     if level is None:
-        # Nested under a name of its own, such as `data.level`.
-        ends = tuple(f".{name}" for name in _OF_LEVEL)
-        level = next((_level(value) for name, value in fields.items() if name.endswith(ends)), Level.NONE)
-    message = _first(fields, _OF_MESSAGE)
-    if not message and level is Level.NONE:
+        # The level may be nested under another name, such as `data.level`.
+        suffixes = tuple(f".{name}" for name in _LEVEL_FIELDS)
+        level = next((_parse_level(value) for name, value in fields.items() if name.endswith(suffixes)), LogLevel.NONE)
+    message = _get_first_field(fields, _MESSAGE_FIELDS)
+    if not message and level is LogLevel.NONE:
         return None
-    trace = _first(fields, _OF_TRACE).partition("\n")[0]
-    told = f"{message}: {trace}" if trace and trace not in message else message
-    source = ":".join(filter(None, (_first(fields, _OF_THREAD), _first(fields, _OF_LOGGER))))
-    return Event(level, told or text, source or "json")
+    trace = _get_first_field(fields, _TRACE_FIELDS).partition("\n")[0]
+    full_message = f"{message}: {trace}" if trace and trace not in message else message
+    source = ":".join(
+        filter(None, (_get_first_field(fields, _THREAD_FIELDS), _get_first_field(fields, _LOGGER_FIELDS)))
+    )
+    return ParsedLine(level, full_message or text, source or "json")
 
 
-def _flatten(found: object, prefix: str, fields: dict[str, str], deep: int) -> None:
-    if not isinstance(found, dict):
+def _flatten(document: object, prefix: str, fields: dict[str, str], depth: int) -> None:
+    if not isinstance(document, dict):
         return
-    for name, value in cast("dict[str, object]", found).items():
+    for name, value in cast("dict[str, object]", document).items():
         key = prefix + name.casefold()
         if isinstance(value, str):
             fields.setdefault(key, value)
-        elif deep > 1:
-            _flatten(value, key + ".", fields, deep - 1)
+        elif depth > 1:
+            _flatten(value, key + ".", fields, depth - 1)
 
 
-def _first(fields: dict[str, str], names: tuple[str, ...]) -> str:
+def _get_first_field(fields: dict[str, str], names: tuple[str, ...]) -> str:
     return next((fields[name] for name in names if fields.get(name)), "")
 
 
-def _level(word: str) -> Level:
+def _parse_level(word: str) -> LogLevel:
     word = word.strip().upper()
-    word = _NAMED.get(word, word)
-    return Level(word) if word in RANKS else Level.NONE
+    word = _LEVEL_ALIASES.get(word, word)
+    return LogLevel(word) if word in LEVEL_RANKS else LogLevel.NONE
 
 
-# -- events of several lines
+# -- multi-line events
 
-_BEGINS = re.compile(rf"{_TIME}[ \]]|\{{|\[\d+[.,]\d+s\]|(?:{_LEVELS})\b|[\w-]{{1,40}} +\d\d:\d\d:\d\d[.,]\d+ ")
-_GRAVE = re.compile(
+_EVENT_START_PATTERN = re.compile(
+    rf"{_TIME_REGEX}[ \]]|\{{|\[\d+[.,]\d+s\]|(?:{_LEVEL_REGEX})\b|[\w-]{{1,40}} +\d\d:\d\d:\d\d[.,]\d+ "
+)
+_UNLOGGED_ERROR_PATTERN = re.compile(
     r"(?:^|[\s.$:])\w{0,80}(?:Exception|Error)(?:$|[\s:])|^Killed|^# A fatal error|^Error occurred|insufficient memory"
 )
-"""What a virtual machine or a script writes past the logger when something is badly wrong."""
+"""Matches the serious errors that the JVM or a script writes without going through the logger."""
 
 
-def begins(text: str) -> bool:
-    """Whether the line has a head of its own: a time, a level or an object. Others go on with the event before them."""
-    return _BEGINS.match(text) is not None or (
-        text.startswith("\x1b") and _BEGINS.match(_COLOUR.sub("", text)) is not None
+def starts_event(text: str) -> bool:
+    """Return whether a line starts with a time, a level or a JSON object. Other lines continue the last event."""
+    return _EVENT_START_PATTERN.match(text) is not None or (
+        text.startswith("\x1b") and _EVENT_START_PATTERN.match(_ANSI_COLOR_PATTERN.sub("", text)) is not None
     )
 
 
-def gravity(text: str) -> Level:
-    """The level by which a line is chosen: one that says none may still tell of an error."""
-    level = read(text).level
-    if level is Level.NONE and _GRAVE.search(text, 0, 400) is not None:
-        return Level.ERROR
+def infer_level(text: str) -> LogLevel:
+    """Return the level by which a line is filtered. A line without a level counts as ERROR if it looks like one."""
+    level = parse_log_line(text).level
+    if level is LogLevel.NONE and _UNLOGGED_ERROR_PATTERN.search(text, 0, 400) is not None:
+        return LogLevel.ERROR
     return level
 
 
-LONGEST = 1_000
-"""Lines of one event; what follows is another. A log that has no heads at all is not one event for ever."""
-FARTHEST = 5_000
-"""Lines of all members between an event's first line and its last."""
-YEAR = "202"
-"""Nearly every line begins so, and needs no closer look."""
-_TRACE = ("\t", " ", "Caused by: ", "Suppressed: ", "...")
+MAX_EVENT_LINES = 1_000
+"""A new event starts after this many lines, so that a log without headers is not one endless event."""
+MAX_EVENT_SPAN = 5_000
+"""The maximum number of lines, of all members, between an event's first line and its last."""
+YEAR_PREFIX = "202"
+"""Nearly every line starts with this prefix, and needs no further check."""
+_TRACE_PREFIXES = ("\t", " ", "Caused by: ", "Suppressed: ", "...")
 
 
-def all_headed(lines: Sequence[LogLine]) -> bool:
-    """Each plainly begins an event, as in most batches. Such lines can be handled together."""
-    return not [line for line in lines if line[3][:3] != YEAR or line[4]]
+def all_start_events(lines: Sequence[LogLine]) -> bool:
+    """Return whether every line obviously starts an event. Most batches do, and can then be processed in bulk."""
+    return not [line for line in lines if line[3][:3] != YEAR_PREFIX or line[4]]
 
 
-class Grouper:
-    """Tells for each line of a merged log by which line its event began. Members' lines may alternate."""
+class EventGrouper:
+    """Finds the first line of the event that each line of a merged log belongs to. Members' lines may interleave."""
 
     def __init__(self) -> None:
         self._heads: dict[str, int] = {}
-        """By the pod's UID, the first line of the event that may go on."""
-        self._bare: set[str] = set()
-        """Pods whose event began without time, level or object: only what looks like a stack trace goes on with it."""
-        self._lines: dict[str, int] = {}
-        """Lines that followed the first one."""
+        """The number of the first line of each pod's open event, by pod UID."""
+        self._headerless: set[str] = set()
+        """The pods whose open event has no time, level or object. Only stack trace lines continue such an event."""
+        self._continuation_counts: dict[str, int] = {}
+        """The number of lines after the first in each pod's open event."""
 
     def clear(self) -> None:
         self._heads.clear()
-        self._bare.clear()
-        self._lines.clear()
+        self._headerless.clear()
+        self._continuation_counts.clear()
 
-    def head(self, number: int, line: LogLine) -> int:
-        """To be asked once for each line, in order; `number` rises by one each time. The line's own for a first one."""
+    def find_head(self, number: int, line: LogLine) -> int:
+        """Return the number of the first line of this line's event, which is `number` if the line starts one.
+
+        Call this once for each line, in order, with consecutive numbers.
+        """
         _, uid, _, text, marker = line
-        if not marker and (text[:3] == YEAR or begins(text)):
+        if not marker and (text[:3] == YEAR_PREFIX or starts_event(text)):
             self._heads[uid] = number
-            if uid in self._lines or uid in self._bare:
+            if uid in self._continuation_counts or uid in self._headerless:
                 self._forget(uid)
             return number
-        return self._unheaded(number, line)
+        return self._find_head_without_header(number, line)
 
-    def over(self, uid: str) -> None:
-        """The event of this pod does not go on, whatever comes."""
+    def end_event(self, uid: str) -> None:
+        """End the pod's open event, so that no later line continues it."""
         self._heads.pop(uid, None)
         self._forget(uid)
 
     def _forget(self, uid: str) -> None:
-        self._lines.pop(uid, None)
-        self._bare.discard(uid)
+        self._continuation_counts.pop(uid, None)
+        self._headerless.discard(uid)
 
-    def _unheaded(self, number: int, line: LogLine) -> int:
+    def _find_head_without_header(self, number: int, line: LogLine) -> int:
         uid = line.uid
-        head, lines = self._heads.get(uid), self._lines.get(uid, 0)
+        head, count = self._heads.get(uid), self._continuation_counts.get(uid, 0)
         if line.marker:
-            self.over(uid)  # what comes now is of another container or pod
+            self.end_event(uid)  # later lines are from another container or pod
             return number
-        goes_on = uid not in self._bare or line.text.startswith(_TRACE)
-        if head is None or not goes_on or lines + 1 >= LONGEST or number - head >= FARTHEST:
-            if len(self._heads) >= FARTHEST:
-                self.clear()  # pods that are long gone
+        continues = uid not in self._headerless or line.text.startswith(_TRACE_PREFIXES)
+        if head is None or not continues or count + 1 >= MAX_EVENT_LINES or number - head >= MAX_EVENT_SPAN:
+            if len(self._heads) >= MAX_EVENT_SPAN:
+                self.clear()  # forget pods that were deleted long ago
             self._forget(uid)
             self._heads[uid] = number
-            self._bare.add(uid)
+            self._headerless.add(uid)
             return number
-        self._lines[uid] = lines + 1
+        self._continuation_counts[uid] = count + 1
         return head

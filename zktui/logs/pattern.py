@@ -1,4 +1,4 @@
-"""What a reader looks for: words, or a regular expression that can't keep the program busy."""
+"""Search queries for logs: plain words, or a regular expression with a time limit."""
 
 from __future__ import annotations
 
@@ -7,132 +7,130 @@ import time
 from zktui.util.errors import UsageError
 from zktui.util.timed_regex import compile_regex
 
-LONGEST = 1_000
-"""Characters of an expression."""
-PATIENCE = 0.02
-"""Seconds for one line."""
-ALLOWANCE = 25e-6
-"""Seconds that a line may take on average, the kinder lines making up for the others up to DEBT."""
-DEBT = 0.25
-SAMPLED = 16
-"""One of so many searches is timed."""
+MAX_PATTERN_CHARS = 1_000
+LINE_TIMEOUT = 0.02
+"""The time limit in seconds for searching one line."""
+AVERAGE_LINE_BUDGET = 25e-6
+"""The seconds that a line may take on average. Fast lines offset slow ones, up to a deficit of `MAX_TIME_DEBT`."""
+MAX_TIME_DEBT = 0.25
+SAMPLE_INTERVAL = 16
+"""One in this many searches is timed."""
 
 
-class Expression:
-    """A regular expression, case-insensitive where it has no capital letter.
+class RegexMatcher:
+    """A regular expression that is case-insensitive unless it contains an uppercase letter.
 
-    Some expressions take time that doubles with each character of a line, and Python's own `re` can't be interrupted.
-    One that takes too long is given up: `slow` says so, and from then on nothing matches. Raises UsageError for what is
-    no expression.
+    Some expressions take exponential time, and Python's `re` cannot be interrupted. An expression that takes too long
+    is abandoned: `timed_out` is set, and nothing matches from then on. Raises UsageError if the expression is invalid.
     """
 
     def __init__(self, text: str) -> None:
         self.text = text
-        self.slow = False
+        self.timed_out = False
         self._debt = 0.0
         self._calls = 0
-        if len(text) > LONGEST:
-            raise UsageError(f"A regular expression may have {LONGEST} characters.", "Use a shorter one.")
+        if len(text) > MAX_PATTERN_CHARS:
+            raise UsageError(f"A regular expression may have {MAX_PATTERN_CHARS} characters.", "Use a shorter one.")
         hint = "Escape signs that are meant as such by \\."
         self._compiled = compile_regex(text, hint, ignore_case=text == text.lower())
 
     def find(self, text: str, start: int = 0) -> tuple[int, int] | None:
-        """The first match from `start` on; None where there is none, and always once it was given up."""
-        if self.slow:
+        """Return the span of the first match from `start` on, or None if there is none or the expression timed out."""
+        if self.timed_out:
             return None
         self._calls += 1
         try:
-            if self._calls % SAMPLED != 1:
-                found = self._compiled.search(text, start, timeout=PATIENCE)
+            if self._calls % SAMPLE_INTERVAL != 1:
+                match = self._compiled.search(text, start, timeout=LINE_TIMEOUT)
             else:
-                began = time.thread_time()
-                found = self._compiled.search(text, start, timeout=PATIENCE)
-                spent = (time.thread_time() - began - ALLOWANCE) * SAMPLED
+                started_at = time.thread_time()
+                match = self._compiled.search(text, start, timeout=LINE_TIMEOUT)
+                spent = (time.thread_time() - started_at - AVERAGE_LINE_BUDGET) * SAMPLE_INTERVAL
                 self._debt = max(0.0, self._debt + spent)
-                self.slow = self._debt > DEBT
+                self.timed_out = self._debt > MAX_TIME_DEBT
         except (TimeoutError, MemoryError):
-            self.slow = True
+            self.timed_out = True
             return None
-        return found.span() if found is not None else None
+        return match.span() if match is not None else None
 
 
-class Words:
-    """Case-insensitive words that must all be there; `!word` must not be."""
+class WordMatcher:
+    """Matches a text that contains all of the words, ignoring case. A `!word` must be absent."""
 
     def __init__(self, text: str = "") -> None:
         words = text.casefold().split()
-        self.wanted = tuple(word for word in words if not word.startswith("!"))
-        self.unwanted = tuple(word[1:] for word in words if word.startswith("!") and len(word) > 1)
+        self.required = tuple(word for word in words if not word.startswith("!"))
+        self.excluded = tuple(word[1:] for word in words if word.startswith("!") and len(word) > 1)
 
-    def passes(self, text: str, name: str = "") -> bool:
-        hay = f"{name} {text}".casefold()
-        for word in self.wanted:  # a generator would take longer than the rest
-            if word not in hay:
+    def matches(self, text: str, name: str = "") -> bool:
+        haystack = f"{name} {text}".casefold()
+        for word in self.required:  # a generator would take longer than the rest
+            if word not in haystack:
                 return False
-        return not (self.unwanted and any(word in hay for word in self.unwanted))
+        return not (self.excluded and any(word in haystack for word in self.excluded))
 
 
-REGEX = "~"
-"""What a regular expression begins with, where words are expected."""
+REGEX_PREFIX = "~"
+"""The prefix that marks a query as a regular expression instead of words."""
 
 
-class Needle:
-    """What was typed to look for: words, or an expression behind a `~`. Raises UsageError for one that is none."""
+class SearchQuery:
+    """A query as the user typed it: words, or a regular expression after `~`. Raises UsageError if it is invalid."""
 
     def __init__(self, text: str = "") -> None:
         self.text = text
-        self._expression = Expression(text[1:]) if text.startswith(REGEX) and text[1:] else None
-        self._words = Words("" if text.startswith(REGEX) else text)
-        self._narrow = self._expression is not None or bool(self._words.wanted or self._words.unwanted)
+        self._regex = RegexMatcher(text[1:]) if text.startswith(REGEX_PREFIX) and text[1:] else None
+        self._words = WordMatcher("" if text.startswith(REGEX_PREFIX) else text)
+        self._is_restrictive = self._regex is not None or bool(self._words.required or self._words.excluded)
 
     def __bool__(self) -> bool:
-        """It leaves anything out."""
-        return self._narrow
+        """Return whether the query can exclude anything."""
+        return self._is_restrictive
 
     @property
-    def is_expression(self) -> bool:
-        return self._expression is not None
+    def is_regex(self) -> bool:
+        return self._regex is not None
 
     @property
-    def slow(self) -> bool:
-        """The expression was given up, so that nothing matches any more."""
-        return self._expression is not None and self._expression.slow
+    def has_timed_out(self) -> bool:
+        """Whether the regular expression was abandoned, so that nothing matches anymore."""
+        return self._regex is not None and self._regex.timed_out
 
-    def passes(self, text: str, name: str = "") -> bool:
-        """Words may also be in the member's name."""
-        if self._expression is not None:
-            return self._expression.find(text) is not None
-        return self._words.passes(text, name)
+    def matches(self, text: str, name: str = "") -> bool:
+        """Return whether the text matches. Words, unlike a regular expression, also match the member's `name`."""
+        if self._regex is not None:
+            return self._regex.find(text) is not None
+        return self._words.matches(text, name)
 
-    def spans(self, text: str) -> list[tuple[int, int]]:
-        """Where it is found in this text, in order, none within another."""
-        if self._expression is not None:
-            return _spans_of(self._expression, text)
+    def find_spans(self, text: str) -> list[tuple[int, int]]:
+        """Return the spans of the matches in the text, in order and without overlaps."""
+        if self._regex is not None:
+            return _find_regex_spans(self._regex, text)
         folded = text.casefold()
-        if not self._words.wanted or len(folded) != len(text):
+        if not self._words.required or len(folded) != len(text):
             return []
-        found: list[tuple[int, int]] = []
-        for word in self._words.wanted:
-            at = folded.find(word)
-            while at >= 0:
-                found.append((at, at + len(word)))
-                at = folded.find(word, at + len(word))
-        apart: list[tuple[int, int]] = []
-        for start, end in sorted(found):
-            if not apart or start >= apart[-1][1]:
-                apart.append((start, end))
-        return apart
+        spans: list[tuple[int, int]] = []
+        for word in self._words.required:
+            index = folded.find(word)
+            while index >= 0:
+                spans.append((index, index + len(word)))
+                index = folded.find(word, index + len(word))
+        disjoint: list[tuple[int, int]] = []
+        for start, end in sorted(spans):
+            if not disjoint or start >= disjoint[-1][1]:
+                disjoint.append((start, end))
+        return disjoint
 
 
-def _spans_of(expression: Expression, text: str) -> list[tuple[int, int]]:
-    found: list[tuple[int, int]] = []
-    at = 0
-    while at <= len(text) and len(found) < MOST and (span := expression.find(text, at)) is not None:
+def _find_regex_spans(matcher: RegexMatcher, text: str) -> list[tuple[int, int]]:
+    spans: list[tuple[int, int]] = []
+    pos = 0
+    while pos <= len(text) and len(spans) < MAX_HIGHLIGHTS and (span := matcher.find(text, pos)) is not None:
         if span[1] > span[0]:
-            found.append(span)
-        at = max(span[1], span[0] + 1)
-    return found
+            spans.append(span)
+        pos = max(span[1], span[0] + 1)
+    return spans
 
 
-MOST = 500
-"""Matches lit in one line."""
+MAX_HIGHLIGHTS = 500
+"""The maximum number of matches that are highlighted in one line."""

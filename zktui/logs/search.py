@@ -1,54 +1,54 @@
-"""Where among the lines shown something is found, newest first, while more lines come."""
+"""Searches the visible log lines incrementally, newest first, while more lines arrive."""
 
 from __future__ import annotations
 
 from bisect import bisect_left
 
-from zktui.logs.buffer import Shown
-from zktui.logs.pattern import Needle
+from zktui.logs.buffer import LogBuffer
+from zktui.logs.pattern import SearchQuery
 
 
-class Search:
-    """Numbers of the lines in which the needle is found. Markers and members' names count too.
+class LogSearch:
+    """Tracks the numbers of the lines that match a query, including markers and members' names.
 
-    It is about the lines shown when it began: another choice takes another search.
+    A search is valid only for the filter that was set when it started. A new filter needs a new search.
     """
 
-    def __init__(self, shown: Shown, needle: Needle) -> None:
-        self.needle = needle
-        self._shown = shown
+    def __init__(self, buffer: LogBuffer, query: SearchQuery) -> None:
+        self.query = query
+        self._buffer = buffer
         self._numbers: list[int] = []
         self._older: list[int] = []
-        """Found while looking back, newest first."""
-        self._from = self._upto = shown.ring.total
+        """The matches from `scan_older`, newest first."""
+        self._scanned_to = self._scanned_from = buffer.ring.total
 
     @property
-    def searching(self) -> bool:
-        """Older lines have not been looked at yet."""
-        return self._upto > self._shown.ring.first
+    def is_scanning(self) -> bool:
+        """Whether older lines remain to be searched."""
+        return self._scanned_from > self._buffer.ring.first
 
-    def see(self) -> None:
-        """Look at the lines that have come."""
-        self._numbers += self._within(max(self._from, self._shown.ring.first), self._shown.ring.total)
-        self._from = self._shown.ring.total
+    def scan_new(self) -> None:
+        """Search the lines that have arrived since the last call."""
+        self._numbers += self._search_range(max(self._scanned_to, self._buffer.ring.first), self._buffer.ring.total)
+        self._scanned_to = self._buffer.ring.total
 
-    def look_back(self, count: int) -> None:
-        """Look at `count` older lines, as far as it is known whether they are shown."""
-        start = max(self._shown.ring.first, self._shown.looked_at, self._upto - count)
-        if start < self._upto:
-            self._older += reversed(self._within(start, self._upto))
-            self._upto = start
+    def scan_older(self, count: int) -> None:
+        """Search up to `count` older lines, but only those that the buffer has already filtered."""
+        start = max(self._buffer.ring.first, self._buffer.scanned_from, self._scanned_from - count)
+        if start < self._scanned_from:
+            self._older += reversed(self._search_range(start, self._scanned_from))
+            self._scanned_from = start
 
     @property
-    def found(self) -> list[int]:
-        """Numbers of the lines kept in which it is, oldest first."""
+    def matching_lines(self) -> list[int]:
+        """The numbers of the buffered lines that match, oldest first."""
         if self._older:
             self._numbers, self._older = [*reversed(self._older), *self._numbers], []
-        first = bisect_left(self._numbers, self._shown.ring.first)
+        first = bisect_left(self._numbers, self._buffer.ring.first)
         if first:
             del self._numbers[:first]
         return self._numbers
 
-    def _within(self, start: int, upto: int) -> list[int]:
-        passes = self.needle.passes
-        return [number for number, line in self._shown.lines(start, upto) if passes(line.text, line.pod)]
+    def _search_range(self, start: int, stop: int) -> list[int]:
+        matches = self.query.matches
+        return [number for number, line in self._buffer.iter_lines(start, stop) if matches(line.text, line.pod)]

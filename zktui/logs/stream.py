@@ -1,4 +1,4 @@
-"""Follows the logs of an ensemble's pods and hands them over merged, a batch at a time. No Textual in here."""
+"""Follows the logs of an ensemble's pods, and delivers them merged, in batches. It does not depend on Textual."""
 
 from __future__ import annotations
 
@@ -10,221 +10,221 @@ from zktui.core.interfaces import Clock, LogSource
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.core.zookeeper.types import Ensemble
-from zktui.logs.merge import Order, sort_key
-from zktui.logs.timestamps import stamp
+from zktui.logs.merge import LineKeyer, stamp_sort_key
+from zktui.logs.timestamps import format_log_stamp
 from zktui.util.concurrency import spawn_task
 
-Deliver = Callable[[list[LogLine]], None]
+LinesCallback = Callable[[list[LogLine]], None]
 
-TAIL = 2_000
-"""Lines of its past that a stream begins with: many of them tell of no more than polls."""
-GATHER = 0.1
-"""Seconds for which lines are gathered and merged before they are handed over."""
-FIRST = 1.0
-"""Seconds at most for which the first streams wait for each other, so that their pasts are merged."""
-SETTLE = 0.5
-"""Seconds between a stream's end and what is said of it: the watch often tells the reason a moment later."""
-BACKOFF = (0.0, 1.0, 2.0, 4.0, 8.0, 15.0)
-"""Seconds more before it is opened again, by the number of times in a row that it ended without a line."""
-LINGER = 30.0
-"""Seconds for which the stream of a pod that is gone may go on: a dead node's never ends by itself."""
+TAIL_LINES = 2_000
+"""The number of past lines that a stream starts with. Many of them only log polls."""
+FLUSH_INTERVAL = 0.1
+"""Lines are collected and merged for this many seconds before they are delivered."""
+INITIAL_MERGE_TIMEOUT = 1.0
+"""The first streams wait at most this many seconds for each other, so that their past lines are merged."""
+END_MARKER_DELAY = 0.5
+"""The seconds between a stream's end and its marker, because the watch often reports the reason a moment later."""
+RECONNECT_BACKOFF = (0.0, 1.0, 2.0, 4.0, 8.0, 15.0)
+"""The additional seconds before a stream is reopened, by the number of consecutive ends without a line."""
+REMOVED_POD_TIMEOUT = 30.0
+"""The stream of a removed pod is closed after this many seconds. On a dead node, it never ends by itself."""
 
 
 @dataclass(slots=True)
 class _Stream:
     pod: Pod
     task: asyncio.Task[None] | None = None
-    waiting: list[tuple[str, LogLine]] = field(default_factory=list[tuple[str, LogLine]])
-    order: Order = field(default_factory=Order)
-    gone_at: float | None = None
-    """When the pod left the ensemble: what its server still has to say is read, but it is not opened again."""
-    spoke: bool = False
-    """It has given something, or it has ended: others need not wait for it."""
-    heard: bool = False
-    """Something of it was handed over."""
+    pending: list[tuple[str, LogLine]] = field(default_factory=list[tuple[str, LogLine]])
+    keyer: LineKeyer = field(default_factory=LineKeyer)
+    removed_at: float | None = None
+    """When the pod left the ensemble. The remaining output is still read, but the stream is not reopened."""
+    responded: bool = False
+    """Whether the stream has produced a batch or has ended, so that the others need not wait for it."""
+    delivered: bool = False
+    """Whether any of its lines have been delivered."""
     done: bool = False
 
     def add(self, line: LogLine) -> None:
-        self.waiting.append((self.order.of(line), line))
+        self.pending.append((self.keyer.assign_key(line), line))
 
-    def mark(self, text: str, wall: float) -> None:
-        """Say something behind what it has given so far; `wall` is when that was noticed."""
-        self.add(LogLine(self.pod.name, self.pod.uid, stamp(wall), text, marker=True))
+    def add_marker(self, text: str, timestamp: float) -> None:
+        """Append a marker after the lines received so far. `timestamp` is when the event was noticed."""
+        self.add(LogLine(self.pod.name, self.pod.uid, format_log_stamp(timestamp), text, marker=True))
 
 
 class LogFeed:
-    """One stream for each running pod, by UID: a pod that was reborn gets a new one by itself.
+    """Follows one log stream per running pod, keyed by UID, so that a recreated pod gets a new stream.
 
-    A stream that ends is resumed where it stood, with a growing delay, and a marker says why it ended. An unexpected
-    error is an end like any other; `keep` writes it down and returns where.
+    A stream that ends is resumed from its cursor with a growing delay, and a marker explains why it ended. An
+    unexpected error is treated like any other end. `report_error` stores it and returns the location of the report.
     """
 
     def __init__(
         self,
         logs: LogSource,
         clock: Clock,
-        deliver: Deliver,
-        keep: Callable[[Exception], str],
+        on_lines: LinesCallback,
+        report_error: Callable[[Exception], str],
         cursors: Mapping[str, LogCursor] | None = None,
-        insert: Deliver | None = None,
+        on_late_lines: LinesCallback | None = None,
     ) -> None:
-        """`cursors` say, by the pod's UID, from where on to follow; others begin with the last lines of their past.
+        """Create a feed that resumes from `cursors` (by pod UID), and starts other pods with their last lines.
 
-        `insert` takes the past of a member for which the others have not waited: it belongs before what they told.
+        `on_late_lines` receives the past lines of a member that the others did not wait for. Those belong before lines
+        that were already delivered.
         """
-        self._insert = insert or deliver
+        self._on_late_lines = on_late_lines or on_lines
         self._cursors = dict(cursors or {})
         self._logs = logs
-        self._keep = keep
+        self._report_error = report_error
         self._clock = clock
-        self._deliver = deliver
+        self._on_lines = on_lines
         self._streams: dict[str, _Stream] = {}
-        self._born: dict[str, str] = {}
-        self._notes: list[tuple[str, LogLine]] = []
-        self._flush: asyncio.TimerHandle | None = None
+        self._uids_by_name: dict[str, str] = {}
+        self._markers: list[tuple[str, LogLine]] = []
+        self._flush_timer: asyncio.TimerHandle | None = None
         self._hold_until = 0.0
-        self._told = ""
-        """Key of the newest line handed over."""
-        self._ending: set[asyncio.Task[None]] = set()
+        self._last_delivered_key = ""
+        self._tasks: set[asyncio.Task[None]] = set()
 
     @property
-    def following(self) -> frozenset[str]:
-        """UIDs of the pods whose streams are open or about to be."""
-        return frozenset(uid for uid, stream in self._streams.items() if stream.gone_at is None)
+    def followed_uids(self) -> frozenset[str]:
+        """The UIDs of the pods whose streams are open or about to be opened."""
+        return frozenset(uid for uid, stream in self._streams.items() if stream.removed_at is None)
 
-    def watch(self, ensemble: Ensemble, pods: Sequence[Pod]) -> None:
-        """Follow these pods from now on, as far as their containers have started. Cheap when nothing changed."""
+    def set_pods(self, ensemble: Ensemble, pods: Sequence[Pod]) -> None:
+        """Follow these pods from now on, once their containers have started. This is cheap if nothing changed."""
         present = {pod.uid: pod for pod in pods}
         for uid, stream in self._streams.items():
             pod = present.get(uid)
             if pod is None:
-                self._let_go(stream)
+                self._retire_stream(stream)
                 continue
             if pod.restarts > stream.pod.restarts:
-                words = f"the container of {pod.name} was restarted, {pod.restarts} times so far"
-                stream.mark(
-                    words, pod.get_start_time(ensemble.get_owner_group(pod).container) or self._clock.timestamp()
+                message = f"the container of {pod.name} was restarted, {pod.restarts} times so far"
+                stream.add_marker(
+                    message, pod.get_start_time(ensemble.get_owner_group(pod).container) or self._clock.timestamp()
                 )
-                self._schedule()
+                self._schedule_flush()
             stream.pod = pod
         started = [pod for pod in pods if pod.uid not in self._streams and has_log(pod)]
         if started and not self._streams:
-            self._hold_until = asyncio.get_running_loop().time() + FIRST
+            self._hold_until = asyncio.get_running_loop().time() + INITIAL_MERGE_TIMEOUT
         for pod in started:
-            self._start(ensemble, pod)
+            self._start_stream(ensemble, pod)
 
-    def note(self, marker: LogLine) -> None:
-        """Put in a marker that is about no member's stream, by its time."""
-        self._notes.append((sort_key(marker.stamp), marker))
-        self._schedule()
+    def add_marker(self, marker: LogLine) -> None:
+        """Insert a marker that belongs to no member's stream, at the position of its timestamp."""
+        self._markers.append((stamp_sort_key(marker.stamp), marker))
+        self._schedule_flush()
 
     def stop(self) -> None:
-        """End every stream and forget what was not handed over."""
-        if self._flush is not None:
-            self._flush.cancel()
-            self._flush = None
+        """Cancel every stream, and discard the lines that have not been delivered."""
+        if self._flush_timer is not None:
+            self._flush_timer.cancel()
+            self._flush_timer = None
         for stream in self._streams.values():
             if stream.task is not None:
                 stream.task.cancel()
         self._streams.clear()
-        self._born.clear()
-        self._notes.clear()
-        self._told = ""
+        self._uids_by_name.clear()
+        self._markers.clear()
+        self._last_delivered_key = ""
 
     async def close(self) -> None:
-        """As `stop`, and wait until the streams have ended."""
+        """Call `stop`, and wait until the streams have ended."""
         self.stop()
-        await asyncio.gather(*self._ending, return_exceptions=True)
+        await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    def _start(self, ensemble: Ensemble, pod: Pod) -> None:
+    def _start_stream(self, ensemble: Ensemble, pod: Pod) -> None:
         stream = self._streams[pod.uid] = _Stream(pod)
-        before = self._born.get(pod.name)
-        if before is not None and before != pod.uid:
-            stream.order.key = max(other.order.key for other in self._streams.values())
-            words = f"{pod.name} has a new pod on {pod.node or 'no node yet'} (uid {pod.uid[:8]})"
-            stream.mark(words, self._clock.timestamp())
-            self._schedule()
-        self._born[pod.name] = pod.uid
+        previous_uid = self._uids_by_name.get(pod.name)
+        if previous_uid is not None and previous_uid != pod.uid:
+            stream.keyer.key = max(other.keyer.key for other in self._streams.values())
+            message = f"{pod.name} has a new pod on {pod.node or 'no node yet'} (uid {pod.uid[:8]})"
+            stream.add_marker(message, self._clock.timestamp())
+            self._schedule_flush()
+        self._uids_by_name[pod.name] = pod.uid
         task = spawn_task(self._follow(ensemble.get_owner_group(pod).container, stream), f"log {pod.name}")
         stream.task = task
-        self._ending.add(task)
-        task.add_done_callback(self._ending.discard)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
 
-    def _let_go(self, stream: _Stream) -> None:
+    def _retire_stream(self, stream: _Stream) -> None:
         now = self._clock.now()
-        if stream.gone_at is None:
-            stream.gone_at = now
-        elif now - stream.gone_at > LINGER and stream.task is not None:
+        if stream.removed_at is None:
+            stream.removed_at = now
+        elif now - stream.removed_at > REMOVED_POD_TIMEOUT and stream.task is not None:
             stream.task.cancel()
             stream.done = True
-            self._schedule()
+            self._schedule_flush()
 
     async def _follow(self, container: str, stream: _Stream) -> None:
         cursor = self._cursors.pop(stream.pod.uid, None)
-        said, failures = "", 0
-        while stream.gone_at is None:
-            why, lines = "", 0
+        last_message, failures = "", 0
+        while stream.removed_at is None:
+            reason, line_count = "", 0
             try:
-                async for batch in self._logs.follow(stream.pod.key, container, cursor=cursor, tail=TAIL):
+                async for batch in self._logs.follow(stream.pod.key, container, cursor=cursor, tail=TAIL_LINES):
                     cursor = batch.cursor or cursor
-                    lines += len(batch.lines)
-                    why = batch.end_reason or why
+                    line_count += len(batch.lines)
+                    reason = batch.end_reason or reason
                     for line in batch.lines:
                         stream.add(line)
-                    self._heard(stream)
-            except Exception as error:  # noqa: BLE001  # whatever it is, the other members' logs go on
-                why = f"zktui failed to read it ({type(error).__name__}). {self._keep(error)}"
-            await self._clock.sleep(SETTLE)
-            failures = 0 if lines else failures + 1
-            words = _ended(stream, why)
-            if lines or words != said:
-                stream.mark(words, self._clock.timestamp())
-                said = words
-            self._heard(stream)
-            await self._clock.sleep(BACKOFF[min(failures, len(BACKOFF) - 1)])
+                    self._mark_responded(stream)
+            except Exception as error:  # noqa: BLE001  # the other members' logs must continue
+                reason = f"zktui failed to read it ({type(error).__name__}). {self._report_error(error)}"
+            await self._clock.sleep(END_MARKER_DELAY)
+            failures = 0 if line_count else failures + 1
+            message = _describe_end(stream, reason)
+            if line_count or message != last_message:
+                stream.add_marker(message, self._clock.timestamp())
+                last_message = message
+            self._mark_responded(stream)
+            await self._clock.sleep(RECONNECT_BACKOFF[min(failures, len(RECONNECT_BACKOFF) - 1)])
         stream.done = True
-        self._schedule()
+        self._schedule_flush()
 
-    def _heard(self, stream: _Stream) -> None:
-        stream.spoke = True
-        self._schedule()
+    def _mark_responded(self, stream: _Stream) -> None:
+        stream.responded = True
+        self._schedule_flush()
 
-    def _schedule(self) -> None:
-        if self._flush is None:
-            self._flush = asyncio.get_running_loop().call_later(GATHER, self._hand_over)
+    def _schedule_flush(self) -> None:
+        if self._flush_timer is None:
+            self._flush_timer = asyncio.get_running_loop().call_later(FLUSH_INTERVAL, self._flush_pending)
 
-    def _hand_over(self) -> None:
+    def _flush_pending(self) -> None:
         loop = asyncio.get_running_loop()
-        self._flush = None
-        if loop.time() < self._hold_until and not all(stream.spoke for stream in self._streams.values()):
-            self._schedule()
+        self._flush_timer = None
+        if loop.time() < self._hold_until and not all(stream.responded for stream in self._streams.values()):
+            self._schedule_flush()
             return
         self._hold_until = 0.0
-        merged, self._notes = self._notes, []
+        merged, self._markers = self._markers, []
         late: list[tuple[str, LogLine]] = []
         for stream in self._streams.values():
-            if stream.waiting and not stream.heard and stream.waiting[0][0] < self._told:
-                late += stream.waiting
+            if stream.pending and not stream.delivered and stream.pending[0][0] < self._last_delivered_key:
+                late += stream.pending
             else:
-                merged += stream.waiting
-            stream.heard = stream.heard or bool(stream.waiting)
-            stream.waiting = []
+                merged += stream.pending
+            stream.delivered = stream.delivered or bool(stream.pending)
+            stream.pending = []
         self._streams = {uid: stream for uid, stream in self._streams.items() if not stream.done}
-        # Each stream's keys never fall, and the sort is stable: this is a merge.
-        for lines, take in ((late, self._insert), (merged, self._deliver)):
+        # Each stream's keys never decrease, so this stable sort is a merge.
+        for lines, callback in ((late, self._on_late_lines), (merged, self._on_lines)):
             if lines:
                 lines.sort(key=lambda item: item[0])
-                self._told = max(self._told, lines[-1][0])
-                take([line for _, line in lines])
+                self._last_delivered_key = max(self._last_delivered_key, lines[-1][0])
+                callback([line for _, line in lines])
 
 
 def has_log(pod: Pod) -> bool:
-    """Until its containers have started the kubelet answers 400 (ContainerCreating, PodInitializing)."""
+    """Return whether the pod has a log. The kubelet replies 400 in ContainerCreating and PodInitializing."""
     return pod.phase not in ("", "Pending", "Unknown") or pod.restarts > 0
 
 
-def _ended(stream: _Stream, why: str) -> str:
+def _describe_end(stream: _Stream, reason: str) -> str:
     name = stream.pod.name
-    if stream.gone_at is not None or stream.pod.is_terminating:
+    if stream.removed_at is not None or stream.pod.is_terminating:
         return f"{name} has stopped"
-    return f"the stream was cut: {why}" if why else "the stream ended"
+    return f"the stream was cut: {reason}" if reason else "the stream ended"

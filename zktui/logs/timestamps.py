@@ -1,66 +1,70 @@
-"""Moments as people type them, and as the kubelet writes them."""
+"""Parses the times that users type, and formats the timestamps of the kubelet's logs."""
 
 from __future__ import annotations
 
 import re
 from datetime import UTC, datetime, timedelta, tzinfo
 
-_SPAN = re.compile(r"-?(?:\d+(?:\.\d+)?(?:ms|[smhd]))+")
-_PART = re.compile(r"(\d+(?:\.\d+)?)(ms|[smhd])")
-_UNITS = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86_400.0}
-_CLOCK = re.compile(r"(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,6})\d*)?)?")
-LONGEST = 40
-"""Characters of a date with a time and a zone."""
-EXAMPLES = "10m, 14:05, 14:05:30 or 2026-09-21T14:05:00Z"
+_DURATION_PATTERN = re.compile(r"-?(?:\d+(?:\.\d+)?(?:ms|[smhd]))+")
+_DURATION_PART_PATTERN = re.compile(r"(\d+(?:\.\d+)?)(ms|[smhd])")
+_SECONDS_PER_UNIT = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86_400.0}
+_TIME_OF_DAY_PATTERN = re.compile(r"(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,6})\d*)?)?")
+MAX_DATETIME_CHARS = 40
+"""The maximum length of a date with a time and a zone."""
+TIME_EXAMPLES = "10m, 14:05, 14:05:30 or 2026-09-21T14:05:00Z"
 
 
-def moment(text: str, now: float, zone: tzinfo | None = None) -> float:
-    """Seconds since the epoch of `10m` (ago), `14:05[:30]` (the last time that it was so late), or a date with a time.
+def parse_time(text: str, now: float, zone: tzinfo | None = None) -> float:
+    """Return the epoch seconds for `10m` (ago), `14:05[:30]` (its most recent occurrence), or a date with a time.
 
-    Without a zone of its own a time is in `zone`, or in this machine's. Raises ValueError, in words for people.
+    A time without a zone is in `zone`, or else in the local zone. Raises ValueError with a message for the user.
     """
-    typed = text.strip()
-    if _SPAN.fullmatch(typed):
-        return max(0.0, now - sum(float(value) * _UNITS[unit] for value, unit in _PART.findall(typed)))
+    stripped = text.strip()
+    if _DURATION_PATTERN.fullmatch(stripped):
+        return max(
+            0.0,
+            now
+            - sum(float(value) * _SECONDS_PER_UNIT[unit] for value, unit in _DURATION_PART_PATTERN.findall(stripped)),
+        )
     try:
-        here = datetime.fromtimestamp(now, zone).astimezone(zone)
-        if (clock := _CLOCK.fullmatch(typed)) is not None:
-            hour, minute, second = int(clock[1]), int(clock[2]), int(clock[3] or 0)
-            then = here.replace(
-                hour=hour, minute=minute, second=second, microsecond=int((clock[4] or "").ljust(6, "0"))
+        local_now = datetime.fromtimestamp(now, zone).astimezone(zone)
+        if (match := _TIME_OF_DAY_PATTERN.fullmatch(stripped)) is not None:
+            hour, minute, second = int(match[1]), int(match[2]), int(match[3] or 0)
+            parsed = local_now.replace(
+                hour=hour, minute=minute, second=second, microsecond=int((match[4] or "").ljust(6, "0"))
             )
-            return (then if then <= here else then - timedelta(days=1)).timestamp()
-        then = datetime.fromisoformat(typed if len(typed) <= LONGEST else "")
-        return (then if then.tzinfo is not None else then.replace(tzinfo=here.tzinfo)).timestamp()
+            return (parsed if parsed <= local_now else parsed - timedelta(days=1)).timestamp()
+        parsed = datetime.fromisoformat(stripped if len(stripped) <= MAX_DATETIME_CHARS else "")
+        return (parsed if parsed.tzinfo is not None else parsed.replace(tzinfo=local_now.tzinfo)).timestamp()
     except (ValueError, OverflowError, OSError):
-        raise ValueError(f"{text!r} is no time such as {EXAMPLES}") from None
+        raise ValueError(f"{text!r} is no time such as {TIME_EXAMPLES}") from None
 
 
-def stamp(wall: float) -> str:
-    """As the kubelet stamps lines: RFC 3339 in UTC, whose fraction of a second has no zeros at its end."""
-    return datetime.fromtimestamp(wall, UTC).strftime("%Y-%m-%dT%H:%M:%S.%f").rstrip("0").rstrip(".") + "Z"
+def format_log_stamp(timestamp: float) -> str:
+    """Format epoch seconds like the kubelet: RFC 3339 in UTC, without trailing zeros in the fraction."""
+    return datetime.fromtimestamp(timestamp, UTC).strftime("%Y-%m-%dT%H:%M:%S.%f").rstrip("0").rstrip(".") + "Z"
 
 
-class Clock:
-    """Shows the kubelet's stamps in one zone, which costs little for lines of the same minute."""
+class StampFormatter:
+    """Formats the kubelet's stamps in one time zone. The conversion is cached for lines of the same minute."""
 
     def __init__(self, *, utc: bool = False, zone: tzinfo | None = None) -> None:
-        """`zone` None: this machine's."""
+        """Create a formatter for UTC or for `zone`. The default is the local zone."""
         self._zone = UTC if utc else zone
-        self._minute, self._shown, self._offset = "", "", ""
+        self._minute, self._prefix, self._offset = "", "", ""
 
-    def show(self, stamp: str) -> str:
-        """RFC 3339 with milliseconds, such as 2026-09-21T16:13:20.123+02:00; empty where there is no stamp."""
+    def format(self, stamp: str) -> str:
+        """Return RFC 3339 with milliseconds, such as 2026-09-21T16:13:20.123+02:00, or "" if the stamp is invalid."""
         minute = stamp[:16]
         if minute != self._minute:
             try:
-                then = datetime.fromisoformat(f"{minute}:00+00:00").astimezone(self._zone)
+                local = datetime.fromisoformat(f"{minute}:00+00:00").astimezone(self._zone)
             except (ValueError, OverflowError):
                 return ""
-            self._minute, self._shown = minute, then.strftime("%Y-%m-%dT%H:%M:")
-            offset = then.strftime("%z")
+            self._minute, self._prefix = minute, local.strftime("%Y-%m-%dT%H:%M:")
+            offset = local.strftime("%z")
             self._offset = "Z" if self._zone is UTC else f"{offset[:3]}:{offset[3:5]}"
         fraction = stamp[20:23]
         if len(fraction) < 3 or fraction[-1] == "Z" or fraction[1] == "Z":
             fraction = fraction.partition("Z")[0].ljust(3, "0")
-        return f"{self._shown}{stamp[17:19]}.{fraction}{self._offset}"
+        return f"{self._prefix}{stamp[17:19]}.{fraction}{self._offset}"

@@ -19,8 +19,8 @@ from tests.ui.pilots import painted
 from zktui.core.deltas import SourceKind
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
-from zktui.logs.pattern import Needle
-from zktui.logs.timestamps import stamp
+from zktui.logs.pattern import SearchQuery
+from zktui.logs.timestamps import format_log_stamp
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.incident import IncidentScreen
@@ -267,7 +267,7 @@ async def test_what_happened_leads_to_the_lines_of_its_time(world: World, tmp_pa
     uid = "uid-zk-1"
     slow = "fsync-ing the write ahead log in SyncThread:1 took 4210ms which will"
     world.logs.past[uid] = [
-        LogLine("zk-1", uid, stamp(WALL - 100 + n), HEAD.format("WARN", slow if n == 50 else f"line {n}"))
+        LogLine("zk-1", uid, format_log_stamp(WALL - 100 + n), HEAD.format("WARN", slow if n == 50 else f"line {n}"))
         for n in range(99)
     ]
     async with ZktuiApp(world.session(tmp_path)).run_test(size=(140, 40)) as pilot:
@@ -320,9 +320,9 @@ async def test_no_order_of_keys_loses_the_view(seed: int) -> None:
         for _ in range(80):
             match chance.randrange(8):
                 case 0:
-                    view.choose(Needle(chance.choice(("", "1", "~[13]$", "nothing"))))
+                    view.choose(SearchQuery(chance.choice(("", "1", "~[13]$", "nothing"))))
                 case 1:
-                    view.find(Needle(chance.choice(("", "2", "~^line"))))
+                    view.find(SearchQuery(chance.choice(("", "2", "~^line"))))
                 case 2:
                     view.to_match(chance.choice((-1, 1)))
                 case 3:
@@ -345,5 +345,5 @@ async def test_no_order_of_keys_loses_the_view(seed: int) -> None:
 
 
 def test_stamps_of_markers_are_those_of_the_clock() -> None:
-    assert stamp(WALL) == "2026-09-21T14:13:20Z"
+    assert format_log_stamp(WALL) == "2026-09-21T14:13:20Z"
     assert isinstance(LogView(), Widget)

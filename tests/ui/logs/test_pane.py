@@ -13,7 +13,7 @@ from tests.ui.fakes import World
 from tests.ui.pane_app import PaneApp, seen, title, type_in, until
 from zktui.core.cache.view import EnsembleView
 from zktui.core.deltas import SourceKind
-from zktui.logs.stream import SETTLE
+from zktui.logs.stream import END_MARKER_DELAY
 from zktui.session import Session
 from zktui.tui.logs.pane import LogPane
 from zktui.tui.widgets.footer import KeyBar
@@ -124,7 +124,7 @@ async def test_letters_typed_into_a_filter_start_nothing(world: World, session: 
     async with desk(world, session) as (at, pilot):
         await pilot.press("slash", "f", "x", "t", "s", "space")
         await pilot.pause()
-        assert at.pane.lines.choice.needle.text == "fxts "
+        assert at.pane.lines.choice.query.text == "fxts "
         assert not at.pane.lines.raw
 
 
@@ -201,7 +201,7 @@ async def test_a_cut_is_marked_in_the_stream(world: World, session: Session) -> 
     async with desk(world, session) as (at, pilot):
         world.logs.end(at.view.members[0].pod.key, "gave up after 120 s: connection refused")
         await pilot.pause()
-        world.clock.advance(SETTLE)
+        world.clock.advance(END_MARKER_DELAY)
         await until(lambda: len(at.texts) == 7)
         await pilot.pause()
         assert any(

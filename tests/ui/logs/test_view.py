@@ -8,7 +8,7 @@ from textual.pilot import Pilot
 from textual.signal import Signal
 
 from tests.ui.pane_app import PaneApp, line, seen, until
-from zktui.logs.pattern import Needle
+from zktui.logs.pattern import SearchQuery
 from zktui.tui.logs import lines as loglines
 from zktui.tui.logs.line_renderer import Stamps
 from zktui.tui.logs.view import LogView
@@ -104,16 +104,16 @@ async def test_a_filter_shows_only_lines_that_pass_also_of_those_to_come() -> No
     async with shown.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await started(shown, pilot)
         shown.view.extend([line(n, text=f"{'Session' if n % 10 == 0 else 'other'} {n}") for n in range(50)])
-        shown.view.choose(Needle("session"))
+        shown.view.choose(SearchQuery("session"))
         await pilot.pause()
         assert shown.messages() == [f"Session {n}" for n in (0, 10, 20, 30, 40)]
         shown.view.extend([line(50, text="SESSION 50"), line(51, text="other 51"), line(52, text="cut", marker=True)])
         await pilot.pause()
         assert [shown.view.line_at(row).text for row in range(len(shown.view))][-2:] == ["SESSION 50", "cut"]
-        shown.view.choose(Needle("nowhere to be found"))
+        shown.view.choose(SearchQuery("nowhere to be found"))
         await pilot.pause()
         assert [shown.view.line_at(row).text for row in range(len(shown.view))] == ["cut"], "markers always show"
-        shown.view.choose(Needle(""))
+        shown.view.choose(SearchQuery(""))
         await pilot.pause()
         assert len(shown.view) == 53
 
@@ -124,7 +124,7 @@ async def test_a_filter_over_many_lines_leaves_the_event_loop_its_turns(monkeypa
     async with shown.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await started(shown, pilot)
         shown.view.extend([line(n, text=f"number {n}") for n in range(5000)])
-        shown.view.choose(Needle("7"))
+        shown.view.choose(SearchQuery("7"))
         assert shown.view.searching
         assert 0 < len(shown.view) <= 100, "the newest slice is there at once"
         newest = shown.view.line_at(len(shown.view) - 1).text
@@ -143,7 +143,7 @@ async def test_filtered_lines_are_let_go_when_the_ring_drops_them() -> None:
     shown = Shown(capacity=20)
     async with shown.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await started(shown, pilot)
-        shown.view.choose(Needle("even"))
+        shown.view.choose(SearchQuery("even"))
         for number in range(100):
             shown.view.extend([line(number, text=f"{'even' if number % 2 == 0 else 'odd'} {number}")])
         await pilot.pause()
@@ -157,10 +157,10 @@ async def test_a_hidden_pod_is_kept_and_shown_again() -> None:
     async with shown.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await started(shown, pilot)
         shown.view.extend([line(n, pod=f"zk-{n % 2}") for n in range(10)])
-        shown.view.choose(hidden=frozenset({"zk-1"}))
+        shown.view.choose(hidden_pods=frozenset({"zk-1"}))
         await pilot.pause()
         assert {shown.view.line_at(row).pod for row in range(len(shown.view))} == {"zk-0"}
-        shown.view.choose(hidden=frozenset())
+        shown.view.choose(hidden_pods=frozenset())
         assert len(shown.view) == 10
 
 

@@ -15,7 +15,7 @@ from tests.ui.maintenance.driver import SMALL, WIDE
 from tests.ui.pilots import painted, screen_text, until
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.log_buffer import LogLine
-from zktui.logs.timestamps import stamp
+from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.run import Event, JsonValue
 from zktui.maintenance.report.archive import BROKEN, RUNNING, PastRun
 from zktui.maintenance.report.model import UNATTENDED, BudgetPoint, Move, NodePart, Report, Said
@@ -179,7 +179,9 @@ async def test_from_a_run_to_the_logs_of_its_time_and_back(tmp_path: Path) -> No
     world = World()
     world.ensemble()
     for n, name in enumerate(("zk-0", "zk-1", "zk-2")):
-        lines = [LogLine(name, f"uid-{name}", stamp(WALL + 10 * m + n), f"{name} says {m}") for m in range(3)]
+        lines = [
+            LogLine(name, f"uid-{name}", format_log_stamp(WALL + 10 * m + n), f"{name} says {m}") for m in range(3)
+        ]
         world.logs.past[f"uid-{name}"] = lines
     journal = FileJournal(tmp_path / "runs" / "20260921-141320-a1.jsonl")
     plan: dict[str, JsonValue] = {"run": "20260921-141320-a1", "who": "ann@desk", "nodes": ["node-3"]}

@@ -42,7 +42,7 @@ def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(repaint, "EVERY", 0.0)
     monkeypatch.setattr(select_nodes, "EVERY", 0.0)
     monkeypatch.setattr(run_screen, "PAINTS_A_SECOND", float("inf"))
-    monkeypatch.setattr(logfeed, "GATHER", 0.0)
+    monkeypatch.setattr(logfeed, "FLUSH_INTERVAL", 0.0)
     monkeypatch.setattr(znodes, "DWELL", 0.0)
 
 

@@ -6,9 +6,9 @@ import pytest
 
 from zktui.core.log_buffer import LogLine, LogRing
 from zktui.logs import buffer
-from zktui.logs.filter import Choice
-from zktui.logs.merge import Order
-from zktui.logs.pattern import Needle
+from zktui.logs.filter import LogFilter
+from zktui.logs.merge import LineKeyer
+from zktui.logs.pattern import SearchQuery
 
 HEAD = "2026-01-01 00:00:00,000 - INFO  [main] - "
 TEXTS = [f"{HEAD}plain", f"{HEAD}needle", f"{HEAD}Processing ruok command from /a"] * 4 + ["\tat needle", "bare"]
@@ -26,21 +26,24 @@ def batches(seed):
 
 @pytest.mark.parametrize("seed", range(10))
 def test_order(seed):
-    short, long = Order(), Order()
+    short, long = LineKeyer(), LineKeyer()
     for batch in batches(seed):
-        assert short.of_all(batch) == [long.of(line) for line in batch]
+        assert short.assign_keys(batch) == [long.assign_key(line) for line in batch]
 
 
 @pytest.mark.parametrize("words", ["", "needle"])
 @pytest.mark.parametrize("seed", range(10))
 def test_rows(seed, words, monkeypatch):
     def rows():
-        made = buffer.Shown(100)
-        made.choose(Choice(Needle(words)))
-        return [(made.extend(batch), made.kept, [*made.lines(0, made.ring.total)]) for batch in batches(seed)]
+        made = buffer.LogBuffer(100)
+        made.set_filter(LogFilter(SearchQuery(words)))
+        return [
+            (made.extend(batch), made.unfiltered_count, [*made.iter_lines(0, made.ring.total)])
+            for batch in batches(seed)
+        ]
 
     short = rows()
-    monkeypatch.setattr(buffer, "all_headed", lambda _: False)
+    monkeypatch.setattr(buffer, "all_start_events", lambda _: False)
     assert short == rows()
 
 

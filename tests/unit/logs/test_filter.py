@@ -6,9 +6,9 @@ import pytest
 
 from tests.unit.logs.test_buffer import TRACE, event, line
 from zktui.core.log_buffer import LogLine
-from zktui.logs.filter import Choice, Sifter
-from zktui.logs.parser import Level
-from zktui.logs.pattern import Needle
+from zktui.logs.filter import LogFilter, StreamFilter
+from zktui.logs.parser import LogLevel
+from zktui.logs.pattern import SearchQuery
 
 
 def told(given: list[LogLine | None]) -> list[str]:
@@ -17,21 +17,21 @@ def told(given: list[LogLine | None]) -> list[str]:
 
 def test_lines_around_a_match_and_gaps_between() -> None:
     lines = [each for n in range(12) for each in event("match" if n in (3, 4, 9) else f"line {n}")]
-    given = told(Sifter(Choice(Needle("match")), 1).sift(lines))
+    given = told(StreamFilter(LogFilter(SearchQuery("match")), 1).feed(lines))
     assert given == ["line 2", "match", "match", "line 5", "--", "line 8", "match", "line 10"]
-    assert told(Sifter(Choice(Needle("match"))).sift(lines)) == ["match"] * 3
+    assert told(StreamFilter(LogFilter(SearchQuery("match"))).feed(lines)) == ["match"] * 3
 
 
 def test_polls_are_no_context() -> None:
     poll = event("Processing srvr command from /1.2.3.4:5")
     lines = [*event("before"), *poll, *event("match"), *poll, *event("after")]
-    assert told(Sifter(Choice(Needle("match")), 1).sift(lines)) == ["before", "match", "after"]
+    assert told(StreamFilter(LogFilter(SearchQuery("match")), 1).feed(lines)) == ["before", "match", "after"]
 
 
 def test_a_match_deep_in_a_stack_trace_gives_the_whole_event() -> None:
     trouble = event("Cannot open channel", "WARN ", *TRACE)
-    sifter = Sifter(Choice(Needle("~Caused by"), Level.WARN))
-    given = [each for every in (*event("x"), *trouble, *event("y")) for each in sifter.sift([every])]
+    sifter = StreamFilter(LogFilter(SearchQuery("~Caused by"), LogLevel.WARN))
+    given = [each for every in (*event("x"), *trouble, *event("y")) for each in sifter.feed([every])]
     assert given == trouble
 
 
@@ -45,18 +45,20 @@ def test_whatever_is_wanted_is_given_once(seed: int) -> None:
         lines += event(f"event {n}", chance.choice(("INFO ", "WARN ")), *more, pod=pod)
         if chance.random() < 0.1:
             lines.append(line("marker", pod, marker=True))
-    choice = Choice(Needle(chance.choice(("", "ConnectException", "event 1"))), chance.choice((Level.NONE, Level.WARN)))
+    choice = LogFilter(
+        SearchQuery(chance.choice(("", "ConnectException", "event 1"))), chance.choice((LogLevel.NONE, LogLevel.WARN))
+    )
     context = chance.randrange(4)
-    sifter, given = Sifter(choice, context), list[LogLine | None]()
+    sifter, given = StreamFilter(choice, context), list[LogLine | None]()
     rest = lines
     while rest:
         size = chance.randrange(1, 9)
-        given += sifter.sift(rest[:size])
+        given += sifter.feed(rest[:size])
         rest = rest[size:]
     ids = [id(each) for each in given if each is not None]
     assert len(ids) == len(set(ids)), "none twice"
     assert ids == [id(each) for each in lines if id(each) in set(ids)], "in order"
-    plain = Sifter(choice).sift(lines)
+    plain = StreamFilter(choice).feed(lines)
     assert {id(each) for each in plain} <= set(ids)
     if not context:
         assert given == plain

@@ -8,7 +8,7 @@ import pytest
 from tests.ui.fakes import World
 from zktui.core.interfaces import LogRange
 from zktui.core.log_buffer import LogLine
-from zktui.logs.history import History
+from zktui.logs.history import LogHistoryReader
 
 
 def at(second: int, text: str, pod: str = "zk-0") -> LogLine:
@@ -28,7 +28,7 @@ async def test_every_line_is_there_once_and_in_order_however_the_members_logs_ar
             at(s, chance.choice((f"{n}", f"\tat {n}")), pod.name) for n, s in enumerate(seconds)
         ]
     marker = LogLine("", "", "2026-09-21T14:02:00.5Z", "evicted", marker=True)
-    history = History(world.logs)
+    history = LogHistoryReader(world.logs)
     found = [
         line async for lines in history.read([(pod, "zk") for pod in pods], LogRange(), [marker]) for line in lines
     ]
@@ -45,14 +45,14 @@ async def test_every_line_is_there_once_and_in_order_however_the_members_logs_ar
         elif line.pod in headed:
             assert before.pod == line.pod, "nothing comes between a message and its stack trace"
     assert set(history.cursors) == {pod.uid for pod in pods if world.logs.past[pod.uid]}
-    assert not history.failed
+    assert not history.errors
 
 
 async def test_a_log_that_can_not_be_read_is_told_of(world: World) -> None:
     zero, one, _ = (member.pod for member in world.store.get_view().ensembles[0].members)
     world.logs.past[zero.uid] = [at(1, "a")]
     world.logs.refused[one.uid] = "not permitted: no"
-    history = History(world.logs)
+    history = LogHistoryReader(world.logs)
     found = [line async for lines in history.read([(zero, "zk"), (one, "zk")], LogRange()) for line in lines]
     assert [line.text[-1] for line in found] == ["a"]
-    assert history.failed == {"zk-1": "not permitted: no"}
+    assert history.errors == {"zk-1": "not permitted: no"}

@@ -7,7 +7,7 @@ import pytest
 
 from zktui.core.zookeeper import own_sessions
 from zktui.logs.filter import is_poll
-from zktui.logs.parser import Event, Level, begins, gravity, read
+from zktui.logs.parser import LogLevel, ParsedLine, infer_level, parse_log_line, starts_event
 
 
 @pytest.mark.parametrize(
@@ -15,23 +15,23 @@ from zktui.logs.parser import Event, Level, begins, gravity, read
     [
         (
             "2026-09-21 14:13:20,123 [myid:1] - INFO  [main:o.a.z.s.q.QuorumPeerConfig@177] - Reading configuration",
-            Event(Level.INFO, "Reading configuration", "main:o.a.z.s.q.QuorumPeerConfig@177"),
+            ParsedLine(LogLevel.INFO, "Reading configuration", "main:o.a.z.s.q.QuorumPeerConfig@177"),
         ),
         (
             # A thread's name holds brackets, and the message may look like the end of a source.
             "2026-09-21 14:13:20,123 [myid:2] - WARN  [Peer[myid=2](plain=[::]:2181):o.a.z.s.q.Learner@5] - a] - b",
-            Event(Level.WARN, "a] - b", "Peer[myid=2](plain=[::]:2181):o.a.z.s.q.Learner@5"),
+            ParsedLine(LogLevel.WARN, "a] - b", "Peer[myid=2](plain=[::]:2181):o.a.z.s.q.Learner@5"),
         ),
         (
             "2026-09-21 14:13:20,123 [myid:] - ERROR [main:Main@1] - ",
-            Event(Level.ERROR, "", "main:Main@1"),
+            ParsedLine(LogLevel.ERROR, "", "main:Main@1"),
         ),
         (
             # Confluent: [%d] %p %m (%c)%n
             "[2026-09-21 14:13:20,123] WARN Cannot open channel to 2 at election address zk-1:3888 "
             "(org.apache.zookeeper.server.quorum.QuorumCnxManager)",
-            Event(
-                Level.WARN,
+            ParsedLine(
+                LogLevel.WARN,
                 "Cannot open channel to 2 at election address zk-1:3888",
                 "org.apache.zookeeper.server.quorum.QuorumCnxManager",
             ),
@@ -40,8 +40,8 @@ from zktui.logs.parser import Event, Level, begins, gravity, read
             # Strimzi: %d{ISO8601} %p %m (%c) [%t]%n
             "2026-09-21 14:13:20,123 INFO Peer state changed: leading (org.apache.zookeeper.server.quorum.QuorumPeer) "
             "[QuorumPeer[myid=1](plain=127.0.0.1:12181)(secure=disabled)]",
-            Event(
-                Level.INFO,
+            ParsedLine(
+                LogLevel.INFO,
                 "Peer state changed: leading",
                 "QuorumPeer[myid=1](plain=127.0.0.1:12181)(secure=disabled):"
                 "org.apache.zookeeper.server.quorum.QuorumPeer",
@@ -50,46 +50,49 @@ from zktui.logs.parser import Event, Level, begins, gravity, read
         (
             # Bitnami's scripts, with their colours.
             "\x1b[38;5;6mzookeeper \x1b[38;5;5m14:13:20.12 \x1b[0m\x1b[38;5;3mWARN \x1b[0m ==> Anyone may log in",
-            Event(Level.WARN, "Anyone may log in", "zookeeper"),
+            ParsedLine(LogLevel.WARN, "Anyone may log in", "zookeeper"),
         ),
         (
             # log4j 1 with its class in front: %d{ISO8601} %-5p [%t] %c{2}: %m%n
             "2026-09-21 14:13:20,123 ERROR [main] quorum.QuorumPeer: Unexpected exception",
-            Event(Level.ERROR, "Unexpected exception", "main:quorum.QuorumPeer"),
+            ParsedLine(LogLevel.ERROR, "Unexpected exception", "main:quorum.QuorumPeer"),
         ),
         (
             # logback without a configuration
             "14:13:20.123 [main] DEBUG org.apache.zookeeper.ZooKeeper -- Client environment",
-            Event(Level.DEBUG, "Client environment", "main:org.apache.zookeeper.ZooKeeper"),
+            ParsedLine(LogLevel.DEBUG, "Client environment", "main:org.apache.zookeeper.ZooKeeper"),
         ),
         (
             "2026-09-21 14:13:20,123 INFO Snapshotting (took 12 ms)",
-            Event(Level.INFO, "Snapshotting (took 12 ms)"),
+            ParsedLine(LogLevel.INFO, "Snapshotting (took 12 ms)"),
         ),
         (
             '{"@timestamp":"2026-09-21T14:13:20Z","message":"fsync took 1210ms","logger_name":"o.a.z.FileTxnLog",'
             '"thread_name":"SyncThread:1","level":"WARN","level_value":30000}',
-            Event(Level.WARN, "fsync took 1210ms", "SyncThread:1:o.a.z.FileTxnLog"),
+            ParsedLine(LogLevel.WARN, "fsync took 1210ms", "SyncThread:1:o.a.z.FileTxnLog"),
         ),
         (
             '{"message":"gone","log":{"level":"error","logger":"Learner"},'
             '"error":{"stack_trace":"java.io.EOFException\\n\\tat x"}}',
-            Event(Level.ERROR, "gone: java.io.EOFException", "Learner"),
+            ParsedLine(LogLevel.ERROR, "gone: java.io.EOFException", "Learner"),
         ),
-        ('{"data":{"Severity":"critical"},"msg":"bad"}', Event(Level.FATAL, "bad", "json")),
-        ('{"neither": 1}', Event(Level.NONE, '{"neither": 1}')),
-        ('{"message": "cut of', Event(Level.NONE, '{"message": "cut of')),
-        ("{" * 20_000, Event(Level.NONE, "{" * 20_000)),
-        ('{"a":' * 20_000, Event(Level.NONE, '{"a":' * 20_000)),
-        ("\tat org.apache.zookeeper.Foo(Foo.java:1)", Event(Level.NONE, "\tat org.apache.zookeeper.Foo(Foo.java:1)")),
-        ("[14:13:20] WARNING: deprecated", Event(Level.WARN, "[14:13:20] WARNING: deprecated")),
-        ("x" * 80 + " ERROR", Event(Level.NONE, "x" * 80 + " ERROR")),
-        ("INFORMATION is not a level", Event(Level.NONE, "INFORMATION is not a level")),
-        ("", Event(Level.NONE, "")),
+        ('{"data":{"Severity":"critical"},"msg":"bad"}', ParsedLine(LogLevel.FATAL, "bad", "json")),
+        ('{"neither": 1}', ParsedLine(LogLevel.NONE, '{"neither": 1}')),
+        ('{"message": "cut of', ParsedLine(LogLevel.NONE, '{"message": "cut of')),
+        ("{" * 20_000, ParsedLine(LogLevel.NONE, "{" * 20_000)),
+        ('{"a":' * 20_000, ParsedLine(LogLevel.NONE, '{"a":' * 20_000)),
+        (
+            "\tat org.apache.zookeeper.Foo(Foo.java:1)",
+            ParsedLine(LogLevel.NONE, "\tat org.apache.zookeeper.Foo(Foo.java:1)"),
+        ),
+        ("[14:13:20] WARNING: deprecated", ParsedLine(LogLevel.WARN, "[14:13:20] WARNING: deprecated")),
+        ("x" * 80 + " ERROR", ParsedLine(LogLevel.NONE, "x" * 80 + " ERROR")),
+        ("INFORMATION is not a level", ParsedLine(LogLevel.NONE, "INFORMATION is not a level")),
+        ("", ParsedLine(LogLevel.NONE, "")),
     ],
 )
-def test_a_line_is_read_for_what_it_says(text: str, event: Event) -> None:
-    assert read(text) == event
+def test_a_line_is_read_for_what_it_says(text: str, event: ParsedLine) -> None:
+    assert parse_log_line(text) == event
 
 
 OURS, THEIRS = 0x20000A1B2C0001, 0x300000000010002
@@ -127,16 +130,16 @@ def test_what_questions_and_our_own_sessions_leave_in_a_log(message: str, poll: 
 @pytest.mark.parametrize(
     ("text", "level"),
     [
-        ("java.lang.OutOfMemoryError: Java heap space", Level.ERROR),
-        ("Terminating due to java.lang.OutOfMemoryError: Java heap space", Level.ERROR),
-        ('Exception in thread "main" java.lang.NoClassDefFoundError: x', Level.ERROR),
-        ("# A fatal error has been detected by the Java Runtime Environment:", Level.ERROR),
-        ("2026-09-21 14:13:20,123 INFO No Exception here", Level.INFO),
-        ("Using config: /conf/zoo.cfg", Level.NONE),
+        ("java.lang.OutOfMemoryError: Java heap space", LogLevel.ERROR),
+        ("Terminating due to java.lang.OutOfMemoryError: Java heap space", LogLevel.ERROR),
+        ('Exception in thread "main" java.lang.NoClassDefFoundError: x', LogLevel.ERROR),
+        ("# A fatal error has been detected by the Java Runtime Environment:", LogLevel.ERROR),
+        ("2026-09-21 14:13:20,123 INFO No Exception here", LogLevel.INFO),
+        ("Using config: /conf/zoo.cfg", LogLevel.NONE),
     ],
 )
-def test_what_is_written_past_the_logger_still_counts_as_an_error(text: str, level: Level) -> None:
-    assert gravity(text) is level
+def test_what_is_written_past_the_logger_still_counts_as_an_error(text: str, level: LogLevel) -> None:
+    assert infer_level(text) is level
 
 
 FORMS = {
@@ -153,12 +156,12 @@ WORDS = ("fsync", "took", "[x]", "(y)", "a.b", "-", "INFO", "ERROR", "==>", "0x1
 def test_every_form_gives_back_the_level_and_the_words_that_were_written(form: str) -> None:
     chance = random.Random(form)
     for n in range(100):
-        level = chance.choice([*Level][1:])
+        level = chance.choice([*LogLevel][1:])
         words = " ".join(chance.choices(WORDS, k=chance.randrange(1, 9)))
         text = FORMS[form].format(n=n, level=level, words=words)
-        event = read(text)
+        event = parse_log_line(text)
         assert (event.level, event.message) == (level, words), text
-        assert begins(text)
+        assert starts_event(text)
 
 
 PIECES = (
@@ -176,5 +179,5 @@ def test_no_line_keeps_the_program_busy(seed: int) -> None:
         unit = "".join(chance.choices(PIECES, k=chance.randrange(1, 4)))
         text = start + unit * (1_000_000 // len(unit))
         began = time.thread_time()
-        read(text), begins(text), gravity(text), is_poll(text)
+        parse_log_line(text), starts_event(text), infer_level(text), is_poll(text)
         assert time.thread_time() - began < 2, (start, unit)

@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from zktui.logs.pattern import LONGEST, Expression, Needle
+from zktui.logs.pattern import MAX_PATTERN_CHARS, RegexMatcher, SearchQuery
 from zktui.util.errors import UsageError
 
 
@@ -26,7 +26,7 @@ from zktui.util.errors import UsageError
     ],
 )
 def test_what_passes(typed: str, text: str, passes: bool) -> None:
-    assert Needle(typed).passes(text, "zk-1") is passes
+    assert SearchQuery(typed).matches(text, "zk-1") is passes
 
 
 @pytest.mark.parametrize(
@@ -39,37 +39,39 @@ def test_what_passes(typed: str, text: str, passes: bool) -> None:
     ],
 )
 def test_where_it_is_found(typed: str, spans: list[tuple[int, int]]) -> None:
-    assert Needle(typed).spans("fsync, then sync"[:11] + "sync") == spans
+    assert SearchQuery(typed).find_spans("fsync, then sync"[:11] + "sync") == spans
 
 
-@pytest.mark.parametrize("typed", ["(", "[a", "a{2,1}", "(?P<x", "*", "a" * (LONGEST + 1), "(" * 900 + ")" * 900])
+@pytest.mark.parametrize(
+    "typed", ["(", "[a", "a{2,1}", "(?P<x", "*", "a" * (MAX_PATTERN_CHARS + 1), "(" * 900 + ")" * 900]
+)
 def test_what_is_no_expression_is_refused_in_a_sentence(typed: str) -> None:
     with pytest.raises(UsageError, match="regular expression"):
-        Expression(typed)
+        RegexMatcher(typed)
 
 
 @pytest.mark.parametrize("pattern", ["(a+)+$", "(a|aa)+$", r"(\w+\s?)*$", "(a|a)*$"])
 def test_an_expression_that_would_never_end_is_given_up(pattern: str) -> None:
-    found = Expression(pattern)
+    found = RegexMatcher(pattern)
     began = time.thread_time()
     for _ in range(1000):
         found.find("a" * 5000 + "!")
     assert time.thread_time() - began < 3
-    assert found.slow
+    assert found.timed_out
 
 
 def test_one_that_is_slow_on_every_line_is_given_up_too() -> None:
     """Each line ends in time, and a log of them would take hours."""
-    found = Expression("a.*b.*c.*d.*e$")
+    found = RegexMatcher("a.*b.*c.*d.*e$")
     text = "abcd" * 60
     began = time.thread_time()
-    while not found.slow and time.thread_time() - began < 5:
+    while not found.timed_out and time.thread_time() - began < 5:
         found.find(text)
-    assert found.slow
+    assert found.timed_out
 
 
 def test_an_ordinary_expression_is_never_given_up() -> None:
-    found = Expression(r"took \d+ms")
+    found = RegexMatcher(r"took \d+ms")
     text = "2026-09-21 14:00:00,123 [myid:1] - WARN  [SyncThread:1:FileTxnLog@1] - fsync took 1210ms"
     assert all(found.find(text) for _ in range(20_000))
-    assert not found.slow
+    assert not found.timed_out

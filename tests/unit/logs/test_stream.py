@@ -12,8 +12,8 @@ from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import Ensemble
 from zktui.logs import stream as logfeed
-from zktui.logs.merge import sort_key
-from zktui.logs.stream import BACKOFF, LINGER, SETTLE, LogFeed
+from zktui.logs.merge import stamp_sort_key
+from zktui.logs.stream import END_MARKER_DELAY, RECONNECT_BACKOFF, REMOVED_POD_TIMEOUT, LogFeed
 
 
 class Followed:
@@ -47,7 +47,7 @@ class Followed:
         return [member.pod for member in self.world.store.get_view().ensembles[0].members]
 
     def watch(self, *pods: Pod) -> None:
-        self.feed.watch(self.ensemble, pods or self.pods)
+        self.feed.set_pods(self.ensemble, pods or self.pods)
 
     async def pass_time(self, *seconds: float) -> None:
         """Move the clock, each time after those who wait on it have had their turn."""
@@ -61,7 +61,7 @@ class Followed:
 
 @pytest.fixture
 async def followed(world: World, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Followed]:
-    monkeypatch.setattr(logfeed, "GATHER", 0.01)
+    monkeypatch.setattr(logfeed, "FLUSH_INTERVAL", 0.01)
     made = Followed(world)
     yield made
     await made.feed.close()
@@ -69,11 +69,11 @@ async def followed(world: World, monkeypatch: pytest.MonkeyPatch) -> AsyncIterat
 
 @pytest.mark.parametrize("stamps", [("20Z", "20.5Z", "20.51Z", "21Z"), ("20.000000001Z", "20.000000002Z", "20.1Z")])
 def test_stamps_sort_as_times_however_many_digits_they_have(stamps: tuple[str, ...]) -> None:
-    assert sorted(stamps, key=sort_key) == list(stamps)
+    assert sorted(stamps, key=stamp_sort_key) == list(stamps)
 
 
 async def test_the_pasts_of_all_members_are_merged_by_time(followed: Followed, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(logfeed, "GATHER", 0.0)
+    monkeypatch.setattr(logfeed, "FLUSH_INTERVAL", 0.0)
     zero, one, two = followed.pods
     followed.watch()
     for second in (1, 4):
@@ -90,7 +90,7 @@ async def test_the_pasts_of_all_members_are_merged_by_time(followed: Followed, m
 async def test_a_silent_member_holds_the_others_up_for_a_second_at_most(
     followed: Followed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(logfeed, "FIRST", 0.05)
+    monkeypatch.setattr(logfeed, "INITIAL_MERGE_TIMEOUT", 0.05)
     followed.watch()
     followed.world.logs.write(followed.pods[0].key, "alone")
     await until(lambda: followed.texts == ["alone"])
@@ -99,11 +99,13 @@ async def test_a_silent_member_holds_the_others_up_for_a_second_at_most(
 async def test_the_past_of_a_member_that_was_not_waited_for_is_handed_over_apart(
     followed: Followed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(logfeed, "FIRST", 0.05)
+    monkeypatch.setattr(logfeed, "INITIAL_MERGE_TIMEOUT", 0.05)
     late: list[LogLine] = []
-    feed = LogFeed(followed.world.logs, followed.world.clock, followed.lines.extend, lambda _: "", insert=late.extend)
+    feed = LogFeed(
+        followed.world.logs, followed.world.clock, followed.lines.extend, lambda _: "", on_late_lines=late.extend
+    )
     zero, one, two = followed.pods
-    feed.watch(followed.ensemble, followed.pods)
+    feed.set_pods(followed.ensemble, followed.pods)
     followed.world.logs.write(zero.key, "newer", stamp="2026-09-21T14:00:09Z")
     await until(lambda: followed.texts == ["newer"])
     followed.world.logs.write(one.key, "older", stamp="2026-09-21T14:00:01Z")
@@ -129,7 +131,7 @@ async def test_a_cut_stream_is_resumed_from_its_cursor_and_the_cut_is_told(follo
     followed.watch(zero)
     followed.world.logs.write(zero.key, "before", stamp="2026-09-21T14:00:01Z")
     followed.world.logs.end(zero.key, "connection reset by peer")
-    await followed.pass_time(SETTLE, 0)
+    await followed.pass_time(END_MARKER_DELAY, 0)
     followed.world.logs.write(zero.key, "after", stamp="2026-09-21T14:00:02Z")
     await until(lambda: len(followed.lines) == 3)
     assert followed.texts == ["before", "the stream was cut: connection reset by peer", "after"]
@@ -146,8 +148,8 @@ async def test_a_stream_that_keeps_failing_is_asked_ever_less_often_and_told_onc
     for opened in range(1, 9):
         await until(lambda opened=opened: len(followed.world.logs.followed) == opened)
         followed.world.logs.end(zero.key, 'pods "zk-0" is forbidden')
-        wait = BACKOFF[min(opened, len(BACKOFF) - 1)]
-        await followed.pass_time(SETTLE, wait - 0.01)
+        wait = RECONNECT_BACKOFF[min(opened, len(RECONNECT_BACKOFF) - 1)]
+        await followed.pass_time(END_MARKER_DELAY, wait - 0.01)
         assert len(followed.world.logs.followed) == opened
         await followed.pass_time(0.02)
     await until(lambda: len(followed.lines) == 1)
@@ -163,11 +165,13 @@ async def test_a_reborn_pod_is_followed_under_its_new_uid_and_its_birth_is_told(
     followed.watch(zero, replace(one, deleting_since=1.0), two)
     followed.world.logs.write(one.key, "last words")
     followed.world.logs.end(one.key, "the log is over")
-    await followed.pass_time(SETTLE)
+    await followed.pass_time(END_MARKER_DELAY)
     waiting = replace(one, uid="uid-new", phase="Pending", node="node-4")
     followed.watch(zero, waiting, two)
-    await followed.pass_time(BACKOFF[-1])
-    assert followed.feed.following == {zero.uid, two.uid}, "no log is asked of a pod whose container has not started"
+    await followed.pass_time(RECONNECT_BACKOFF[-1])
+    assert followed.feed.followed_uids == {zero.uid, two.uid}, (
+        "no log is asked of a pod whose container has not started"
+    )
     born = replace(waiting, phase="Running")
     followed.watch(zero, born, two)
     followed.world.logs.write(born.key, "hello again")
@@ -184,7 +188,7 @@ async def test_a_reborn_pod_is_followed_under_its_new_uid_and_its_birth_is_told(
         two.uid,
         "uid-new",
     ]
-    assert followed.feed.following == {zero.uid, "uid-new", two.uid}
+    assert followed.feed.followed_uids == {zero.uid, "uid-new", two.uid}
 
 
 async def test_a_restarted_container_is_told_as_such(followed: Followed) -> None:
@@ -205,7 +209,7 @@ async def test_the_stream_of_a_pod_long_gone_is_ended(followed: Followed) -> Non
     await followed.pass_time(0)
     followed.watch(zero)
     followed.world.logs.write(one.key, "still talking")
-    await followed.pass_time(LINGER - 1)
+    await followed.pass_time(REMOVED_POD_TIMEOUT - 1)
     followed.watch(zero)
     await until(lambda: "still talking" in followed.texts)
     await followed.pass_time(2)
@@ -218,6 +222,6 @@ async def test_after_a_stop_nothing_more_is_delivered_and_no_task_is_left(follow
     followed.world.logs.write(followed.pods[0].key, "too late")
     await followed.pass_time(0)
     await followed.feed.close()
-    await asyncio.sleep(2 * logfeed.GATHER)
+    await asyncio.sleep(2 * logfeed.FLUSH_INTERVAL)
     assert followed.lines == []
     assert not [task for task in asyncio.all_tasks() if task.get_name().startswith("log ")]

@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 
-from zktui.logs.timestamps import Clock, moment, stamp
+from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 
 NOW = datetime(2026, 9, 21, 14, 13, 20, tzinfo=UTC).timestamp()
 
@@ -26,27 +26,27 @@ NOW = datetime(2026, 9, 21, 14, 13, 20, tzinfo=UTC).timestamp()
     ],
 )
 def test_moments_as_people_type_them(typed: str, then: str) -> None:
-    assert moment(typed, NOW, UTC) == datetime.fromisoformat(f"{then}+00:00").timestamp()
+    assert parse_time(typed, NOW, UTC) == datetime.fromisoformat(f"{then}+00:00").timestamp()
 
 
 @pytest.mark.parametrize("typed", ["", "soon", "25:00", "14:60", "2026-13-01T00:00Z", "5", "m", "\x1b[2J", "1" * 50])
 def test_what_is_no_moment(typed: str) -> None:
     with pytest.raises(ValueError, match="is no time such as"):
-        moment(typed, NOW, UTC)
+        parse_time(typed, NOW, UTC)
 
 
 def test_stamps_are_read_back_as_the_same_moment() -> None:
     chance = random.Random(1)
     for _ in range(200):
         wall = round(chance.uniform(0, 4e9), 3)
-        assert moment(stamp(wall), NOW) == pytest.approx(wall, abs=1e-5)
+        assert parse_time(format_log_stamp(wall), NOW) == pytest.approx(wall, abs=1e-5)
 
 
 def test_a_clock_shows_the_kubelets_stamps_in_its_zone() -> None:
-    clock = Clock(utc=True)
-    assert clock.show("2026-09-21T14:13:20.123456789Z") == "2026-09-21T14:13:20.123Z"
-    assert clock.show("2026-09-21T14:13:20Z") == "2026-09-21T14:13:20.000Z"
-    assert clock.show("2026-09-21T14:13:20.5Z") == "2026-09-21T14:13:20.500Z"
-    assert clock.show("") == clock.show("nonsense") == ""
-    east = Clock(zone=timezone(timedelta(hours=5, minutes=30)))
-    assert east.show("2026-09-21T20:13:20.5Z") == "2026-09-22T01:43:20.500+05:30"
+    clock = StampFormatter(utc=True)
+    assert clock.format("2026-09-21T14:13:20.123456789Z") == "2026-09-21T14:13:20.123Z"
+    assert clock.format("2026-09-21T14:13:20Z") == "2026-09-21T14:13:20.000Z"
+    assert clock.format("2026-09-21T14:13:20.5Z") == "2026-09-21T14:13:20.500Z"
+    assert clock.format("") == clock.format("nonsense") == ""
+    east = StampFormatter(zone=timezone(timedelta(hours=5, minutes=30)))
+    assert east.format("2026-09-21T20:13:20.5Z") == "2026-09-22T01:43:20.500+05:30"

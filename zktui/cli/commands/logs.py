@@ -43,7 +43,7 @@ def add_flags(target: Parser) -> None:
 def run(given: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli.bootstrap import with_session
     from zktui.cli.handlers.logs import LogsRequest, logs
-    from zktui.logs.parser import Level
+    from zktui.logs.parser import LogLevel
 
     request = LogsRequest(
         follow=given.follow,
@@ -51,7 +51,7 @@ def run(given: argparse.Namespace, settings: Settings) -> int:
         tail=given.tail,
         previous=given.previous,
         members=tuple(given.member),
-        level=Level((given.level or "").upper()),
+        level=LogLevel((given.level or "").upper()),
         grep=given.grep,
         around=given.around,
         polls=given.health_checks,

@@ -10,10 +10,10 @@ from msgspec import Struct
 from zktui.cli.handlers.output import say, say_json, warn
 from zktui.cli.handlers.select_ensemble import chosen
 from zktui.core.cache.view import EnsembleView
-from zktui.logs.incident.collect import Evidence, Sources, gather
-from zktui.logs.incident.model import Happening
-from zktui.logs.parser import read
-from zktui.logs.timestamps import Clock, moment, stamp
+from zktui.logs.incident.collect import IncidentEvidence, IncidentSources, collect_evidence
+from zktui.logs.incident.model import IncidentEvent
+from zktui.logs.parser import parse_log_line
+from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK, UsageError
 from zktui.util.text import format_count, sanitize
@@ -38,13 +38,13 @@ async def incident(session: Session, request: IncidentRequest) -> int:
     """Print the timeline. 0 when all could be read, 1 when not, 4 where a right is missing. Raises ZktuiError."""
     until = session.clock.timestamp()
     try:
-        since = moment(request.since, until)
+        since = parse_time(request.since, until)
     except ValueError as error:
         raise UsageError(f"--since: {error}.") from None
     view = await chosen(session)
-    sources = Sources(session.logs, session.objects, session.settings.state_dir, session.context.server)
-    evidence = await gather(sources, view, since, until)
-    told = evidence.told
+    sources = IncidentSources(session.logs, session.objects, session.settings.state_dir, session.context.server)
+    evidence = await collect_evidence(sources, view, since, until)
+    told = evidence.timeline
     if request.output == "json":
         say_json(_document(view, since, until, told, evidence), indent=2)
     else:
@@ -54,11 +54,13 @@ async def incident(session: Session, request: IncidentRequest) -> int:
     return EXIT_FORBIDDEN if evidence.denied else EXIT_FAILED if evidence.missing else EXIT_OK
 
 
-def _text(view: EnsembleView, since: float, until: float, told: Sequence[Happening], request: IncidentRequest) -> str:
-    clock = Clock(utc=request.utc)
+def _text(
+    view: EnsembleView, since: float, until: float, told: Sequence[IncidentEvent], request: IncidentRequest
+) -> str:
+    clock = StampFormatter(utc=request.utc)
 
     def at(wall: float) -> str:
-        shown = clock.show(stamp(wall))
+        shown = clock.format(format_log_stamp(wall))
         return f"{shown[:10]} {shown[11:19]}{shown[23:]}"
 
     name = f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}"
@@ -66,34 +68,34 @@ def _text(view: EnsembleView, since: float, until: float, told: Sequence[Happeni
     wide = max((len(sanitize(each.member)) for each in told), default=0)
     for each in told:
         often = f" ({each.count} times until {at(each.until)[11:19]})" if each.count > 1 else ""
-        mark = "!" if each.grave else " "
-        rows.append(f"{at(each.wall)} {mark} {sanitize(each.member):<{wide}}  {sanitize(each.text)}{often}")
+        mark = "!" if each.severe else " "
+        rows.append(f"{at(each.timestamp)} {mark} {sanitize(each.member):<{wide}}  {sanitize(each.text)}{often}")
         for line in each.lines[: request.lines]:
-            seen = clock.show(line.stamp)[11:23]
-            rows.append(f"{' ' * 11}{seen}  {sanitize(read(line.text).message, 8)}")
+            seen = clock.format(line.stamp)[11:23]
+            rows.append(f"{' ' * 11}{seen}  {sanitize(parse_log_line(line.text).message, 8)}")
         if request.lines and each.count > request.lines and each.lines:
             rows.append(f"{' ' * 11}… and {each.count - min(request.lines, len(each.lines))} more lines")
     return "\n".join(rows)
 
 
 def _document(
-    view: EnsembleView, since: float, until: float, told: Sequence[Happening], evidence: Evidence
+    view: EnsembleView, since: float, until: float, told: Sequence[IncidentEvent], evidence: IncidentEvidence
 ) -> dict[str, JsonValue]:
     return {
         "apiVersion": "zktui/v1",
         "kind": "Incident",
         "namespace": view.ensemble.namespace,
         "name": view.ensemble.name,
-        "since": stamp(since),
-        "until": stamp(until),
+        "since": format_log_stamp(since),
+        "until": format_log_stamp(until),
         "events": [
             {
-                "time": stamp(each.wall),
-                "until": stamp(each.until),
+                "time": format_log_stamp(each.timestamp),
+                "until": format_log_stamp(each.until),
                 "kind": each.kind,
                 "pod": each.member or None,
                 "message": each.text,
-                "grave": each.grave,
+                "grave": each.severe,
                 "count": each.count,
                 "source": each.source,
                 "lines": [{"time": line.stamp, "pod": line.pod, "text": line.text} for line in each.lines],

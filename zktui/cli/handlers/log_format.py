@@ -8,9 +8,9 @@ from collections.abc import Callable, Sequence
 
 from zktui.core.kube.unstructured import dump_json
 from zktui.core.log_buffer import LogLine
-from zktui.logs.parser import Level, read
-from zktui.logs.pattern import Needle
-from zktui.logs.timestamps import Clock
+from zktui.logs.parser import LogLevel, parse_log_line
+from zktui.logs.pattern import SearchQuery
+from zktui.logs.timestamps import StampFormatter
 from zktui.util import terminal
 from zktui.util.text import sanitize
 
@@ -19,7 +19,7 @@ Printer = Callable[[LogLine | None], str]
 _TAB = 8
 _HUES = (36, 35, 34, 96, 95, 94)
 """Colours of members; green, yellow and red mean something."""
-_TONES = {Level.WARN: 33, Level.ERROR: 31, Level.FATAL: 31, Level.DEBUG: 2, Level.TRACE: 2}
+_TONES = {LogLevel.WARN: 33, LogLevel.ERROR: 31, LogLevel.FATAL: 31, LogLevel.DEBUG: 2, LogLevel.TRACE: 2}
 
 
 def coloured() -> bool:
@@ -27,9 +27,9 @@ def coloured() -> bool:
     return sys.stdout.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
 
-def as_text(names: Sequence[str], needle: Needle, *, utc: bool, colour: bool) -> Printer:
+def as_text(names: Sequence[str], needle: SearchQuery, *, utc: bool, colour: bool) -> Printer:
     """One line each, in which no control character is left that a terminal would obey."""
-    clock = Clock(utc=utc)
+    clock = StampFormatter(utc=utc)
     wide = max((terminal.display_width(sanitize(name)) for name in names), default=0)
     hues = {name: _HUES[number % len(_HUES)] for number, name in enumerate(names)}
 
@@ -42,7 +42,7 @@ def as_text(names: Sequence[str], needle: Needle, *, utc: bool, colour: bool) ->
             return painted(text, code)
         parts: list[str] = []
         done = 0
-        for start, end in needle.spans(text):
+        for start, end in needle.find_spans(text):
             parts += [painted(text[done:start], code), f"\x1b[7m{text[start:end]}\x1b[0m"]
             done = end
         return "".join([*parts, painted(text[done:], code)])
@@ -58,10 +58,10 @@ def as_text(names: Sequence[str], needle: Needle, *, utc: bool, colour: bool) ->
         if line is None:
             return "--"
         pod, _, stamp, text, marker = line
-        begin = (painted(clock.show(stamp), 2) if colour else clock.show(stamp)) + (heads.get(pod) or head(pod))
+        begin = (painted(clock.format(stamp), 2) if colour else clock.format(stamp)) + (heads.get(pod) or head(pod))
         if marker:
             return f"{begin}{painted(f'── {sanitize(text)} ──', 33)}"
-        level, message, source = read(text)
+        level, message, source = parse_log_line(text)
         tone = _TONES.get(level, 0)
         told = lit(sanitize(message, _TAB), tone) if colour else sanitize(message, _TAB)
         if not source:
@@ -84,7 +84,7 @@ def as_documents(namespace: str) -> Printer:
         fields = {"time": line.stamp or None, "namespace": namespace, "pod": line.pod or None, "uid": line.uid or None}
         if line.marker:
             return dump_json({"kind": "Marker", **fields, "message": line.text}, ascii_only=ascii_only)
-        event = read(line.text)
+        event = parse_log_line(line.text)
         told = {"level": event.level or None, "message": event.message, "source": event.source or None}
         return dump_json({"kind": "Line", **fields, **told, "text": line.text}, ascii_only=ascii_only)
 

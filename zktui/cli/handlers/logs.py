@@ -17,13 +17,13 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
-from zktui.logs.filter import Choice, Sifter, is_poll
-from zktui.logs.history import History
-from zktui.logs.merge import sort_key
-from zktui.logs.parser import Level
-from zktui.logs.pattern import Needle
+from zktui.logs.filter import LogFilter, StreamFilter, is_poll
+from zktui.logs.history import LogHistoryReader
+from zktui.logs.merge import stamp_sort_key
+from zktui.logs.parser import LogLevel
+from zktui.logs.pattern import SearchQuery
 from zktui.logs.stream import LogFeed, has_log
-from zktui.logs.timestamps import moment, stamp
+from zktui.logs.timestamps import format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.util import terminal
 from zktui.util.concurrency import report_handled_error
@@ -51,7 +51,7 @@ class LogsRequest(Struct, frozen=True):
     previous: bool = False
     members: tuple[str, ...] = ()
     """Names of pods, or their numbers; none means all."""
-    level: Level = Level.NONE
+    level: LogLevel = LogLevel.NONE
     grep: str = ""
     around: int = 0
     polls: bool = False
@@ -74,7 +74,7 @@ async def logs(session: Session, request: LogsRequest) -> int:
 
     Raises ZktuiError for what can't be followed, and where there is no ensemble.
     """
-    needle = Needle(f"~{request.grep}" if request.grep else "")
+    needle = SearchQuery(f"~{request.grep}" if request.grep else "")
     span = await _span(session, request)
     if request.follow and (request.previous or span.until):
         raise UsageError("What is over can't be followed.", "Leave out --follow.")
@@ -88,28 +88,28 @@ async def logs(session: Session, request: LogsRequest) -> int:
     _tell_missing(members, pods, span, request)
     if span.since and not request.previous:
         _warn_of_restarts(view, pods, span.since)
-    history = History(session.logs)
+    history = LogHistoryReader(session.logs)
     tail = request.tail
     counted = tail is not None and not request.polls and tail <= COUNTED
     past = LogRange(max(tail * POLLS, COUNTED) if counted and tail is not None else tail, span.since, request.previous)
     containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods]
-    begins = LogCursor(stamp(session.clock.timestamp()), 0)
+    begins = LogCursor(format_log_stamp(session.clock.timestamp()), 0)
     async with aclosing(history.read(containers, past, span.markers)) as batches:
         async for lines in _last_of(batches, tail) if counted and tail is not None else batches:
             if not out.put(lines):
                 break
-    for name, why in history.failed.items():
+    for name, why in history.errors.items():
         warn(f"The log of {sanitize(name)} is not whole: {sanitize(why)}.")
     if request.follow and not out.over:
         # Of a member that had nothing to say only what is to come is wanted.
         cursors = {pod.uid: begins for pod in pods} | history.cursors
         await _follow(session, view, out, cursors)
         return EXIT_INTERRUPTED
-    if needle.slow:
+    if needle.has_timed_out:
         warn("That regular expression takes too long on these lines, so that not all were searched. Use a simpler one.")
     if history.denied:
         return EXIT_FORBIDDEN
-    return EXIT_FAILED if history.failed or needle.slow else EXIT_OK
+    return EXIT_FAILED if history.errors or needle.has_timed_out else EXIT_OK
 
 
 async def _last_of(batches: AsyncIterator[list[LogLine]], tail: int) -> AsyncIterator[list[LogLine]]:
@@ -128,12 +128,12 @@ class _Out:
     """Chooses lines and prints them."""
 
     def __init__(
-        self, view: EnsembleView, request: LogsRequest, needle: Needle, hidden: frozenset[str], until: str
+        self, view: EnsembleView, request: LogsRequest, needle: SearchQuery, hidden: frozenset[str], until: str
     ) -> None:
         self.over = False
         """Nothing more is wanted, or nobody reads it."""
-        self._until = sort_key(until)
-        self._sifter = Sifter(Choice(needle, request.level, hidden, request.polls), request.around)
+        self._until = stamp_sort_key(until)
+        self._sifter = StreamFilter(LogFilter(needle, request.level, hidden, request.polls), request.around)
         names = [member.pod.name for member in view.members if member.pod.name not in hidden]
         self._print: Printer = (
             as_documents(view.ensemble.namespace)
@@ -144,9 +144,9 @@ class _Out:
     def put(self, lines: Sequence[LogLine]) -> bool:
         """False once `over`."""
         if self._until:
-            kept = [line for line in lines if sort_key(line.stamp) <= self._until]
+            kept = [line for line in lines if stamp_sort_key(line.stamp) <= self._until]
             self.over, lines = bool(lines) and not kept, kept
-        text = "\n".join(filter(None, map(self._print, self._sifter.sift(lines))))
+        text = "\n".join(filter(None, map(self._print, self._sifter.feed(lines))))
         if text:
             say(text)
         self.over = self.over or terminal.is_stdout_lost()
@@ -170,7 +170,7 @@ async def _follow(session: Session, view: EnsembleView, out: _Out, cursors: Mapp
             while not ended.is_set():
                 now = session.store.get_view().get_ensemble(view.key)
                 if now is not None:
-                    feed.watch(now.ensemble, [member.pod for member in now.members])
+                    feed.set_pods(now.ensemble, [member.pod for member in now.members])
                 with suppress(TimeoutError):
                     async with asyncio.timeout(STEP):
                         await ended.wait()
@@ -199,8 +199,12 @@ def _tell_missing(members: Sequence[Pod], pods: Sequence[Pod], span: _Span, requ
             if pod not in pods:
                 warn(f"{sanitize(pod.name)} has no log yet: it is {sanitize(pod.status)}.")
     for pod in pods:
-        if span.since and pod.created_at is not None and sort_key(stamp(pod.created_at)) > sort_key(span.since):
-            born = stamp(pod.created_at)[:19]
+        if (
+            span.since
+            and pod.created_at is not None
+            and stamp_sort_key(format_log_stamp(pod.created_at)) > stamp_sort_key(span.since)
+        ):
+            born = format_log_stamp(pod.created_at)[:19]
             warn(f"The pod of {sanitize(pod.name)} is from {born}Z: what an earlier one logged is gone with it.")
 
 
@@ -208,8 +212,10 @@ def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> No
     """Name the members whose log begins with a restart after the requested time."""
     for pod in pods:
         started = pod.get_start_time(view.ensemble.get_owner_group(pod).container)
-        if pod.restarts and started is not None and sort_key(stamp(started)) > sort_key(since):
-            warn(f"{sanitize(pod.name)} was restarted at {stamp(started)[:19]}Z. Add --previous for the lines before.")
+        if pod.restarts and started is not None and stamp_sort_key(format_log_stamp(started)) > stamp_sort_key(since):
+            warn(
+                f"{sanitize(pod.name)} was restarted at {format_log_stamp(started)[:19]}Z. Add --previous for the lines before."
+            )
 
 
 async def _span(session: Session, request: LogsRequest) -> _Span:
@@ -217,7 +223,7 @@ async def _span(session: Session, request: LogsRequest) -> _Span:
         if not request.since:
             return _Span()
         try:
-            return _Span(stamp(moment(request.since, session.clock.timestamp())))
+            return _Span(format_log_stamp(parse_time(request.since, session.clock.timestamp())))
         except ValueError as error:
             raise UsageError(f"--since: {error}.") from None
     if request.since or request.tail is not None:
@@ -225,4 +231,6 @@ async def _span(session: Session, request: LogsRequest) -> _Span:
     from zktui.cli.handlers.run_logs import time_of_run  # noqa: PLC0415  # nobody else reads journals here
 
     began, ended, markers = await asyncio.to_thread(time_of_run, session.settings.state_dir, request.run)
-    return _Span(stamp(began - MARGIN), stamp(ended + MARGIN) if ended is not None else "", markers)
+    return _Span(
+        format_log_stamp(began - MARGIN), format_log_stamp(ended + MARGIN) if ended is not None else "", markers
+    )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from zktui.core.log_buffer import LogLine
-from zktui.logs.markers import step
+from zktui.logs.markers import make_step_marker
 from zktui.maintenance.report.archive import RUNNING, find_runs
 from zktui.maintenance.report.log_markers import steps_in
 from zktui.util.errors import UsageError, ZktuiError
@@ -27,5 +27,5 @@ def time_of_run(state: Path, name: str) -> tuple[float, float | None, tuple[LogL
     run = exact[0]
     if run.report is None:
         raise ZktuiError(f"{sanitize(run.id)}: {sanitize(run.problem)}")
-    markers = tuple(step(run.id, event.text, event.wall) for event in steps_in(run.paths))
+    markers = tuple(make_step_marker(run.id, event.text, event.wall) for event in steps_in(run.paths))
     return run.report.began, None if run.status == RUNNING else run.report.ended, markers

@@ -1,1 +1,1 @@
-"""What happened to an ensemble, told from its logs, from Kubernetes' Events and from maintenances."""
+"""Builds an ensemble's incident timeline from its logs, Kubernetes Events and maintenance runs."""

@@ -1,4 +1,4 @@
-"""What Kubernetes tells in its Events about the members' pods and nodes."""
+"""Converts the Kubernetes Events of the members' pods and nodes into incident events."""
 
 from __future__ import annotations
 
@@ -6,14 +6,15 @@ from collections.abc import Collection, Iterable
 
 from zktui.core.interfaces import ApiResource
 from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
-from zktui.logs.incident.model import Happening
+from zktui.logs.incident.model import IncidentEvent
 
 EVENTS = ApiResource("/api/v1", "events")
-HOME = "default"
-"""Namespace of the Events about nodes."""
-_USUAL = frozenset({"Pulling", "Pulled", "Created", "SuccessfulCreate", "SuccessfulAttachVolume", "RegisteredNode"})
-"""What tells nothing of an incident."""
-_WORDS = {
+NODE_EVENTS_NAMESPACE = "default"
+_ROUTINE_REASONS = frozenset(
+    {"Pulling", "Pulled", "Created", "SuccessfulCreate", "SuccessfulAttachVolume", "RegisteredNode"}
+)
+"""The Event reasons that are irrelevant to an incident."""
+_REASON_DESCRIPTIONS = {
     "Killing": "its container was told to stop",
     "Started": "its container was started",
     "Scheduled": "a node was found for it",
@@ -30,26 +31,26 @@ _WORDS = {
 }
 
 
-def from_events(
+def convert_kube_events(
     documents: Iterable[Document], pods: Collection[str], nodes: Collection[str], since: float, until: float
-) -> list[Happening]:
-    """Those about these pods and nodes, by name, that were told in this time."""
-    found: list[Happening] = []
-    for each in documents:
-        kind, name = get_text(each, "involvedObject", "kind"), get_text(each, "involvedObject", "name")
+) -> list[IncidentEvent]:
+    """Return the incident events for the named pods and nodes that were reported between `since` and `until`."""
+    events: list[IncidentEvent] = []
+    for document in documents:
+        kind, name = get_text(document, "involvedObject", "kind"), get_text(document, "involvedObject", "name")
         if name not in (pods if kind == "Pod" else nodes if kind == "Node" else ()):
             continue
-        reason = get_text(each, "reason")
-        last = find_timestamp(each, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",))
-        first = find_timestamp(each, ("firstTimestamp",), ("eventTime",)) or last
-        if reason in _USUAL or last is None or first is None or last < since or first > until:
+        reason = get_text(document, "reason")
+        last = find_timestamp(document, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",))
+        first = find_timestamp(document, ("firstTimestamp",), ("eventTime",)) or last
+        if reason in _ROUTINE_REASONS or last is None or first is None or last < since or first > until:
             continue
-        words = _WORDS.get(reason, reason)
-        message = " ".join(get_text(each, "message").split())
-        told = f"{words}: {message}" if message else words
-        count = get_int(each, "series", "count") or get_int(each, "count") or 1
-        warning = get_text(each, "type") == "Warning" or reason == "Killing"
-        about = name if kind == "Pod" else ""
-        sentence = told if kind == "Pod" else f"{name}: {told}"
-        found.append(Happening(max(first, since), last, reason, about, sentence, warning, count, (), "event"))
-    return found
+        description = _REASON_DESCRIPTIONS.get(reason, reason)
+        message = " ".join(get_text(document, "message").split())
+        text = f"{description}: {message}" if message else description
+        count = get_int(document, "series", "count") or get_int(document, "count") or 1
+        warning = get_text(document, "type") == "Warning" or reason == "Killing"
+        member = name if kind == "Pod" else ""
+        sentence = text if kind == "Pod" else f"{name}: {text}"
+        events.append(IncidentEvent(max(first, since), last, reason, member, sentence, warning, count, (), "event"))
+    return events

@@ -1,6 +1,6 @@
-"""What in a member's log tells of an incident: the words of ZooKeeper 3.4 to 3.9, of its JVM and of its disk.
+"""Finds incident events in the members' logs, from the messages of ZooKeeper 3.4 to 3.9, the JVM and the disk.
 
-Gathers what members' logs tell, the same thing once for as long as it goes on.
+Repetitions of one message are combined into a single event for as long as they continue.
 """
 
 from __future__ import annotations
@@ -13,168 +13,186 @@ from operator import attrgetter
 from msgspec import Struct
 
 from zktui.core.log_buffer import LogLine
-from zktui.logs.incident.model import EVIDENCE, Happening
+from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent
 from zktui.util.text import format_count, join_names, parse_timestamp
 
 
-class Sign(Struct, frozen=True):
+class LogSignature(Struct, frozen=True):
+    """A kind of log line that indicates an incident event."""
+
     kind: str
-    key: str
-    """A piece of text that every such line has: most lines are passed over by it alone."""
-    told: Callable[[Sequence[str]], str]
-    """The sentence behind the member's name, by what `value` found in each line."""
-    value: re.Pattern[str] | None = None
-    grave: bool = False
+    substring: str
+    """Text that every such line contains. This check alone rejects most lines."""
+    describe: Callable[[Sequence[str]], str]
+    """Builds the sentence that follows the member's name, from what `value_pattern` captured in each line."""
+    value_pattern: re.Pattern[str] | None = None
+    severe: bool = False
 
 
-def _plain(text: str) -> Callable[[Sequence[str]], str]:
+def _fixed_text(text: str) -> Callable[[Sequence[str]], str]:
     return lambda _: text
 
 
-def _most(text: str) -> Callable[[Sequence[str]], str]:
-    """With the highest number that was told."""
+def _with_max_duration(template: str) -> Callable[[Sequence[str]], str]:
+    """Return a function that fills the template with the longest captured duration."""
 
-    def told(values: Sequence[str]) -> str:
-        most = max((int(value) for value in values if value.isdecimal()), default=0)
-        return text.format(f"{most} ms" if most < 10_000 else f"{most / 1000:.0f} s")
+    def describe(values: Sequence[str]) -> str:
+        longest = max((int(value) for value in values if value.isdecimal()), default=0)
+        return template.format(f"{longest} ms" if longest < 10_000 else f"{longest / 1000:.0f} s")
 
-    return told
+    return describe
 
 
-def _each(text: str, most: int = 4) -> Callable[[Sequence[str]], str]:
-    """With everything that was named, once each."""
+def _with_distinct_values(template: str, limit: int = 4) -> Callable[[Sequence[str]], str]:
+    """Return a function that fills the template with the distinct captured values."""
 
-    def told(values: Sequence[str]) -> str:
+    def describe(values: Sequence[str]) -> str:
         names = list(dict.fromkeys(filter(None, values)))
-        more = [f"{len(names) - most} more"] if len(names) > most else []
-        return text.format(join_names([*names[:most], *more], empty="another"))
+        more = [f"{len(names) - limit} more"] if len(names) > limit else []
+        return template.format(join_names([*names[:limit], *more], empty="another"))
 
-    return told
+    return describe
 
 
-def _expired(values: Sequence[str]) -> str:
+def _describe_expired(values: Sequence[str]) -> str:
     return f"expired {format_count(len(set(values)), 'session')}: their ephemeral znodes went too"
 
 
-_MS = re.compile(r"took (\d{1,12}) ?ms")
-SIGNS = (
-    Sign("leads", "LEADING - LEADER ELECTION TOOK", _plain("was elected leader"), grave=True),
-    Sign("follows", "FOLLOWING - LEADER ELECTION TOOK", _plain("follows a leader")),
-    Sign(
+_DURATION_PATTERN = re.compile(r"took (\d{1,12}) ?ms")
+SIGNATURES = (
+    LogSignature("leads", "LEADING - LEADER ELECTION TOOK", _fixed_text("was elected leader"), severe=True),
+    LogSignature("follows", "FOLLOWING - LEADER ELECTION TOOK", _fixed_text("follows a leader")),
+    LogSignature(
         "stepped-down",
         "Shutdown called. For the reason ",
-        _each("stopped leading: {}", 1),
+        _with_distinct_values("stopped leading: {}", 1),
         re.compile(r"For the reason (.{1,120})"),
-        grave=True,
+        severe=True,
     ),
-    Sign(
+    LogSignature(
         "stepped-down",
         "shutdown Leader! reason: ",
-        _each("stopped leading: {}", 1),
+        _with_distinct_values("stopped leading: {}", 1),
         re.compile(r"reason: (.{1,120})"),
-        grave=True,
+        severe=True,
     ),
-    Sign("leader-lost", "Exception when following the leader", _plain("lost its leader"), grave=True),
-    Sign("leader-lost", "Disconnected from leader (with", _plain("lost its leader"), grave=True),
-    Sign("fsync", "fsync-ing the write ahead log in", _most("waited for its disk: an fsync took {}"), _MS, grave=True),
-    Sign(
+    LogSignature("leader-lost", "Exception when following the leader", _fixed_text("lost its leader"), severe=True),
+    LogSignature("leader-lost", "Disconnected from leader (with", _fixed_text("lost its leader"), severe=True),
+    LogSignature(
+        "fsync",
+        "fsync-ing the write ahead log in",
+        _with_max_duration("waited for its disk: an fsync took {}"),
+        _DURATION_PATTERN,
+        severe=True,
+    ),
+    LogSignature(
         "pause",
         "Detected pause in JVM or host machine",
-        _most("stood still for {}: garbage collection, or a node without CPU"),
+        _with_max_duration("stood still for {}: garbage collection, or a node without CPU"),
         re.compile(r"approximately (\d{1,12}) ?ms"),
-        grave=True,
+        severe=True,
     ),
-    Sign("expired", "Expiring session 0x", _expired, re.compile(r"session 0x([0-9a-f]{1,16})"), grave=True),
-    Sign(
+    LogSignature(
+        "expired", "Expiring session 0x", _describe_expired, re.compile(r"session 0x([0-9a-f]{1,16})"), severe=True
+    ),
+    LogSignature(
         "connections",
         "Too many connections from ",
-        _each("refused clients that have too many connections: {}"),
+        _with_distinct_values("refused clients that have too many connections: {}"),
         re.compile(r"connections from /?([^ ]{1,80})"),
-        grave=True,
+        severe=True,
     ),
-    Sign("snap", "Getting a snapshot from leader", _plain("took a whole snapshot from its leader (SNAP)")),
-    Sign("diff", "Getting a diff from the leader", _plain("took from its leader what it had missed (DIFF)")),
-    Sign(
+    LogSignature("snap", "Getting a snapshot from leader", _fixed_text("took a whole snapshot from its leader (SNAP)")),
+    LogSignature(
+        "diff", "Getting a diff from the leader", _fixed_text("took from its leader what it had missed (DIFF)")
+    ),
+    LogSignature(
         "trunc",
         "Truncating log to get in sync with the leader",
-        _plain("dropped transactions that its leader does not have (TRUNC)"),
-        grave=True,
+        _fixed_text("dropped transactions that its leader does not have (TRUNC)"),
+        severe=True,
     ),
-    Sign("memory", "java.lang.OutOfMemoryError", _plain("ran out of memory"), grave=True),
-    Sign("disk", "No space left on device", _plain("has a full disk"), grave=True),
-    Sign(
+    LogSignature("memory", "java.lang.OutOfMemoryError", _fixed_text("ran out of memory"), severe=True),
+    LogSignature("disk", "No space left on device", _fixed_text("has a full disk"), severe=True),
+    LogSignature(
         "unreachable",
         "Cannot open channel to ",
-        _each("could not reach server {}"),
+        _with_distinct_values("could not reach server {}"),
         re.compile(r"channel to (\d{1,10})"),
     ),
-    Sign("severe", "Severe unrecoverable error", _plain("ended by an error that it can't recover from"), grave=True),
-    Sign("started", "Starting quorum peer", _plain("started")),
+    LogSignature(
+        "severe", "Severe unrecoverable error", _fixed_text("ended by an error that it can't recover from"), severe=True
+    ),
+    LogSignature("started", "Starting quorum peer", _fixed_text("started")),
 )
-KEYS = tuple(sign.key for sign in SIGNS)
+SIGNATURE_SUBSTRINGS = tuple(signature.substring for signature in SIGNATURES)
 
 
-def sign_in(text: str) -> Sign | None:
-    for key in KEYS:  # a generator would take as long again
-        if key in text:
-            return SIGNS[KEYS.index(key)]
+def match_signature(text: str) -> LogSignature | None:
+    for substring in SIGNATURE_SUBSTRINGS:  # a generator would take twice as long
+        if substring in text:
+            return SIGNATURES[SIGNATURE_SUBSTRINGS.index(substring)]
     return None
 
 
-APART = 60.0
-"""Seconds without it after which the same thing is another one."""
+EVENT_GAP = 60.0
+"""A repetition after more than this many seconds starts a new event."""
 
 
 @dataclass(slots=True)
-class _Going:
-    sign: Sign
-    began: float
-    last: float
+class _OpenEvent:
+    signature: LogSignature
+    started_at: float
+    last_seen_at: float
     member: str
     count: int = 0
     values: list[str] = field(default_factory=list[str])
-    first: list[LogLine] = field(default_factory=list[LogLine])
-    newest: LogLine | None = None
+    first_lines: list[LogLine] = field(default_factory=list[LogLine])
+    last_line: LogLine | None = None
 
-    def add(self, line: LogLine, wall: float) -> None:
-        self.last = wall
+    def add(self, line: LogLine, timestamp: float) -> None:
+        self.last_seen_at = timestamp
         self.count += 1
-        found = self.sign.value.search(line.text) if self.sign.value is not None else None
-        if found is not None and len(self.values) < 10_000:
-            self.values.append(found[1].strip())
-        if len(self.first) < EVIDENCE - 1:
-            self.first.append(line)
+        match = self.signature.value_pattern.search(line.text) if self.signature.value_pattern is not None else None
+        if match is not None and len(self.values) < 10_000:
+            self.values.append(match[1].strip())
+        if len(self.first_lines) < MAX_EVIDENCE_LINES - 1:
+            self.first_lines.append(line)
         else:
-            self.newest = line
+            self.last_line = line
 
-    def done(self) -> Happening:
-        sign = self.sign
-        lines = (*self.first, *((self.newest,) if self.newest is not None else ()))
-        text = sign.told(self.values)
-        return Happening(self.began, self.last, sign.kind, self.member, text, sign.grave, self.count, lines)
+    def to_event(self) -> IncidentEvent:
+        signature = self.signature
+        lines = (*self.first_lines, *((self.last_line,) if self.last_line is not None else ()))
+        text = signature.describe(self.values)
+        return IncidentEvent(
+            self.started_at, self.last_seen_at, signature.kind, self.member, text, signature.severe, self.count, lines
+        )
 
 
-class LogReader:
-    """Takes lines in their order."""
+class IncidentScanner:
+    """Scans log lines, which must be fed in order, for incident events."""
 
     def __init__(self) -> None:
-        self._going: dict[tuple[str, str], _Going] = {}
-        self._found: list[Happening] = []
+        self._open: dict[tuple[str, str], _OpenEvent] = {}
+        self._closed: list[IncidentEvent] = []
 
-    def read(self, lines: Iterable[LogLine]) -> None:
+    def feed(self, lines: Iterable[LogLine]) -> None:
         for line in lines:
-            if line.marker or (sign := sign_in(line.text)) is None:
+            if line.marker or (signature := match_signature(line.text)) is None:
                 continue
-            wall = parse_timestamp(line.stamp)
-            if wall is None:
+            timestamp = parse_timestamp(line.stamp)
+            if timestamp is None:
                 continue
-            key = (line.uid, sign.kind)
-            going = self._going.get(key)
-            if going is None or wall - going.last > APART:
-                if going is not None:
-                    self._found.append(going.done())
-                going = self._going[key] = _Going(sign, wall, wall, line.pod)
-            going.add(line, wall)
+            key = (line.uid, signature.kind)
+            open_event = self._open.get(key)
+            if open_event is None or timestamp - open_event.last_seen_at > EVENT_GAP:
+                if open_event is not None:
+                    self._closed.append(open_event.to_event())
+                open_event = self._open[key] = _OpenEvent(signature, timestamp, timestamp, line.pod)
+            open_event.add(line, timestamp)
 
-    def happenings(self) -> list[Happening]:
-        return sorted([*self._found, *(going.done() for going in self._going.values())], key=attrgetter("wall"))
+    def list_events(self) -> list[IncidentEvent]:
+        return sorted(
+            [*self._closed, *(open_event.to_event() for open_event in self._open.values())], key=attrgetter("timestamp")
+        )

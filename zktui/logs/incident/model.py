@@ -1,4 +1,4 @@
-"""One thing that happened, with what tells of it."""
+"""An event of the incident timeline, with its evidence."""
 
 from __future__ import annotations
 
@@ -6,26 +6,26 @@ from msgspec import Struct
 
 from zktui.core.log_buffer import LogLine
 
-EVIDENCE = 50
-"""Lines kept behind one entry; `count` says of how many."""
+MAX_EVIDENCE_LINES = 50
+"""The number of log lines that are kept for one event. `IncidentEvent.count` has the total."""
 
 
-class Happening(Struct, frozen=True):
-    wall: float
-    """When it began, in seconds since the epoch."""
+class IncidentEvent(Struct, frozen=True):
+    timestamp: float
+    """When the event started, in seconds since the epoch."""
     until: float
-    """When it was told of last."""
+    """When the event was last reported."""
     kind: str
-    """One word, the same in every release: leads, fsync, expired, …"""
+    """A one-word identifier that is stable across releases, such as leads, fsync or expired."""
     member: str
-    """Name of a pod; empty for what is about no single member."""
+    """The pod name, or "" if the event concerns no single member."""
     text: str
-    """In one sentence, without its end."""
-    grave: bool = False
-    """Clients may have noticed it, or somebody has to do something."""
+    """One sentence, without a final period."""
+    severe: bool = False
+    """Whether clients may have noticed the event, or it needs action."""
     count: int = 1
-    """How often it was told."""
+    """How often the event was reported."""
     lines: tuple[LogLine, ...] = ()
-    """The log lines behind it, the first and the last."""
+    """The first log lines of the event, and the last one."""
     source: str = "log"
-    """log, event or maintenance."""
+    """The source: log, event, pod or maintenance."""

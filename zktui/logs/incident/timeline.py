@@ -1,4 +1,4 @@
-"""Everything that happened in one order, and what came right before a leader was lost."""
+"""Sorts incident events into a timeline, and links each loss of a leader to what happened just before it."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
-from zktui.logs.incident.model import Happening
+from zktui.logs.incident.model import IncidentEvent
 from zktui.maintenance.model.run import Event
 from zktui.util.text import format_age
 
-WITHIN = 30.0
-"""Seconds before a loss in which its cause is looked for."""
-_LOSSES = ("leader-lost", "stepped-down")
-_CAUSES = (
+CAUSE_WINDOW = 30.0
+"""The number of seconds before a loss that are searched for its cause."""
+_LOSS_KINDS = ("leader-lost", "stepped-down")
+_CAUSE_KINDS = (
     "fsync",
     "pause",
     "memory",
@@ -28,36 +28,44 @@ _CAUSES = (
 )
 
 
-def timeline(happenings: Iterable[Happening]) -> tuple[Happening, ...]:
-    """Sorted by when each began. A loss names what had happened to the leader shortly before: not proof, but a lead."""
-    told: list[Happening] = []
+def build_timeline(events: Iterable[IncidentEvent]) -> tuple[IncidentEvent, ...]:
+    """Return the events sorted by start time.
+
+    The text of a leader loss is extended with what happened to the leader shortly before. That is a hint, not proof.
+    """
+    timeline: list[IncidentEvent] = []
     leader = ""
-    for each in sorted(happenings, key=attrgetter("wall")):
-        found = each
-        if each.kind in _LOSSES:
-            cause = _cause(told, leader if each.kind == "leader-lost" else each.member, each.wall)
+    for event in sorted(events, key=attrgetter("timestamp")):
+        annotated = event
+        if event.kind in _LOSS_KINDS:
+            cause = _find_cause(timeline, leader if event.kind == "leader-lost" else event.member, event.timestamp)
             if cause is not None:
-                who = f"{cause.member} " if cause.source == "log" else f"{cause.member}: "
-                found = replace(each, text=f"{each.text}, {format_age(each.wall - cause.wall)} after {who}{cause.text}")
-        elif each.kind == "leads":
-            leader = each.member
-        told.append(found)
-    return tuple(told)
+                subject = f"{cause.member} " if cause.source == "log" else f"{cause.member}: "
+                annotated = replace(
+                    event,
+                    text=f"{event.text}, {format_age(event.timestamp - cause.timestamp)} after {subject}{cause.text}",
+                )
+        elif event.kind == "leads":
+            leader = event.member
+        timeline.append(annotated)
+    return tuple(timeline)
 
 
-def from_run(run: str, who: str, steps: Iterable[Event]) -> list[Happening]:
-    """The steps of a maintenance, with who was at it."""
-    by = f" (maintenance {run}{f' by {who}' if who else ''})"
+def convert_run_steps(run_id: str, user: str, steps: Iterable[Event]) -> list[IncidentEvent]:
+    """Return an incident event for each step of a maintenance run, with the user who ran it."""
+    suffix = f" (maintenance {run_id}{f' by {user}' if user else ''})"
     return [
-        Happening(step.wall, step.wall, step.kind, step.pod, step.text + by, step.kind == "evict", source="maintenance")
+        IncidentEvent(
+            step.wall, step.wall, step.kind, step.pod, step.text + suffix, step.kind == "evict", source="maintenance"
+        )
         for step in steps
     ]
 
 
-def _cause(told: Sequence[Happening], member: str, wall: float) -> Happening | None:
-    for each in reversed(told):
-        if each.until < wall - WITHIN and each.wall < wall - 10 * WITHIN:
+def _find_cause(timeline: Sequence[IncidentEvent], member: str, timestamp: float) -> IncidentEvent | None:
+    for event in reversed(timeline):
+        if event.until < timestamp - CAUSE_WINDOW and event.timestamp < timestamp - 10 * CAUSE_WINDOW:
             return None
-        if member and each.member == member and each.kind in _CAUSES and each.until >= wall - WITHIN:
-            return each
+        if member and event.member == member and event.kind in _CAUSE_KINDS and event.until >= timestamp - CAUSE_WINDOW:
+            return event
     return None

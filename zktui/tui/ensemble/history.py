@@ -16,7 +16,7 @@ from textual.screen import Screen
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.logs.incident.collect import Sources, gather
+from zktui.logs.incident.collect import IncidentSources, collect_evidence
 from zktui.session import Session
 from zktui.tui.ensemble.members import role_piece
 from zktui.tui.support import timezone
@@ -111,10 +111,12 @@ class HistoryScreen(Fed, Screen[None]):
 
     async def _load(self) -> None:
         session, now = self._session, self._session.clock.timestamp()
-        sources = Sources(session.logs, session.objects, session.settings.state_dir, session.context.server)
-        found = await gather(sources, self._ensemble, now - HOUR, now)
-        told = [each for each in reversed(found.told) if each.kind in KINDS]
-        rows = [row(Piece(f"  {format_time(each.wall)}  ", Tone.DIM), f"{each.member} {each.text}") for each in told]
+        sources = IncidentSources(session.logs, session.objects, session.settings.state_dir, session.context.server)
+        found = await collect_evidence(sources, self._ensemble, now - HOUR, now)
+        told = [each for each in reversed(found.timeline) if each.kind in KINDS]
+        rows = [
+            row(Piece(f"  {format_time(each.timestamp)}  ", Tone.DIM), f"{each.member} {each.text}") for each in told
+        ]
         rows += [row("  ", Piece(f"⚠ not read: {why}", Tone.BLOCKED)) for why in found.missing]
         self._past = rows or [row("  ", "none in the logs that are kept")]
         self._paint(self._painter.view)

@@ -12,12 +12,12 @@ from textual.message import Message
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogLine
-from zktui.logs.backfill import with_past
-from zktui.logs.export import file_name, path_of, save, written
-from zktui.logs.history import History
-from zktui.logs.markers import run_of, step
-from zktui.logs.merge import sort_key
-from zktui.logs.timestamps import stamp
+from zktui.logs.backfill import backfill_history
+from zktui.logs.export import expand_path, format_log_line, save_lines, suggest_file_name
+from zktui.logs.history import LogHistoryReader
+from zktui.logs.markers import get_marker_run_id, make_step_marker
+from zktui.logs.merge import stamp_sort_key
+from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.report.log_markers import steps_in
 from zktui.tui.support.app_access import app_of
 from zktui.tui.widgets.pane import Pane
@@ -76,7 +76,7 @@ class Keeping(Pane):
         """Show the first line of that time or later; what is older than what is kept is read first."""
         first = [line.stamp for line in self._lines.ring.list_first_lines()]
         # Of a member that says much less of the past is kept than of the others.
-        if sort_key(wanted) < min(self._back_to, sort_key(max(first, default="~"))):
+        if stamp_sort_key(wanted) < min(self._back_to, stamp_sort_key(max(first, default="~"))):
             self._fetch(LogRange(since=wanted), f"reading the logs since {wanted[:19]}Z", wanted)
         else:
             self._lines.show_time(wanted)
@@ -97,8 +97,8 @@ class Keeping(Pane):
 
         async def fetch() -> None:
             steps = await asyncio.to_thread(steps_in, journals)
-            markers = [step(run, event.text, event.wall) for event in steps]
-            since = stamp(began - BEFORE)
+            markers = [make_step_marker(run, event.text, event.wall) for event in steps]
+            since = format_log_stamp(began - BEFORE)
             self._fetch(LogRange(since=since), f"reading the logs of {run}", since, markers=markers)
 
         self.run_worker(fetch, name="steps of a run", group="run", exclusive=True)
@@ -112,11 +112,11 @@ class Keeping(Pane):
     def _run_at_cursor(self) -> str:
         lines = self._lines
         kept = lines.cursor is not None and lines.ring.first <= lines.cursor < lines.ring.total
-        return run_of(lines.ring[lines.cursor]) if kept and lines.cursor is not None else ""
+        return get_marker_run_id(lines.ring[lines.cursor]) if kept and lines.cursor is not None else ""
 
     def _pods(self) -> list[Pod]:
         members = self._view.members if self._view is not None else ()
-        return [member.pod for member in members if member.pod.name not in self._lines.choice.hidden]
+        return [member.pod for member in members if member.pod.name not in self._lines.choice.hidden_pods]
 
     def _fetch(
         self,
@@ -134,22 +134,22 @@ class Keeping(Pane):
         containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods or self._pods()]
 
         async def fetch() -> None:
-            history = History(self._session.logs)
+            history = LogHistoryReader(self._session.logs)
             try:
-                shown, older = await with_past(self._lines.shown, history.read(containers, past, markers))
+                shown, older = await backfill_history(self._lines.shown, history.read(containers, past, markers))
             finally:
                 self.fetching = ""
                 self._lines.post_message(self._lines.Changed())
             if older:
                 self._lines.restart(shown)
-            for name, why in history.failed.items():
+            for name, why in history.errors.items():
                 self.notify(f"The log of {name} is not whole: {why}.", severity="warning", markup=False)
             if wanted:
-                self._back_to = sort_key(wanted)
+                self._back_to = stamp_sort_key(wanted)
                 self._lines.show_time(wanted)
             elif older:
                 self._lines.show_number(older, self._lines.size.height // 2)
-            if not (older or wanted or history.failed):
+            if not (older or wanted or history.errors):
                 self.notify("There are no older lines.", markup=False)
 
         self.run_worker(fetch, name="older lines", group="past", exclusive=True)
@@ -158,7 +158,7 @@ class Keeping(Pane):
 
     def action_copy(self) -> None:
         lines = self._lines.selected_lines()
-        text = "\n".join(map(written, lines))
+        text = "\n".join(map(format_log_line, lines))
         if len(text) > COPIED:
             self.notify("That is too much for the clipboard: w saves it.", severity="warning", markup=False)
         elif lines:
@@ -167,7 +167,9 @@ class Keeping(Pane):
 
     def action_save(self) -> None:
         name = self._view.ensemble.name if self._view is not None else ""
-        self._prompt.ask("save", self._save_label, "a new file", file_name(name, self._session.clock.timestamp()))
+        self._prompt.ask(
+            "save", self._save_label, "a new file", suggest_file_name(name, self._session.clock.timestamp())
+        )
 
     @property
     def _save_label(self) -> str:
@@ -184,17 +186,17 @@ class Keeping(Pane):
         if not name.strip():
             return
         lines = self._lines
-        numbered = lines.ring.iter_from(0) if self._whole else lines.shown.lines(0, lines.ring.total)
+        numbered = lines.ring.iter_from(0) if self._whole else lines.shown.iter_lines(0, lines.ring.total)
         chosen = (line for _, line in numbered)  # unpacked by the thread that writes them
         try:
-            path = path_of(name)
+            path = expand_path(name)
         except RuntimeError as error:
             self.notify(f"Nothing was saved: {error}.", severity="warning", markup=False)
             return
 
         async def write() -> None:
             try:
-                many = await asyncio.to_thread(save, path, chosen)
+                many = await asyncio.to_thread(save_lines, path, chosen)
             except FileExistsError:
                 self.notify(
                     f"{format_path(path)} is there already and was left as it is. Choose another name.", markup=False

@@ -9,10 +9,10 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from zktui.core.cache.view import EnsembleView
-from zktui.logs.incident.collect import Sources, gather
-from zktui.logs.incident.model import Happening
-from zktui.logs.parser import read
-from zktui.logs.timestamps import EXAMPLES, moment, stamp
+from zktui.logs.incident.collect import IncidentSources, collect_evidence
+from zktui.logs.incident.model import IncidentEvent
+from zktui.logs.parser import parse_log_line
+from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.tui.logs.line_renderer import Stamps
 from zktui.tui.support import timezone
@@ -50,9 +50,11 @@ class IncidentScreen(Fed, Screen[str | None]):
         super().__init__()
         self._session = session
         self._view = view
-        self._sources = Sources(session.logs, session.objects, session.settings.state_dir, session.context.server)
+        self._sources = IncidentSources(
+            session.logs, session.objects, session.settings.state_dir, session.context.server
+        )
         self._since = SINCE
-        self._told: dict[str, Happening] = {}
+        self._told: dict[str, IncidentEvent] = {}
         self._grid = Grid(TABLE.columns, empty="Reading …")
         self._page = Page()
         self._list = GridPane(self._grid, id="all")
@@ -79,11 +81,11 @@ class IncidentScreen(Fed, Screen[str | None]):
 
     async def _load(self) -> None:
         now = self._session.clock.timestamp()
-        since = moment(self._since, now)
+        since = parse_time(self._since, now)
         begun = f"{format_datetime(since)} {timezone.label(since)}"
         self._list.titled("What happened ", Piece(f"since {begun}, reading …", Tone.WAITING))
-        evidence = await gather(self._sources, self._view, since, now)
-        self._told = {str(number): each for number, each in enumerate(evidence.told)}
+        evidence = await collect_evidence(self._sources, self._view, since, now)
+        self._told = {str(number): each for number, each in enumerate(evidence.timeline)}
         self._grid.set_empty("Nothing is told of that time by logs, Events or maintenances.")
         self._grid.set_rows([TABLE.build_row(uid, event) for uid, event in self._told.items()])
         missing = [Piece(f" · ⚠ not read: {'; '.join(evidence.missing)}", Tone.BLOCKED)] if evidence.missing else []
@@ -98,7 +100,10 @@ class IncidentScreen(Fed, Screen[str | None]):
         each = self._told.get(self._grid.cursor_uid)
         lines = each.lines if each is not None else ()
         self._page.show(
-            [row([Piece(f" {Stamps.TIME.of(line.stamp)} ", Tone.DIM)], read(line.text).message) for line in lines]
+            [
+                row([Piece(f" {Stamps.TIME.of(line.stamp)} ", Tone.DIM)], parse_log_line(line.text).message)
+                for line in lines
+            ]
         )
         self._page.scroll_home(animate=False)
         if each is None:
@@ -111,10 +116,10 @@ class IncidentScreen(Fed, Screen[str | None]):
         """The members' logs from this entry on."""
         each = self._told.get(self._grid.cursor_uid)
         if each is not None:
-            self.dismiss(stamp(each.wall))
+            self.dismiss(format_log_stamp(each.timestamp))
 
     def action_go(self) -> None:
-        self._prompt.ask("since", "since", f"{EXAMPLES} ({timezone.label(self._session.clock.timestamp())})")
+        self._prompt.ask("since", "since", f"{TIME_EXAMPLES} ({timezone.label(self._session.clock.timestamp())})")
 
     def on_prompt_entered(self, event: Prompt.Entered) -> None:
         event.stop()
@@ -122,7 +127,7 @@ class IncidentScreen(Fed, Screen[str | None]):
         if not event.text.strip():
             return
         try:
-            moment(event.text, self._session.clock.timestamp())
+            parse_time(event.text, self._session.clock.timestamp())
         except ValueError as error:
             self.notify(f"{error}.", severity="warning", markup=False)
             return
@@ -137,13 +142,13 @@ class IncidentScreen(Fed, Screen[str | None]):
         self.dismiss(None)
 
 
-def _build_count_cell(event: Happening) -> Cell:
+def _build_count_cell(event: IncidentEvent) -> Cell:
     return cell(str(event.count) if event.count > 1 else "", Tone.DIM, event.count)
 
 
-TABLE = TableLayout[Happening](
-    (Column("TIME", 19), lambda event: cell(format_datetime(event.wall), Tone.DIM, event.wall)),
+TABLE = TableLayout[IncidentEvent](
+    (Column("TIME", 19), lambda event: cell(format_datetime(event.timestamp), Tone.DIM, event.timestamp)),
     (Column("MEMBER", 6, 24), lambda event: cell(event.member or "–")),
-    (Column("WHAT", 20, 200), lambda event: cell(event.text, Tone.WAITING if event.grave else Tone.PLAIN)),
+    (Column("WHAT", 20, 200), lambda event: cell(event.text, Tone.WAITING if event.severe else Tone.PLAIN)),
     (Column("TIMES", 5, align="right", priority=1), _build_count_cell),
 )

@@ -10,20 +10,20 @@ from rich.segment import Segment
 from rich.style import Style as RichStyle
 
 from zktui.core.log_buffer import LogLine
-from zktui.logs.parser import Level, read
-from zktui.logs.pattern import Needle
-from zktui.logs.timestamps import Clock
+from zktui.logs.parser import LogLevel, parse_log_line
+from zktui.logs.pattern import SearchQuery
+from zktui.logs.timestamps import StampFormatter
 from zktui.tui.support.text import fit, sanitize
 from zktui.tui.support.theme import Tone
 
 LEVELS = {
-    Level.NONE: Tone.PLAIN,
-    Level.TRACE: Tone.DIM,
-    Level.DEBUG: Tone.DIM,
-    Level.INFO: Tone.DIM,
-    Level.WARN: Tone.WAITING,
-    Level.ERROR: Tone.BLOCKED,
-    Level.FATAL: Tone.BLOCKED,
+    LogLevel.NONE: Tone.PLAIN,
+    LogLevel.TRACE: Tone.DIM,
+    LogLevel.DEBUG: Tone.DIM,
+    LogLevel.INFO: Tone.DIM,
+    LogLevel.WARN: Tone.WAITING,
+    LogLevel.ERROR: Tone.BLOCKED,
+    LogLevel.FATAL: Tone.BLOCKED,
 }
 
 
@@ -43,7 +43,7 @@ class Stamps(enum.Enum):
         """The kubelet's RFC 3339 stamp in the screen's time zone, in a fixed number of cells."""
         if self is Stamps.NONE:
             return ""
-        shown = sanitize(Clock().show(stamp))
+        shown = sanitize(StampFormatter().format(stamp))
         if self is Stamps.FULL:
             return fit(sanitize(stamp) if shown.endswith("+00:00") else shown, 30) + " "
         return fit(shown[11:23], 12) + " "
@@ -57,8 +57,8 @@ class Look(Struct, frozen=True):
     """As they were written, or in columns of level, message and source."""
     names: int
     """Cells for the members' names."""
-    filtered: Needle
-    searched: Needle | None
+    filtered: SearchQuery
+    searched: SearchQuery | None
 
     @property
     def indent(self) -> int:
@@ -75,9 +75,9 @@ class Look(Struct, frozen=True):
             return [*head, *self._lit(f"── {sanitize(line.text)} ──", tones[Tone.WAITING], tones)]
         if self.raw:
             return [*head, *self._lit(sanitize(line.text, 8), tones[Tone.PLAIN], tones)]
-        event = read(line.text)
+        event = parse_log_line(line.text)
         tone = tones[LEVELS[event.level]]
-        words = tones[Tone.PLAIN] if event.level is Level.INFO else tone + RichStyle(bold=False)
+        words = tones[Tone.PLAIN] if event.level is LogLevel.INFO else tone + RichStyle(bold=False)
         message = self._lit(sanitize(event.message, 8), words, tones)
         if not event.source:
             return [*head, Segment(" " * 6, words), *message]
@@ -86,9 +86,9 @@ class Look(Struct, frozen=True):
 
     def _lit(self, text: str, style: RichStyle, tones: Mapping[Tone, RichStyle]) -> list[Segment]:
         """The text with what is searched set off, and what the filter found."""
-        searched = self.searched.spans(text) if self.searched is not None else []
+        searched = self.searched.find_spans(text) if self.searched is not None else []
         marks = [(start, end, tones[Tone.WAITING] + RichStyle(reverse=True)) for start, end in searched]
-        for start, end in self.filtered.spans(text):
+        for start, end in self.filtered.find_spans(text):
             if not any(start < other[1] and other[0] < end for other in searched):
                 marks.append((start, end, style + RichStyle(reverse=True)))
         parts: list[Segment] = []

@@ -13,11 +13,11 @@ from textual.message import Message
 from textual.style import Style
 
 from zktui.core.log_buffer import LogLine, LogRing
-from zktui.logs.backfill import with_late
-from zktui.logs.buffer import Moved, Shown
-from zktui.logs.filter import Choice
-from zktui.logs.merge import sort_key
-from zktui.logs.pattern import Needle
+from zktui.logs.backfill import merge_late_lines
+from zktui.logs.buffer import LogBuffer, RowChange
+from zktui.logs.filter import LogFilter
+from zktui.logs.merge import stamp_sort_key
+from zktui.logs.pattern import SearchQuery
 from zktui.tui.logs.line_renderer import Look, Stamps
 from zktui.tui.support.text import sanitize, width
 from zktui.tui.support.theme import Tone
@@ -64,7 +64,7 @@ class LogLines(Fed, LongLines):
 
     def __init__(self, capacity: int = CAPACITY, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
         super().__init__(id=id)
-        self.shown = Shown(capacity)
+        self.shown = LogBuffer(capacity)
         self.follow = True
         self.stamps = Stamps.TIME
         self.raw = False
@@ -90,13 +90,13 @@ class LogLines(Fed, LongLines):
         return self.shown.ring
 
     @property
-    def choice(self) -> Choice:
+    def choice(self) -> LogFilter:
         """What is shown of the lines kept."""
-        return self.shown.choice
+        return self.shown.filter
 
     def line_at(self, row: int) -> LogLine:
         """Raises IndexError below the last row."""
-        return self.shown.line_at(row)
+        return self.shown.get_line(row)
 
     @property
     def searching(self) -> bool:
@@ -128,36 +128,36 @@ class LogLines(Fed, LongLines):
 
     def extend(self, lines: Sequence[LogLine]) -> None:
         """Append lines, oldest first; one repaint for all of them, and none for polls that are not shown."""
-        kept = self.shown.kept
+        kept = self.shown.unfiltered_count
         moved = self.shown.extend(lines)
         if moved.added or moved.dropped:
             self._arrange(max((len(line.text) for line in lines), default=0), moved)
-        elif self.shown.kept != kept:
+        elif self.shown.unfiltered_count != kept:
             self.post_message(self.Changed())
 
     def insert(self, lines: Sequence[LogLine]) -> None:
         """Put lines in where their time puts them, as long as that takes no longer than a look at a slice."""
         last = self.ring[self.ring.total - 1].stamp if len(self.ring) else ""
-        if len(self.ring) > SLICE or not any(sort_key(line.stamp) < sort_key(last) for line in lines):
+        if len(self.ring) > SLICE or not any(stamp_sort_key(line.stamp) < stamp_sort_key(last) for line in lines):
             self.extend(lines)
             return
         place = self._place
         read = self.ring[place[0]] if place is not None and place[0] >= self.ring.first else None
-        shown = with_late(self.shown, lines)
+        shown = merge_late_lines(self.shown, lines)
         now = next((number for number, line in shown.ring.iter_from(0) if line == read), None)
         self.restart(shown, (now, place[1]) if now is not None and place is not None else None)
 
-    def restart(self, shown: Shown, place: tuple[int, int] | None = None) -> None:
+    def restart(self, shown: LogBuffer, place: tuple[int, int] | None = None) -> None:
         """Show other lines, such as these with older ones before them, with the reader at this place or at the end."""
         self.shown = shown
         self._place = place
         self._show_anew()
 
-    def choose(self, needle: Needle | None = None, **changes: object) -> None:
+    def choose(self, needle: SearchQuery | None = None, **changes: object) -> None:
         """Show other lines: any of a Choice's fields by name."""
         choice = replace(self.choice, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
-        if needle is not None and needle.text != choice.needle.text:
-            choice = replace(choice, needle=needle)
+        if needle is not None and needle.text != choice.query.text:
+            choice = replace(choice, query=needle)
         if choice != self.choice:
             self._select(choice)
 
@@ -179,7 +179,7 @@ class LogLines(Fed, LongLines):
     def show_number(self, number: int, below: int | None = None) -> None:
         """Have this line, or the next one that is shown, in view: as many rows `below` the top, or somewhere."""
         self.set_follow(False)
-        row = min(self.shown.row_of(number), len(self) - 1)
+        row = min(self.shown.find_row(number), len(self) - 1)
         if below is None:
             self.reveal(row)
         else:
@@ -188,25 +188,25 @@ class LogLines(Fed, LongLines):
 
     def show_time(self, stamp: str) -> None:
         """Have the first line of that time or later at the top."""
-        wanted = sort_key(stamp)
-        row = bisect_left(range(len(self)), wanted, key=lambda row: sort_key(self.line_at(row).stamp))
+        wanted = stamp_sort_key(stamp)
+        row = bisect_left(range(len(self)), wanted, key=lambda row: stamp_sort_key(self.line_at(row).stamp))
         if row < len(self):
-            self.show_number(self.shown.number_at(row), 0)
+            self.show_number(self.shown.get_line_number(row), 0)
         else:
             self.set_follow(True)
 
     def _note_place(self, number: int | None = None) -> None:
         top = self.scroll_offset.y
         if number is None and len(self):
-            number = self.shown.number_at(min(top, len(self) - 1))
-        self._place = None if number is None else (number, max(0, self.shown.row_of(number) - top))
+            number = self.shown.get_line_number(min(top, len(self) - 1))
+        self._place = None if number is None else (number, max(0, self.shown.find_row(number) - top))
 
-    def _slice(self, needle: Needle) -> int:
-        return max(1, SLICE // (SLOWER if needle.is_expression else 1))
+    def _slice(self, needle: SearchQuery) -> int:
+        return max(1, SLICE // (SLOWER if needle.is_regex else 1))
 
-    def _select(self, choice: Choice) -> None:
+    def _select(self, choice: LogFilter) -> None:
         """Another choice: the newest lines are looked at at once, older ones as the event loop has time."""
-        self.shown.choose(choice)
+        self.shown.set_filter(choice)
         self._show_anew()
 
     def _show_anew(self) -> None:
@@ -216,10 +216,10 @@ class LogLines(Fed, LongLines):
         self.unseen = 0
         if not self._seeking:
             self.set_follow(True)
-        self.shown.look_back(self._slice(self.choice.needle))
-        if self.shown.searching:
+        self.shown.scan_older(self._slice(self.choice.query))
+        if self.shown.is_scanning:
             self._scan = spawn_task(self._look_back(), "log filter", self._unfiltered)
-        self._arrange(0, Moved(0, 0))
+        self._arrange(0, RowChange(0, 0))
 
     def _stop_scan(self) -> None:
         if self._scan is not None:
@@ -231,19 +231,19 @@ class LogLines(Fed, LongLines):
         self.failed("filter", error)
 
     async def _look_back(self) -> None:
-        while self.shown.searching:
+        while self.shown.is_scanning:
             await asyncio.sleep(0)
-            self._arrange(0, Moved(-self.shown.look_back(self._slice(self.choice.needle)), 0))
+            self._arrange(0, RowChange(-self.shown.scan_older(self._slice(self.choice.query)), 0))
         self._scan = None
         self.succeeded("filter")
         self.post_message(self.Changed())
 
-    def _arrange(self, longest: int, moved: Moved) -> None:
+    def _arrange(self, longest: int, moved: RowChange) -> None:
         """Rows went at the top (or, below 0, came there) and came at the bottom: what is read stays where it is."""
         self.post_message(self.Changed())
         longest = max(self.virtual_size.width, longest + 20 + self._names if longest else 0)
         place = self._place
-        if self._seeking and place is not None and self.shown.searching and self.shown.looked_at > place[0]:
+        if self._seeking and place is not None and self.shown.is_scanning and self.shown.scanned_from > place[0]:
             return  # what was in view stays painted for these few milliseconds
         self.set_extent(longest, self.extent())
         if self.follow:
@@ -252,7 +252,7 @@ class LogLines(Fed, LongLines):
             self.unseen += moved.added
             if self._seeking and place is not None:
                 self._seeking = False
-                self.jump(self.shown.row_of(place[0]) - place[1])
+                self.jump(self.shown.find_row(place[0]) - place[1])
             elif moved.dropped:
                 self.jump(self.scroll_offset.y - moved.dropped)
         self.refresh()
@@ -282,11 +282,11 @@ class LogLines(Fed, LongLines):
 
     @property
     def look(self) -> Look:
-        return Look(self.stamps, self.raw, self._names, self.choice.needle, None)
+        return Look(self.stamps, self.raw, self._names, self.choice.query, None)
 
     def row_key(self, row: int) -> Hashable | None:
         if row < len(self):
-            return self.shown.number_at(row)
+            return self.shown.get_line_number(row)
         return "empty" if row == 0 else None
 
     def paint_row(self, row: int) -> Iterable[Segment]:
@@ -302,6 +302,6 @@ class LogLines(Fed, LongLines):
     def _why_empty(self) -> str:
         if not self.ring.total:
             return self.empty
-        if not self.choice.narrow:
+        if not self.choice.is_restrictive:
             return "No line so far but those of polls; p shows them."
         return "Looking…" if self.searching else "No line passes; / changes the filter, esc takes it away."

@@ -8,8 +8,8 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.diagnosis.late_replies import describe_late_members, list_late_members
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.logs.markers import step
-from zktui.logs.timestamps import stamp
+from zktui.logs.markers import make_step_marker
+from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.report.log_markers import steps_of
 from zktui.session import Session
 
@@ -64,8 +64,8 @@ class Happenings:
         if events:
             self._steps = events[-1].seq
             for event in steps_of(events):
-                self._note(step(self._run, event.text, event.wall))
+                self._note(make_step_marker(self._run, event.text, event.wall))
 
     def _tell(self, text: str) -> None:
         """Something that was noticed just now."""
-        self._note(LogLine("", "", stamp(self._session.clock.timestamp()), text, marker=True))
+        self._note(LogLine("", "", format_log_stamp(self._session.clock.timestamp()), text, marker=True))

@@ -12,10 +12,10 @@ from textual.style import Style
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.logs.parser import Level
-from zktui.logs.pattern import Needle
+from zktui.logs.parser import LogLevel
+from zktui.logs.pattern import SearchQuery
 from zktui.logs.stream import LogFeed
-from zktui.logs.timestamps import EXAMPLES, moment, stamp
+from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.tui.logs.backfill_export import Keeping, RunOpener
 from zktui.tui.logs.markers import Happenings
@@ -33,7 +33,7 @@ from zktui.util.text import format_count
 
 NOBODY: Mapping[str, str] = {}
 _NOTHING = "There is no ensemble to follow."
-_LEVELS = {Level.NONE: Level.WARN, Level.WARN: Level.ERROR, Level.ERROR: Level.NONE}
+_LEVELS = {LogLevel.NONE: LogLevel.WARN, LogLevel.WARN: LogLevel.ERROR, LogLevel.ERROR: LogLevel.NONE}
 """What the key for levels goes through."""
 WORDS = "words to find, !word to leave out, ~regular expression"
 
@@ -82,13 +82,13 @@ class LogPane(Keeping, Fed, Pane):
         self._members = MemberBar()
         self._prompt = Prompt()
         take, insert = self.guarded(self._lines.extend), self.guarded(self._lines.insert)
-        self._feed = LogFeed(session.logs, session.clock, take, self.keep, insert=insert)
+        self._feed = LogFeed(session.logs, session.clock, take, self.keep, on_late_lines=insert)
         self._key: EnsembleKey | None = None
         self._names: tuple[str, ...] = ()
         self._old = ""
         self._silent = NOBODY
         self._view: EnsembleView | None = None
-        self._happenings = Happenings(session, self._feed.note)
+        self._happenings = Happenings(session, self._feed.add_marker)
         self._wrong = ""
         """What was typed last and can't be looked for."""
         self._resume = False
@@ -130,12 +130,12 @@ class LogPane(Keeping, Fed, Pane):
             self._happenings.forget()
             self.forget_past()
             self._lines.clear()
-            self._lines.choose(hidden=frozenset[str]())
+            self._lines.choose(hidden_pods=frozenset[str]())
         names = tuple(dict.fromkeys(member.pod.name for member in view.members)) if view else ()
         if names != self._names:
             self._names = names
             self._lines.set_members(names)
-            self._members.set_names(names, self._lines.choice.hidden)
+            self._members.set_names(names, self._lines.choice.hidden_pods)
             self._lines.empty = f"Waiting for the first line of {', '.join(names)}." if names else _NOTHING
             self._retitle()
         if (old, silent) != (self._old, self._silent):
@@ -145,7 +145,7 @@ class LogPane(Keeping, Fed, Pane):
         self._view = view
         if view is not None:
             self._happenings.see(view)
-            self._feed.watch(view.ensemble, [member.pod for member in view.members])
+            self._feed.set_pods(view.ensemble, [member.pod for member in view.members])
 
     # -- title
 
@@ -158,7 +158,7 @@ class LogPane(Keeping, Fed, Pane):
         view = self._lines
         parts: list[str | tuple[str, str | Style]] = [("Logs ", Tone.STRONG.value)]
         for name in self._names:
-            hidden = name in view.choice.hidden
+            hidden = name in view.choice.hidden_pods
             parts.append((f" {sanitize(name)}", f"{Tone.DIM.value} strike" if hidden else view.hue(name)))
             if name in self._silent:
                 parts.append((f" ✗ silent since {self._silent[name]}", Tone.BLOCKED.value))
@@ -166,7 +166,7 @@ class LogPane(Keeping, Fed, Pane):
             parts += self._state()
         self.set_title(Content.assemble(*parts))
         chosen = (view.selected is not None, bool(self._run_at_cursor))
-        keys = (view.follow, view.choice.narrow, view.search is not None, *chosen)
+        keys = (view.follow, view.choice.is_restrictive, view.search is not None, *chosen)
         if keys != self._keys:
             self._keys = keys
             self.refresh_bindings()
@@ -181,16 +181,16 @@ class LogPane(Keeping, Fed, Pane):
         else:
             parts.append(("paused", Tone.WAITING.value))
             parts += [f", {view.unseen:,} new below"] if view.unseen else []
-        if view.choice.needle:
-            parts += [" · ", (sanitize(f"/{view.choice.needle.text}"), Tone.KEY.value)]
+        if view.choice.query:
+            parts += [" · ", (sanitize(f"/{view.choice.query.text}"), Tone.KEY.value)]
         if view.choice.level:
             parts += [" · ", (f"{view.choice.level} and worse", Tone.KEY.value)]
         parts += self._found()
         parts.append(f" · {len(view):,}")
-        if len(view) != view.shown.kept:
-            parts.append(f" of {view.shown.kept:,}")
+        if len(view) != view.shown.unfiltered_count:
+            parts.append(f" of {view.shown.unfiltered_count:,}")
         parts.append(" lines" + ("…" if view.searching else ""))
-        if not view.choice.polls:
+        if not view.choice.show_polls:
             parts.append((", health checks hidden", Tone.DIM.value))
         if view.ring.dropped:
             parts.append((f" · {view.ring.dropped:,} older dropped", Tone.DIM.value))
@@ -204,7 +204,7 @@ class LogPane(Keeping, Fed, Pane):
             which = f"{at} of {matches:,}" if at else format_count(matches, "match", "matches")
             shown = f"{sanitize(view.search.text)}: {which}{'…' if view.counting else ''}"
             parts += [" · search ", (shown, Tone.KEY.value)]
-        if any(needle is not None and needle.slow for needle in (view.choice.needle, view.search)):
+        if any(needle is not None and needle.has_timed_out for needle in (view.choice.query, view.search)):
             parts += [" · ", ("⚠ that expression takes too long: nothing more is looked at", Tone.BLOCKED.value)]
         if self._wrong:
             parts += [" · ", (f"✗ {sanitize(self._wrong)}", Tone.WAITING.value)]
@@ -233,7 +233,7 @@ class LogPane(Keeping, Fed, Pane):
             case "unselect":
                 return self._lines.selected is not None and self._lines.search is None
             case "unfilter":
-                return self._lines.choice.narrow and self._lines.search is None and self._lines.selected is None
+                return self._lines.choice.is_restrictive and self._lines.search is None and self._lines.selected is None
             case _:
                 return True
 
@@ -244,10 +244,10 @@ class LogPane(Keeping, Fed, Pane):
         self._lines.set_follow(True)
 
     def action_filter(self) -> None:
-        self._prompt.ask("filter", "/", WORDS, self._lines.choice.needle.text)
+        self._prompt.ask("filter", "/", WORDS, self._lines.choice.query.text)
 
     def action_unfilter(self) -> None:
-        self._lines.choose(Needle(), level=Level.NONE)
+        self._lines.choose(SearchQuery(), level=LogLevel.NONE)
         self._hide(frozenset())
 
     def action_find(self) -> None:
@@ -265,7 +265,7 @@ class LogPane(Keeping, Fed, Pane):
 
     def action_level(self) -> None:
         """All events, those that warn, those that are errors."""
-        self._lines.choose(level=_LEVELS.get(self._lines.choice.level, Level.NONE))
+        self._lines.choose(level=_LEVELS.get(self._lines.choice.level, LogLevel.NONE))
 
     def action_wrap(self) -> None:
         self._lines.toggle_wrap()
@@ -282,21 +282,21 @@ class LogPane(Keeping, Fed, Pane):
             app_of(self).push_screen(IncidentScreen(self._session, self._view), chosen)
 
     def action_go(self) -> None:
-        self._prompt.ask("go", "go to", f"{EXAMPLES} ({timezone.label(self._session.clock.timestamp())})")
+        self._prompt.ask("go", "go to", f"{TIME_EXAMPLES} ({timezone.label(self._session.clock.timestamp())})")
 
     def action_members(self) -> None:
         self._members.open()
 
     def action_solo(self, by: int) -> None:
         """All members, then each of them alone, then all again."""
-        shown = [name for name in self._names if name not in self._lines.choice.hidden]
+        shown = [name for name in self._names if name not in self._lines.choice.hidden_pods]
         at = self._names.index(shown[0]) + 1 if len(shown) == 1 and len(self._names) > 1 else 0
         at = (at + by) % (len(self._names) + 1)
         self._hide(frozenset() if at == 0 else frozenset(self._names) - {self._names[at - 1]})
 
     def action_polls(self) -> None:
         """Show or leave out the lines that tell of four-letter words, zktui's own among them."""
-        self._lines.choose(polls=not self._lines.choice.polls)
+        self._lines.choose(show_polls=not self._lines.choice.show_polls)
 
     def action_stamps(self) -> None:
         self._lines.toggle_stamps()
@@ -305,7 +305,7 @@ class LogPane(Keeping, Fed, Pane):
         self._lines.toggle_raw()
 
     def _hide(self, names: frozenset[str]) -> None:
-        self._lines.choose(hidden=names)
+        self._lines.choose(hidden_pods=names)
         self._members.set_names(self._names, names)
         self._retitle()
 
@@ -346,7 +346,7 @@ class LogPane(Keeping, Fed, Pane):
         """An expression that is not whole yet changes nothing but the title."""
         self._wrong = ""
         try:
-            needle = Needle(text)
+            needle = SearchQuery(text)
         except UsageError as error:
             self._wrong = error.message
             self._retitle()
@@ -361,7 +361,7 @@ class LogPane(Keeping, Fed, Pane):
         if not text.strip():
             return
         try:
-            wanted = stamp(moment(text, self._session.clock.timestamp()))
+            wanted = format_log_stamp(parse_time(text, self._session.clock.timestamp()))
         except ValueError as error:
             self.notify(f"{error}.", severity="warning", markup=False)
             return

@@ -13,10 +13,10 @@ from textual.binding import Binding, BindingType
 from textual.strip import Strip
 
 from zktui.core.log_buffer import LogLine
-from zktui.logs.buffer import Shown
-from zktui.logs.filter import Choice
-from zktui.logs.pattern import Needle
-from zktui.logs.search import Search
+from zktui.logs.buffer import LogBuffer
+from zktui.logs.filter import LogFilter
+from zktui.logs.pattern import SearchQuery
+from zktui.logs.search import LogSearch
 from zktui.tui.logs.line_renderer import Look
 from zktui.tui.logs.lines import LogLines
 from zktui.tui.support.theme import Tone
@@ -47,7 +47,7 @@ class LogView(LogLines):
     wrap = False
     _anchor: int | None = None
     """Where the selection began."""
-    _search: Search | None = None
+    _search: LogSearch | None = None
     _searching: asyncio.Task[None] | None = None
     _wanted: int | None = None
     """The search is to go to the last match up to this line, as soon as it is found."""
@@ -67,10 +67,10 @@ class LogView(LogLines):
     def selected_lines(self) -> list[LogLine]:
         """Those of them that are shown. Without a cursor the last line in view, which has it from now on."""
         if self.cursor is None and len(self):
-            self.put_cursor(self.shown.number_at(self._last_in_view()))
+            self.put_cursor(self.shown.get_line_number(self._last_in_view()))
         if (span := self.selected) is None:
             return []
-        rows = range(self.shown.row_of(span[0]), self.shown.row_of(span[1] + 1))
+        rows = range(self.shown.find_row(span[0]), self.shown.find_row(span[1] + 1))
         return [self.line_at(row) for row in rows]
 
     def put_cursor(self, number: int | None, *, extend: bool = False) -> None:
@@ -87,7 +87,7 @@ class LogView(LogLines):
 
     def is_cursor(self, row: int) -> bool:
         span = self.selected
-        return span is not None and row < len(self) and span[0] <= self.shown.number_at(row) <= span[1]
+        return span is not None and row < len(self) and span[0] <= self.shown.get_line_number(row) <= span[1]
 
     def _last_in_view(self) -> int:
         height = max(1, self.scrollable_content_region.height)
@@ -101,8 +101,8 @@ class LogView(LogLines):
         if self.cursor is None:
             row = self._last_in_view()
         else:
-            row = max(0, min(self.shown.row_of(self.cursor) + by, len(self) - 1))
-        self.put_cursor(self.shown.number_at(row), extend=extend)
+            row = max(0, min(self.shown.find_row(self.cursor) + by, len(self) - 1))
+        self.put_cursor(self.shown.get_line_number(row), extend=extend)
 
     def on_click(self, event: events.Click) -> None:
         row = self.scroll_offset.y + event.y
@@ -110,7 +110,7 @@ class LogView(LogLines):
             folds = self._folded()
             row = folds[event.y][0] if event.y < len(folds) else len(self)
         if row < len(self):
-            self.put_cursor(self.shown.number_at(row), extend=event.shift)
+            self.put_cursor(self.shown.get_line_number(row), extend=event.shift)
 
     def scrolled(self, *, at_end: bool) -> None:
         if self.cursor is None:
@@ -125,14 +125,14 @@ class LogView(LogLines):
     # -- search
 
     @property
-    def search(self) -> Needle | None:
+    def search(self) -> SearchQuery | None:
         """What is looked for; None while no search is on."""
-        return self._search.needle if self._search is not None else None
+        return self._search.query if self._search is not None else None
 
     @property
     def matches(self) -> tuple[int, int]:
         """Which match the cursor is on, counting from 1 (0: on none), and how many there are among the lines shown."""
-        numbers = self._search.found if self._search is not None else []
+        numbers = self._search.matching_lines if self._search is not None else []
         if self.cursor is None:
             return 0, len(numbers)
         at = bisect_left(numbers, self.cursor)
@@ -141,44 +141,44 @@ class LogView(LogLines):
     @property
     def counting(self) -> bool:
         """Older lines are still being searched."""
-        return self._search is not None and self._search.searching
+        return self._search is not None and self._search.is_scanning
 
-    def find(self, needle: Needle | None) -> None:
+    def find(self, needle: SearchQuery | None) -> None:
         """Light every match, and go to the newest one that is not below the view. None ends the search."""
-        self._wanted = self.shown.number_at(self._last_in_view()) if len(self) else None
+        self._wanted = self.shown.get_line_number(self._last_in_view()) if len(self) else None
         self._begin_search(needle)
 
     def to_match(self, by: int) -> None:
         """The next match, or the one before; behind the last comes the first."""
-        numbers = self._search.found if self._search is not None else []
+        numbers = self._search.matching_lines if self._search is not None else []
         if not numbers:
             return
-        here = self.cursor if self.cursor is not None else self.shown.number_at(self._last_in_view())
+        here = self.cursor if self.cursor is not None else self.shown.get_line_number(self._last_in_view())
         at = bisect_right(numbers, here) if by > 0 else bisect_left(numbers, here) - 1
         self.put_cursor(numbers[at % len(numbers)])
 
-    def _begin_search(self, needle: Needle | None) -> None:
+    def _begin_search(self, needle: SearchQuery | None) -> None:
         self._stop_search()
         if needle:
-            self._search = Search(self.shown, needle)
+            self._search = LogSearch(self.shown, needle)
             self._look(self._search)
-            if self._search.searching:
+            if self._search.is_scanning:
                 self._searching = spawn_task(self._search_on(self._search), "log search", self._unsearched)
         self.post_message(self.Changed())
         self.repaint()
 
-    def _look(self, search: Search) -> None:
-        search.look_back(self._slice(search.needle))
+    def _look(self, search: LogSearch) -> None:
+        search.scan_older(self._slice(search.query))
         if self._wanted is None:
             return
-        at = bisect_right(search.found, self._wanted)
-        if at or not search.searching:
+        at = bisect_right(search.matching_lines, self._wanted)
+        if at or not search.is_scanning:
             self._wanted = None
         if at:
-            self.put_cursor(search.found[at - 1])
+            self.put_cursor(search.matching_lines[at - 1])
 
-    async def _search_on(self, search: Search) -> None:
-        while search.searching:
+    async def _search_on(self, search: LogSearch) -> None:
+        while search.is_scanning:
             await asyncio.sleep(0)
             self._look(search)
         self.succeeded("search")
@@ -194,22 +194,22 @@ class LogView(LogLines):
             self._searching = None
         self._search = None
 
-    def _select(self, choice: Choice) -> None:
+    def _select(self, choice: LogFilter) -> None:
         super()._select(choice)
         if self._search is not None:
-            self._begin_search(self._search.needle)
+            self._begin_search(self._search.query)
 
     def extend(self, lines: Sequence[LogLine]) -> None:
         super().extend(lines)
         if self._search is not None:
-            self._search.see()
+            self._search.scan_new()
 
     def clear(self) -> None:
         self._stop_search()
         self.cursor = self._anchor = None
         super().clear()
 
-    def restart(self, shown: Shown, place: tuple[int, int] | None = None) -> None:
+    def restart(self, shown: LogBuffer, place: tuple[int, int] | None = None) -> None:
         self.cursor = self._anchor = None
         super().restart(shown, place)
 
@@ -324,7 +324,7 @@ class LogView(LogLines):
 
     def action_oldest(self) -> None:
         if self.cursor is not None and len(self):
-            self.put_cursor(self.shown.number_at(0))
+            self.put_cursor(self.shown.get_line_number(0))
         else:
             self.scroll_to(y=0, animate=False)
 

@@ -10,14 +10,14 @@ import pytest
 from tests.ui.fakes import WALL, World
 from zktui.cli.handlers.incident import IncidentRequest, incident
 from zktui.core.log_buffer import LogLine
-from zktui.logs.timestamps import stamp
+from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.run import Event
 from zktui.maintenance.state.journal import FileJournal, path_for
 
 
 def line(member: int, second: float, text: str) -> LogLine:
     head = "2026-09-21 14:00:00,123 [myid:1] - WARN  [main:Main@1] - "
-    return LogLine(f"zk-{member}", f"uid-zk-{member}", stamp(WALL - 600 + second), head + text)
+    return LogLine(f"zk-{member}", f"uid-zk-{member}", format_log_stamp(WALL - 600 + second), head + text)
 
 
 @pytest.fixture

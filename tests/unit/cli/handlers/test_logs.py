@@ -17,9 +17,9 @@ from zktui.cli.handlers.log_format import as_text, coloured
 from zktui.cli.handlers.logs import LogsRequest, logs
 from zktui.core.deltas import SourceKind
 from zktui.core.log_buffer import LogCursor, LogLine
-from zktui.logs.parser import Level
-from zktui.logs.pattern import Needle
-from zktui.logs.timestamps import stamp
+from zktui.logs.parser import LogLevel
+from zktui.logs.pattern import SearchQuery
+from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.run import Event
 from zktui.maintenance.state.journal import FileJournal, path_for
 from zktui.session import Session
@@ -47,7 +47,7 @@ def session(world: World, tmp_path: Path) -> Session:
 
 
 def line(member: int, second: float, text: str) -> LogLine:
-    return LogLine(f"zk-{member}", f"uid-zk-{member}", stamp(WALL - 600 + second), text)
+    return LogLine(f"zk-{member}", f"uid-zk-{member}", format_log_stamp(WALL - 600 + second), text)
 
 
 async def printed(
@@ -69,7 +69,7 @@ async def test_the_members_are_merged_with_time_member_and_level(
 
 
 async def test_what_is_asked_for(world: World, session: Session, capsys: pytest.CaptureFixture[str]) -> None:
-    _, rows, _ = await printed(session, capsys, level=Level.WARN, members=("1", "zk-2"))
+    _, rows, _ = await printed(session, capsys, level=LogLevel.WARN, members=("1", "zk-2"))
     assert [row.split()[1] for row in rows] == ["zk-1", "zk-2"]
     _, rows, _ = await printed(session, capsys, grep=r"took \d{4,}ms 1", around=1)
     assert len(rows) == 3
@@ -77,7 +77,7 @@ async def test_what_is_asked_for(world: World, session: Session, capsys: pytest.
     assert len(rows) == 3
     _, rows, _ = await printed(session, capsys, since="9m45s")
     assert len(rows) == 3
-    assert world.logs.read_as[-1][1].since == stamp(WALL - 585)
+    assert world.logs.read_as[-1][1].since == format_log_stamp(WALL - 585)
 
 
 async def test_the_last_lines_are_counted_without_health_checks(
@@ -95,7 +95,7 @@ async def test_json_has_the_line_as_it_was_written(session: Session, capsys: pyt
     _, rows, _ = await printed(session, capsys, output="json", members=("0",), tail=1)
     assert json.loads(rows[0]) == {
         "kind": "Line",
-        "time": stamp(WALL - 580),
+        "time": format_log_stamp(WALL - 580),
         "namespace": "default",
         "pod": "zk-0",
         "uid": "uid-zk-0",
@@ -190,10 +190,12 @@ async def test_it_follows_from_where_the_past_ended_until_it_is_interrupted(
 ) -> None:
     going = asyncio.create_task(logs(session, LogsRequest(follow=True, utc=True)))
     await until(lambda: len(world.logs.followed) == 3)
-    assert [cursor.stamp for _, cursor in world.logs.followed if cursor] == [stamp(WALL - 580 + n) for n in range(3)]
+    assert [cursor.stamp for _, cursor in world.logs.followed if cursor] == [
+        format_log_stamp(WALL - 580 + n) for n in range(3)
+    ]
     for n in range(3):
         pod = world.store.get_view().ensembles[0].members[n].pod
-        world.logs.write(pod.key, HEAD.format("INFO ", f"new {n}"), stamp=stamp(WALL + n))
+        world.logs.write(pod.key, HEAD.format("INFO ", f"new {n}"), stamp=format_log_stamp(WALL + n))
     seen = ""
     while "new 2" not in seen:
         await asyncio.sleep(0.01)
@@ -206,7 +208,7 @@ async def test_it_follows_from_where_the_past_ended_until_it_is_interrupted(
 async def test_following_a_member_that_was_silent_begins_now(world: World, session: Session) -> None:
     going = asyncio.create_task(logs(session, LogsRequest(follow=True, since="1s")))
     await until(lambda: len(world.logs.followed) == 3)
-    assert {cursor for _, cursor in world.logs.followed} == {LogCursor(stamp(WALL), 0)}
+    assert {cursor for _, cursor in world.logs.followed} == {LogCursor(format_log_stamp(WALL), 0)}
     os.kill(os.getpid(), signal.SIGINT)
     assert await going == 130
 
@@ -230,8 +232,8 @@ def test_colours_are_for_a_terminal_that_wants_them(monkeypatch: pytest.MonkeyPa
 
 
 def test_what_was_looked_for_is_lit_and_nothing_from_outside_is_obeyed() -> None:
-    show = as_text(["zk-0"], Needle("~took"), utc=True, colour=True)
+    show = as_text(["zk-0"], SearchQuery("~took"), utc=True, colour=True)
     shown = show(line(0, 0, HEAD.format("WARN ", "fsync took \x1b[5m long")))
     assert "fsync \x1b[0m\x1b[7mtook\x1b[0m\x1b[33m ␛[5m long" in shown
-    plain = as_text(["zk-0"], Needle("~took"), utc=True, colour=False)
+    plain = as_text(["zk-0"], SearchQuery("~took"), utc=True, colour=False)
     assert "\x1b" not in plain(line(0, 0, HEAD.format("WARN ", "fsync took \x1b[5m long")))

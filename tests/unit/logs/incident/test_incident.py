@@ -7,23 +7,25 @@ from typing import Any
 import pytest
 
 from zktui.core.log_buffer import LogLine
-from zktui.logs.incident.from_events import from_events
-from zktui.logs.incident.from_logs import SIGNS, LogReader
-from zktui.logs.incident.model import EVIDENCE, Happening
-from zktui.logs.incident.timeline import timeline
-from zktui.logs.timestamps import stamp
+from zktui.logs.incident.from_events import convert_kube_events
+from zktui.logs.incident.from_logs import SIGNATURES, IncidentScanner
+from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent
+from zktui.logs.incident.timeline import build_timeline
+from zktui.logs.timestamps import format_log_stamp
 
 T = 1_790_000_000.0
 
 
 def line(second: float, text: str, pod: str = "zk-1") -> LogLine:
-    return LogLine(pod, f"uid-{pod}", stamp(T + second), f"2026-09-21 14:13:20,123 [myid:2] - WARN  [x:Y@1] - {text}")
+    return LogLine(
+        pod, f"uid-{pod}", format_log_stamp(T + second), f"2026-09-21 14:13:20,123 [myid:2] - WARN  [x:Y@1] - {text}"
+    )
 
 
-def told(*lines: LogLine) -> list[Happening]:
-    reader = LogReader()
-    reader.read(lines)
-    return reader.happenings()
+def told(*lines: LogLine) -> list[IncidentEvent]:
+    reader = IncidentScanner()
+    reader.feed(lines)
+    return reader.list_events()
 
 
 @pytest.mark.parametrize(
@@ -70,11 +72,11 @@ def test_the_same_thing_is_told_once_for_as_long_as_it_goes_on() -> None:
     slow = "fsync-ing the write ahead log in SyncThread:2 took {}ms which will"
     first = [line(n, slow.format(1000 + n)) for n in range(200)]
     first_one, other, later = told(*first, line(200, slow.format(9), "zk-2"), line(400, slow.format(2000)))
-    assert (first_one.count, first_one.until - first_one.wall) == (200, 199)
+    assert (first_one.count, first_one.until - first_one.timestamp) == (200, 199)
     assert first_one.text.endswith("took 1199 ms")
-    assert len(first_one.lines) == EVIDENCE
+    assert len(first_one.lines) == MAX_EVIDENCE_LINES
     assert first_one.lines[-1] == first[-1]
-    assert (other.member, later.wall) == ("zk-2", T + 400)
+    assert (other.member, later.timestamp) == ("zk-2", T + 400)
 
 
 def test_a_lost_leader_names_what_had_happened_to_it() -> None:
@@ -84,14 +86,20 @@ def test_a_lost_leader_names_what_had_happened_to_it() -> None:
         line(55, "Exception when following the leader", "zk-0"),
         line(56, "LEADING - LEADER ELECTION TOOK - 230 MS", "zk-2"),
     )
-    texts = [one.text for one in timeline(found)]
+    texts = [one.text for one in build_timeline(found)]
     assert texts[2] == "lost its leader, 5s after zk-1 waited for its disk: an fsync took 4210 ms"
     assert texts[3] == "was elected leader"
 
 
 def event(reason: str, kind: str = "Pod", name: str = "zk-1", second: float = 5, **more: Any) -> dict[str, Any]:
     about = {"kind": kind, "name": name}
-    return {"involvedObject": about, "reason": reason, "lastTimestamp": stamp(T + second), "message": "m\n x", **more}
+    return {
+        "involvedObject": about,
+        "reason": reason,
+        "lastTimestamp": format_log_stamp(T + second),
+        "message": "m\n x",
+        **more,
+    }
 
 
 def test_events_of_the_members_and_their_nodes() -> None:
@@ -105,8 +113,8 @@ def test_events_of_the_members_and_their_nodes() -> None:
         {"involvedObject": 5},
         {},
     ]
-    found = from_events(documents, {"zk-1"}, {"node-1"}, T, T + 60)
-    assert [(one.member, one.text, one.grave, one.count) for one in found] == [
+    found = convert_kube_events(documents, {"zk-1"}, {"node-1"}, T, T + 60)
+    assert [(one.member, one.text, one.severe, one.count) for one in found] == [
         ("zk-1", "its container was told to stop: m x", True, 1),
         ("", "node-1: the node is not ready: m x", True, 3),
     ]
@@ -115,9 +123,11 @@ def test_events_of_the_members_and_their_nodes() -> None:
 @pytest.mark.parametrize("seed", range(5))
 def test_no_log_keeps_it_busy_or_grows_without_bound(seed: int) -> None:
     chance = random.Random(seed)
-    texts = [sign.key + chance.choice(("", " 1", " took ", "0x")) * chance.choice((1, 30_000)) for sign in SIGNS]
+    texts = [
+        sign.substring + chance.choice(("", " 1", " took ", "0x")) * chance.choice((1, 30_000)) for sign in SIGNATURES
+    ]
     began = time.thread_time()
     found = told(*(line(n / 100, chance.choice(texts)) for n in range(1000)))
     assert time.thread_time() - began < 3
     assert sum(one.count for one in found) == 1000
-    assert all(len(one.lines) <= EVIDENCE and len(one.text) < 1000 for one in found)
+    assert all(len(one.lines) <= MAX_EVIDENCE_LINES and len(one.text) < 1000 for one in found)

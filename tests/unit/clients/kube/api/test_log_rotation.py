@@ -11,7 +11,7 @@ from tests.unit.clients.kube.apiserver import ApiServer, always, by_query, strea
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor
-from zktui.logs.history import History
+from zktui.logs.history import LogHistoryReader
 
 ERROR = "unable to retrieve container logs for containerd://4f2a"
 SINCE = "2026-01-01T00:00:20Z"
@@ -23,10 +23,10 @@ def serve_log(server: ApiServer, head: bytes, body: bytes) -> None:
 
 
 async def read_failures(open_to: Open, past: LogRange) -> dict[str, str]:
-    history = History(open_to().logs)
+    history = LogHistoryReader(open_to().logs)
     async for _ in history.read([(Pod(KEY.namespace, KEY.name, KEY.uid), "zk")], past):
         pass
-    return history.failed
+    return history.errors
 
 
 @pytest.mark.parametrize(
