@@ -20,7 +20,7 @@ from tests.unit.clients.zookeeper.servers import ZooKeepers
 from zktui.clients.zookeeper.znode_connect import connect
 from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, CreateOp, ZnodeClient
 from zktui.demo.kubelet import zk_distribution
-from zktui.znodes.acl import OPEN
+from zktui.znodes.acl import OPEN_ACL
 from zktui.znodes.fetch import batched
 
 MANY, ALL, EACH = 100_000, 1_000_000, 1_000
@@ -77,12 +77,12 @@ def _connected(address: str) -> ZnodeClient:
 
 
 def _filling() -> Generator[CreateOp]:
-    yield CreateOp("/many", None, OPEN)
-    yield from (CreateOp(f"/many/child-{n:06}", b"", OPEN) for n in range(MANY))
-    yield CreateOp("/all", None, OPEN)
+    yield CreateOp("/many", None, OPEN_ACL)
+    yield from (CreateOp(f"/many/child-{n:06}", b"", OPEN_ACL) for n in range(MANY))
+    yield CreateOp("/all", None, OPEN_ACL)
     for folder in range(ALL // EACH):
-        yield CreateOp(f"/all/{folder:04}", None, OPEN)
-        yield from (CreateOp(f"/all/{folder:04}/{n:04}", b'{"number": %d}' % n, OPEN) for n in range(EACH - 1))
+        yield CreateOp(f"/all/{folder:04}", None, OPEN_ACL)
+        yield from (CreateOp(f"/all/{folder:04}/{n:04}", b'{"number": %d}' % n, OPEN_ACL) for n in range(EACH - 1))
 
 
 def test_znodes(server: str, found: zk_distribution.Distribution, zk_shell: str, page: Page, tmp_path: Path) -> None:

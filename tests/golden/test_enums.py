@@ -18,9 +18,9 @@ from zktui.operations.checks.model import Result
 from zktui.operations.rollout.apply import Verdict as ApplyVerdict
 from zktui.operations.rollout.rolling_update import Status
 from zktui.operations.rollout.template_change import Verb
-from zktui.znodes.edit.actions import Action
-from zktui.znodes.edit.merge import Verdict as ImportVerdict
-from zktui.znodes.transfer.diff import Differs
+from zktui.znodes.edit.actions import ChangeKind
+from zktui.znodes.edit.merge import MergeVerdict as ImportVerdict
+from zktui.znodes.transfer.diff import DifferenceKind
 
 ENUMS = {
     "check result": Result,
@@ -45,8 +45,8 @@ ENUMS = {
     "rollout verb": Verb,
     "run status": RunStatus,
     "stale source": SourceKind,
-    "znode change": Action,
-    "znode difference": Differs,
+    "znode change": ChangeKind,
+    "znode difference": DifferenceKind,
     "znode error": ZnodeErrorReason,
     "znode event": WatchEventType,
     "znode import verdict": ImportVerdict,

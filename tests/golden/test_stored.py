@@ -206,11 +206,15 @@ def test_znode_export(file):
 def test_znode_undo_file(file):
     header, *rows = load(file)
     (backup,) = (backup for backup in list_backups(RELEASED) if backup.file == file)
-    assert (backup.place, backup.description, backup.created_at) == (header["place"], header["what"], header["at"])
+    assert (backup.ensemble_id, backup.description, backup.created_at) == (
+        header["place"],
+        header["what"],
+        header["at"],
+    )
     assert backup.undone == (file.stem == "20261225-224000")
     entries = list(read_entries(backup))
     assert list(map(_encode_entry, entries)) == [row for row in rows if "do" in row]
-    assert [[entry.path, entry.mark] for entry in entries] == [mark for row in rows for mark in row.get("made", ())]
+    assert [[entry.path, entry.revision] for entry in entries] == [mark for row in rows for mark in row.get("made", ())]
 
 
 def test_configuration():

@@ -240,7 +240,7 @@ async def open_session(
     from zktui.clients.zookeeper.status.member_client import PodMemberClient
     from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient
     from zktui.clients.zookeeper.status.watcher import MemberWatcher
-    from zktui.znodes.tree_client import LinkTrees
+    from zktui.znodes.tree_client import AnonymousConnector
 
     settings = settings.restrict(config.read_only_reason(connection.context.context))
     clock = SystemClock()
@@ -334,7 +334,7 @@ async def open_session(
         cluster=connection.cluster,
         members=members,
         logs=connection.logs,
-        browser_connector=LinkTrees(links),
+        browser_connector=AnonymousConnector(links),
         make_maintenance=desk,
         make_inspector=inspector,
         objects=connection.objects,

@@ -1,15 +1,14 @@
-"""Reads, searches, compares and changes znodes for both front ends. It depends on `core` only.
+"""Reads, searches, compares and changes znodes for both front ends. It depends only on `core` and `util`.
 
-| modules | purpose |
-|---|---|
-| `reader`, `route`, `tree_client` | the browser's reads of single znodes, through any serving member |
-| `branches`, `text`, `layers`, `binary`, `known`, `owners` | the rows of the tree and of a value |
-| `paths`, `acls`, `kinds`, `guard` | path rules, ACL entries, ephemeral owners, protected znodes |
-| `fetch`, `walk`, `search` | reads of many znodes, with a bound on each reply |
-| `records`, `files`, `compare`, `store` | the export format, export files, differences, temporary storage |
-| `pace`, `aside` | rate limit, progress and cancellation; iterators for asyncio |
-| `edit` | every change |
+- `reader`, `connection`, `tree_client`: the browser's reads of single znodes, through any serving member
+- `tree_model`, `formats`: the rows of the tree and of a value
+- `paths`, `acl`, `stat`, `owners`, `protected`: path rules, ACLs, stat fields, ephemeral owners, protected znodes
+- `fetch`, `walk`, `search`: reads of many znodes, with a limit on each reply
+- `transfer`, `disk_map`: the export format, export files, differences and temporary storage
+- `progress`: rate limiting, progress and cancellation
+- `edit`: every change
 
-Functions that take a `Link` block, and run in a worker thread. They return iterators, so that the first result comes at
-once and memory stays flat. Setting `Pace.stop` from any thread makes them raise `Stopped` after the current request.
+Functions that take a `ZnodeClient` block, and run in a worker thread. They return iterators, so that the first result
+comes at once and memory stays flat. Setting `Progress.stop` from any thread makes them raise `StoppedError` after the
+current request.
 """

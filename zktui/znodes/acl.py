@@ -1,4 +1,4 @@
-"""Parses, formats and compares ACLs. An entry is written as zkCli.sh does it: `scheme:id:perms`."""
+"""Parses, formats and compares ACLs. Entries use the zkCli.sh format, `scheme:id:perms`."""
 
 from __future__ import annotations
 
@@ -7,19 +7,19 @@ from collections.abc import Iterable
 from zktui.core.interfaces.znodes import AclEntry
 
 READ, WRITE, CREATE, DELETE, ADMIN = 1, 2, 4, 8, 16
-ALL = 31
-WORLD = ("world", "anyone")
-OPEN = (AclEntry(ALL, *WORLD),)
-_LETTERS = {"c": CREATE, "d": DELETE, "r": READ, "w": WRITE, "a": ADMIN}
-_MASK = "x"
+ALL_PERMS = 31
+WORLD_ID = ("world", "anyone")
+OPEN_ACL = (AclEntry(ALL_PERMS, *WORLD_ID),)
+_PERM_LETTERS = {"c": CREATE, "d": DELETE, "r": READ, "w": WRITE, "a": ADMIN}
+_MASKED_HASH = "x"
 
 
-class InvalidAcl(ValueError):
+class InvalidAclError(ValueError):
     """The text is not an ACL entry."""
 
 
 def format_entry(entry: AclEntry) -> str:
-    letters = "".join(letter for letter, bit in _LETTERS.items() if entry.perms & bit)
+    letters = "".join(letter for letter, bit in _PERM_LETTERS.items() if entry.perms & bit)
     return f"{entry.scheme}:{entry.id}:{letters}"
 
 
@@ -28,12 +28,14 @@ def format_acl(acl: Iterable[AclEntry]) -> str:
 
 
 def parse_entry(text: str) -> AclEntry:
-    """Parse one entry. The id may contain colons, and the permissions may be empty. Raises InvalidAcl."""
+    """Parse one entry. The id may contain colons, and the permissions may be empty. Raises `InvalidAclError`."""
     scheme, first_colon, rest = text.partition(":")
     name, last_colon, letters = rest.rpartition(":")
-    if not (scheme and first_colon and last_colon) or set(letters) - set(_LETTERS):
-        raise InvalidAcl(f"{text[:80]!r} is not SCHEME:ID:PERMS, with PERMS out of cdrwa (such as world:anyone:r).")
-    return AclEntry(sum(_LETTERS[letter] for letter in set(letters)), scheme, name)
+    if not (scheme and first_colon and last_colon) or set(letters) - set(_PERM_LETTERS):
+        raise InvalidAclError(
+            f"{text[:80]!r} is not SCHEME:ID:PERMS, with PERMS out of cdrwa (such as world:anyone:r)."
+        )
+    return AclEntry(sum(_PERM_LETTERS[letter] for letter in set(letters)), scheme, name)
 
 
 def parse_acl(texts: Iterable[str]) -> tuple[AclEntry, ...]:
@@ -45,10 +47,10 @@ def is_masked(acl: Iterable[AclEntry] | None) -> bool:
 
     No password matches such an entry, so writing it back would lock its owner out.
     """
-    return any(entry.scheme == "digest" and entry.id.partition(":")[2] == _MASK for entry in acl or ())
+    return any(entry.scheme == "digest" and entry.id.partition(":")[2] == _MASKED_HASH for entry in acl or ())
 
 
-def is_same(first: Iterable[AclEntry], second: Iterable[AclEntry]) -> bool:
+def is_same_acl(first: Iterable[AclEntry], second: Iterable[AclEntry]) -> bool:
     return set(first) == set(second)
 
 
@@ -57,19 +59,19 @@ def is_known_to_differ(first: tuple[AclEntry, ...], second: tuple[AclEntry, ...]
     if first == second:
         return False
     if is_masked(first) or is_masked(second):
-        return not is_same(map(_mask, first), map(_mask, second))
-    return not is_same(first, second)
+        return not is_same_acl(map(_mask_entry, first), map(_mask_entry, second))
+    return not is_same_acl(first, second)
 
 
 def is_world_readable(acl: Iterable[AclEntry]) -> bool:
-    return any(entry.perms & READ and (entry.scheme, entry.id) == WORLD for entry in acl)
+    return any(entry.perms & READ and (entry.scheme, entry.id) == WORLD_ID for entry in acl)
 
 
 def keeps_readers(old: tuple[AclEntry, ...], new: tuple[AclEntry, ...]) -> bool:
     """Return whether every client that may read under `old` may also read under `new`."""
     old_readers, new_readers = ({(e.scheme, e.id) for e in acl if e.perms & READ} for acl in (old, new))
-    return WORLD in new_readers or old_readers <= new_readers
+    return WORLD_ID in new_readers or old_readers <= new_readers
 
 
-def _mask(entry: AclEntry) -> AclEntry:
-    return entry._replace(id=f"{entry.id.partition(':')[0]}:{_MASK}") if entry.scheme == "digest" else entry
+def _mask_entry(entry: AclEntry) -> AclEntry:
+    return entry._replace(id=f"{entry.id.partition(':')[0]}:{_MASKED_HASH}") if entry.scheme == "digest" else entry

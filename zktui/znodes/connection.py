@@ -1,4 +1,4 @@
-"""How the browser reaches the servers: through any member, through one, or at an address; and as which user."""
+"""Opens the browser's sessions through any member, a chosen member or an address, with the chosen credentials."""
 
 from __future__ import annotations
 
@@ -12,49 +12,57 @@ from zktui.core.interfaces import BrowserConnector, BrowserSession
 from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, ZnodeClient, ZnodeConnector
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.znodes.tree_client import LinkTree, order_pods
+from zktui.znodes.tree_client import FailoverSession, order_pods
 
 
-class Route(NamedTuple):
+class SessionRoute(NamedTuple):
+    """The target and the credentials of a browser session."""
+
     member: str = ""
-    """Empty: any that serves."""
+    """The member to connect through. If empty, any serving member is used."""
     address: str = ""
-    """`HOST:PORT,…/chroot`, in place of a port-forward."""
-    access: ClientCredentials = ClientCredentials()
+    """A `HOST:PORT,…/chroot` connection string to use instead of a port-forward."""
+    credentials: ClientCredentials = ClientCredentials()
 
-    def as_writable(self) -> Route:
-        return self._replace(access=replace(self.access, writable=True))
+    def as_writable(self) -> SessionRoute:
+        return self._replace(credentials=replace(self.credentials, writable=True))
 
-    def link(self, links: ZnodeConnector, ensemble: Ensemble, pods: Sequence[Pod]) -> ZnodeClient:
-        """A new session. It blocks; raises LinkLost."""
+    def open_client(self, connector: ZnodeConnector, ensemble: Ensemble, pods: Sequence[Pod]) -> ZnodeClient:
+        """Open a new session. This blocks, and raises `ConnectionLostError` on failure."""
         if self.address:
-            return links.connect(self.address, self.access, self.member)
-        chosen = [pod for pod in pods if self.member in ("", pod.name)]
-        if self.member and not chosen:
+            return connector.connect(self.address, self.credentials, self.member)
+        candidates = [pod for pod in pods if self.member in ("", pod.name)]
+        if self.member and not candidates:
             raise ConnectionLostError(f"{self.member} is not a running member of {ensemble.name}")
-        return links.open(ensemble, chosen, self.access)
+        return connector.open(ensemble, candidates, self.credentials)
 
 
-class Router:
-    """Opens the browser's sessions by the route of the moment; also its core.ports.Trees."""
+class SessionRouter:
+    """Opens the browser's sessions over the current route. It also implements `BrowserConnector`."""
 
-    def __init__(self, trees: BrowserConnector, links: Callable[[], ZnodeConnector | None]) -> None:
-        self._trees = trees
-        self._links = links
-        self.route = Route()
+    def __init__(self, default_connector: BrowserConnector, get_connector: Callable[[], ZnodeConnector | None]) -> None:
+        self._default_connector = default_connector
+        self._get_connector = get_connector
+        self.route = SessionRoute()
 
-    def opener(self, ensemble: Ensemble, pods: Sequence[Pod], route: Route | None = None) -> Callable[[], ZnodeClient]:
-        """For a worker thread. It keeps today's route: a login for another ensemble never reaches this one."""
-        return partial(self._link, route or self.route, ensemble, pods)
+    def make_opener(
+        self, ensemble: Ensemble, pods: Sequence[Pod], route: SessionRoute | None = None
+    ) -> Callable[[], ZnodeClient]:
+        """Return a function that opens a session, for use in a worker thread.
 
-    def _link(self, route: Route, ensemble: Ensemble, pods: Sequence[Pod]) -> ZnodeClient:
-        links = self._links()  # its adapter is loaded with the first call
-        if links is None:
+        It captures the current route, so that credentials entered later for another ensemble are never sent to this
+        one.
+        """
+        return partial(self._open_client, route or self.route, ensemble, pods)
+
+    def _open_client(self, route: SessionRoute, ensemble: Ensemble, pods: Sequence[Pod]) -> ZnodeClient:
+        connector = self._get_connector()  # the first call imports the client
+        if connector is None:
             raise ConnectionLostError("there is no way to the servers here")
-        return route.link(links, ensemble, pods)
+        return route.open_client(connector, ensemble, pods)
 
     def open(self, ensemble: Ensemble, pods: Sequence[Pod]) -> BrowserSession:
         route = self.route
-        if route == Route():
-            return self._trees.open(ensemble, pods)
-        return LinkTree(lambda failed: self._link(route, ensemble, order_pods(pods, failed)))
+        if route == SessionRoute():
+            return self._default_connector.open(ensemble, pods)
+        return FailoverSession(lambda failed: self._open_client(route, ensemble, order_pods(pods, failed)))

@@ -1,4 +1,4 @@
-"""A mapping from znode paths to objects that is kept on disk and iterated in the order of a walk."""
+"""A disk-backed mapping from znode paths to objects, iterated in walk order."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ T = TypeVar("T")
 
 
 class PathStore(Generic[T]):
-    """Holds a million entries in a few megabytes of memory.
+    """A path-keyed store that holds a million entries in a few megabytes of memory.
 
     It is a temporary SQLite database. A small one never leaves memory. A large one spills to a file that only its owner
-    can read and that is unlinked as soon as it is opened. Methods raise StorageError when that file cannot be written.
+    can read and that is unlinked as soon as it is opened. Methods raise `StorageError` if that file cannot be written.
     """
 
     def __init__(self) -> None:
@@ -36,18 +36,19 @@ class PathStore(Generic[T]):
     def add(self, path: str, value: T) -> bool:
         """Store the value unless the path is already there. Return whether it was stored."""
         return (
-            self._execute("INSERT OR IGNORE INTO entries VALUES (?, ?)", _key(path), pickle.dumps(value)).rowcount > 0
+            self._execute("INSERT OR IGNORE INTO entries VALUES (?, ?)", _to_key(path), pickle.dumps(value)).rowcount
+            > 0
         )
 
     def put(self, path: str, value: T) -> None:
-        self._execute("INSERT OR REPLACE INTO entries VALUES (?, ?)", _key(path), pickle.dumps(value))
+        self._execute("INSERT OR REPLACE INTO entries VALUES (?, ?)", _to_key(path), pickle.dumps(value))
 
     def get(self, path: str) -> T | None:
-        row = self._execute("SELECT value FROM entries WHERE path = ?", _key(path)).fetchone()
+        row = self._execute("SELECT value FROM entries WHERE path = ?", _to_key(path)).fetchone()
         return None if row is None else _load(row[0])
 
     def remove(self, path: str) -> None:
-        self._execute("DELETE FROM entries WHERE path = ?", _key(path))
+        self._execute("DELETE FROM entries WHERE path = ?", _to_key(path))
 
     def __iter__(self) -> Iterator[T]:
         """Yield the values, parents first."""
@@ -61,16 +62,16 @@ class PathStore(Generic[T]):
             for (value,) in self._database.execute(query):
                 yield _load(value)
         except sqlite3.Error as error:
-            raise _storage_error(error) from error
+            raise _to_storage_error(error) from error
 
     def _execute(self, statement: str, *parameters: bytes) -> sqlite3.Cursor:
         try:
             return self._database.execute(statement, parameters)
         except sqlite3.Error as error:
-            raise _storage_error(error) from error
+            raise _to_storage_error(error) from error
 
 
-def _key(path: str) -> bytes:
+def _to_key(path: str) -> bytes:
     """Return a key that sorts a znode's descendants before its next sibling."""
     return path.replace("/", "\0").encode("utf-8", "surrogatepass")
 
@@ -79,5 +80,5 @@ def _load(value: bytes) -> T:  # pyright: ignore[reportInvalidTypeVarUse]
     return pickle.loads(value)  # noqa: S301  # only this process has written it
 
 
-def _storage_error(error: sqlite3.Error) -> StorageError:
+def _to_storage_error(error: sqlite3.Error) -> StorageError:
     return StorageError(f"Temporary storage failed: {error}. Set TMPDIR to a directory with more free space.")

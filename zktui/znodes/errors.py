@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 
-class ChangeRefused(Exception):
-    """zktui refuses a change before it sends anything. The message gives the reason, and `hint` the next action."""
+class ChangeRefusedError(Exception):
+    """zktui refused a change before sending anything. The message gives the reason, and `hint` the next action."""
 
     def __init__(self, message: str, hint: str = "") -> None:
         super().__init__(message)
         self.hint = hint
 
 
-class ProtectedZnodes(ChangeRefused):
+class ProtectedZnodesError(ChangeRefusedError):
     """A change affects protected znodes that the user has not named. `reasons` maps each path to what it holds."""
 
     def __init__(self, reasons: dict[str, str], *, deletes: bool) -> None:
@@ -22,7 +22,7 @@ class ProtectedZnodes(ChangeRefused):
         self.deletes = deletes
 
 
-class InvalidExport(ValueError):
+class InvalidExportError(ValueError):
     """An export or a backup cannot be read. The message names the line and the cause."""
 
 

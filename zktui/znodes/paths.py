@@ -1,18 +1,28 @@
-"""Names and paths that ZooKeeper takes, and the order in which subtrees are told."""
+"""Validates, relativizes and orders znode paths."""
 
 from __future__ import annotations
 
 import re
 
-from zktui.znodes.tree_model import join, name_of, parent_of
+from zktui.znodes.tree_model import get_basename, get_parent_path, join_path
 
-__all__ = ["inside", "join", "moved", "name_of", "parent_of", "problem", "steps", "typed_path", "under"]
+__all__ = [
+    "find_path_error",
+    "get_basename",
+    "get_parent_path",
+    "is_within",
+    "join_path",
+    "normalize_path",
+    "split_path",
+    "to_absolute",
+    "to_relative",
+]
 
-# org.apache.zookeeper.common.PathUtils. What lies beyond U+FFFF comes to it as surrogates, which it refuses too.
-_REFUSED = re.compile("[\0-\x1f\x7f-\x9f\ud800-\uf8ff\ufff0-\uffff\U00010000-\U0010ffff]")
+# From org.apache.zookeeper.common.PathUtils. Java sees characters above U+FFFF as surrogates, and rejects them too.
+_INVALID_CHAR_PATTERN = re.compile("[\0-\x1f\x7f-\x9f\ud800-\uf8ff\ufff0-\uffff\U00010000-\U0010ffff]")
 
 
-def problem(path: str, *, sequential: bool = False) -> str:
+def find_path_error(path: str, *, sequential: bool = False) -> str:
     """Return why ZooKeeper would reject the path, or "". A `sequential` one is a prefix, and may end with a slash."""
     if sequential:
         path += "0"
@@ -22,33 +32,33 @@ def problem(path: str, *, sequential: bool = False) -> str:
         return ""
     if path.endswith("/"):
         return "a path does not end with /"
-    if (found := _REFUSED.search(path)) is not None:
-        return f"ZooKeeper takes no U+{ord(found[0]):04X} in a name"
+    if (match := _INVALID_CHAR_PATTERN.search(path)) is not None:
+        return f"ZooKeeper takes no U+{ord(match[0]):04X} in a name"
     if any(name in ("", ".", "..") for name in path[1:].split("/")):
         return "a name can't be empty, . or .."
     return ""
 
 
-def steps(path: str) -> list[str]:
-    """To compare by: the order in which `walk` tells znodes, parents first."""
+def split_path(path: str) -> list[str]:
+    """Return the path's components. As a sort key, they give the order of `walk`, with parents first."""
     return path[1:].split("/") if path != "/" else []
 
 
-def inside(path: str, top: str) -> bool:
-    """It is `top` or below it."""
-    return top in ("/", path) or path.startswith(f"{top}/")
+def is_within(path: str, root: str) -> bool:
+    """Return whether the path is `root` or one of its descendants."""
+    return root in ("/", path) or path.startswith(f"{root}/")
 
 
-def under(path: str, top: str) -> str:
-    """The path as it is seen from `top`: / for that itself."""
-    return path if top == "/" else path[len(top) :] or "/"
+def to_relative(path: str, root: str) -> str:
+    """Return the path relative to `root`, where `root` itself is "/"."""
+    return path if root == "/" else path[len(root) :] or "/"
 
 
-def moved(path: str, top: str) -> str:
-    """What `under` gave, below another top."""
-    return path if top == "/" else top if path == "/" else top + path
+def to_absolute(path: str, root: str) -> str:
+    """Return a path from `to_relative`, placed below `root`."""
+    return path if root == "/" else root if path == "/" else root + path
 
 
-def typed_path(text: str) -> str:
-    """What was typed as a path: from the root, without a slash at its end."""
+def normalize_path(text: str) -> str:
+    """Normalize a path that the user typed: absolute, and without empty components or a trailing slash."""
     return "/" + "/".join(part for part in text.strip().split("/") if part)

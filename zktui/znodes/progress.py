@@ -1,7 +1,4 @@
-"""How fast a long work reads, how far it is, and how it is stopped.
-
-Long works for asyncio: the iterators of this package, a batch at a time.
-"""
+"""Rate limiting, progress and cancellation for bulk operations, and an asyncio adapter for their iterators."""
 
 from __future__ import annotations
 
@@ -13,80 +10,86 @@ from typing import TypeVar
 
 from zktui.util.concurrency import DaemonThreadPool
 
-RATE = 50_000.0
-"""Znodes a second. A server answers several times as many; its clients need the rest."""
-_WEIGHT = 2_000
-"""Bytes of data that count as one znode more."""
-_BURST = 0.1
+DEFAULT_RATE = 50_000.0
+"""The rate limit in znodes per second. A server can handle several times that, but its clients need the rest."""
+_BYTES_PER_ZNODE = 2_000
+"""How many bytes of data count as one more znode against the rate limit."""
+_BURST_SECONDS = 0.1
 
 
-class Stopped(Exception):
-    """The work was told to end before it was done."""
+class StoppedError(Exception):
+    """The operation was stopped before it finished."""
 
 
-class Pace:
-    """Of one work. The fields may be read from any thread while it runs."""
+class Progress:
+    """The rate limit, progress counters and stop flag of one bulk operation. Any thread may read the fields."""
 
-    def __init__(self, rate: float = RATE, stop: threading.Event | None = None) -> None:
-        """`stop` may be shared by several works."""
+    def __init__(self, rate: float = DEFAULT_RATE, stop: threading.Event | None = None) -> None:
+        """Several operations may share one `stop` event."""
         self.stop = stop or threading.Event()
-        self.read = 0
-        """Znodes read so far."""
-        self.size = 0
-        """Bytes of their data."""
-        self.denied = 0
-        """Znodes that could not be read, for their ACLs."""
-        self.at = ""
-        """The path that was read last."""
-        self.told: Callable[[], object] = lambda: None
-        """Called after each request, in the thread that works."""
+        self.znode_count = 0
+        """The number of znodes processed so far."""
+        self.byte_count = 0
+        """The total size of their data."""
+        self.denied_count = 0
+        """The number of znodes whose ACL denied reading."""
+        self.last_path = ""
+        """The path that was processed last."""
+        self.on_progress: Callable[[], object] = lambda: None
+        """Called after each request, in the worker thread."""
         self._rate = rate
-        self._due = 0.0
+        self._next_request_at = 0.0
 
-    def spend(self, count: int, size: int = 0, at: str = "") -> None:
-        """So much was just read or written. Waits as long as the rate wants it; raises Stopped."""
-        self.read += count
-        self.size += size
-        self.at = at or self.at
-        self.told()
+    def advance(self, count: int, size: int = 0, last_path: str = "") -> None:
+        """Count the znodes and bytes just read or written, and wait as the rate limit requires.
+
+        Raises `StoppedError`.
+        """
+        self.znode_count += count
+        self.byte_count += size
+        self.last_path = last_path or self.last_path
+        self.on_progress()
         now = time.monotonic()
-        self._due = max(self._due, now - _BURST) + (count + size / _WEIGHT) / self._rate
-        if self.stop.wait(max(0.0, self._due - now)):
-            raise Stopped
+        self._next_request_at = (
+            max(self._next_request_at, now - _BURST_SECONDS) + (count + size / _BYTES_PER_ZNODE) / self._rate
+        )
+        if self.stop.wait(max(0.0, self._next_request_at - now)):
+            raise StoppedError
 
-    def check(self) -> None:
+    def raise_if_stopped(self) -> None:
         if self.stop.is_set():
-            raise Stopped
+            raise StoppedError
 
 
-MOST = 5_000
+MAX_STREAM_BATCH = 5_000
 T = TypeVar("T")
 
 
-async def stream(
-    threads: DaemonThreadPool, pace: Pace, begin: Callable[[], Iterator[T]], every: float = 0.1
+async def stream_batches(
+    threads: DaemonThreadPool, progress: Progress, make_iterator: Callable[[], Iterator[T]], interval: float = 0.1
 ) -> AsyncGenerator[list[T]]:
-    """What the iterator gives, in lists, some `every` seconds. It runs in a thread and only while it is awaited.
+    """Yield the iterator's items in batches, about every `interval` seconds.
 
-    Whoever leaves the loop (or is cancelled) ends the work by way of its pace. Raises what the iterator raises.
+    The iterator runs in a thread, and only while a batch is awaited. Leaving the loop or being cancelled stops it
+    through `progress.stop`. Its exceptions propagate.
     """
-    work = iter(begin())
-    over = False
+    iterator = iter(make_iterator())
+    exhausted = False
     try:
-        while not over:
-            found, over = await threads.run(partial(_some, work, every))
-            if found:
-                yield found
+        while not exhausted:
+            batch, exhausted = await threads.run(partial(_take_batch, iterator, interval))
+            if batch:
+                yield batch
     finally:
-        pace.stop.set()
+        progress.stop.set()
 
 
-def _some(work: Iterator[T], seconds: float) -> tuple[list[T], bool]:
-    """What comes in that time, and whether that was all."""
-    found: list[T] = []
-    until = time.monotonic() + seconds
-    for each in work:
-        found.append(each)
-        if len(found) >= MOST or time.monotonic() >= until:
-            return found, False
-    return found, True
+def _take_batch(iterator: Iterator[T], seconds: float) -> tuple[list[T], bool]:
+    """Return the items produced within `seconds`, and whether the iterator is exhausted."""
+    batch: list[T] = []
+    deadline = time.monotonic() + seconds
+    for item in iterator:
+        batch.append(item)
+        if len(batch) >= MAX_STREAM_BATCH or time.monotonic() >= deadline:
+            return batch, False
+    return batch, True

@@ -1,15 +1,15 @@
-"""Recognises znodes that other systems cannot lose, and the subtree that ZooKeeper reserves for itself.
+"""Recognizes znodes that other systems depend on, and the subtree that ZooKeeper reserves for itself.
 
-A protected znode is recognised by the end of its path on the server. The user has to name it (`--unprotect PATH`) to
+A protected znode is recognized by the end of its path on the server. The user has to name it (`--unprotect PATH`) to
 change or delete it. The reserved subtree cannot be changed at all.
 """
 
 from __future__ import annotations
 
-from zktui.znodes.paths import inside, moved
+from zktui.znodes.paths import is_within, to_absolute
 
-RESERVED = "/zookeeper"
-_PROTECTED: dict[tuple[str, ...], str] = {
+RESERVED_PATH = "/zookeeper"
+_PROTECTED_SUFFIXES: dict[tuple[str, ...], str] = {
     ("brokers", "ids"): "Kafka's brokers",
     ("brokers", "topics"): "Kafka's topics and where their partitions are",
     ("cluster", "id"): "the id of a Kafka cluster, without which no broker starts",
@@ -35,23 +35,25 @@ _PROTECTED: dict[tuple[str, ...], str] = {
     ("nifi",): "the state of a NiFi cluster",
     ("mesos",): "a Mesos cluster",
 }
-_LONGEST_SUFFIX = max(map(len, _PROTECTED))
+_LONGEST_SUFFIX = max(map(len, _PROTECTED_SUFFIXES))
 
 
-def server_path(chroot: str, path: str) -> str:
-    return moved(path, chroot or "/")
+def to_server_path(chroot: str, path: str) -> str:
+    return to_absolute(path, chroot or "/")
 
 
 def protection_reason(chroot: str, path: str) -> str:
     """Return what the znode holds if it is protected, or ""."""
-    names = tuple(server_path(chroot, path).rsplit("/", _LONGEST_SUFFIX)[1:])
-    return next((_PROTECTED[names[start:]] for start in range(len(names)) if names[start:] in _PROTECTED), "")
+    names = tuple(to_server_path(chroot, path).rsplit("/", _LONGEST_SUFFIX)[1:])
+    return next(
+        (_PROTECTED_SUFFIXES[names[start:]] for start in range(len(names)) if names[start:] in _PROTECTED_SUFFIXES), ""
+    )
 
 
 def is_reserved(chroot: str, path: str) -> bool:
-    return inside(server_path(chroot, path), RESERVED)
+    return is_within(to_server_path(chroot, path), RESERVED_PATH)
 
 
-def reserved_roots(chroot: str) -> tuple[str, ...]:
+def get_reserved_roots(chroot: str) -> tuple[str, ...]:
     """Return the path of the reserved subtree as seen under `chroot`, if it is visible there."""
-    return {"": (RESERVED,), RESERVED: ("/",)}.get(chroot, ())
+    return {"": (RESERVED_PATH,), RESERVED_PATH: ("/",)}.get(chroot, ())

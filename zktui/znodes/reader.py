@@ -1,4 +1,4 @@
-"""Reads znodes through whichever member serves, in a session that outlives reborn pods. No Textual in here."""
+"""Reads znodes through any serving member, and reconnects when pods are replaced. It does not use Textual."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from zktui.util.concurrency import spawn_task
 T = TypeVar("T")
 
 
-def preferred(view: EnsembleView) -> tuple[Pod, ...]:
-    """Pods to read through, best first: those that serve, the leader after the others, then the rest that run."""
+def rank_pods(view: EnsembleView) -> tuple[Pod, ...]:
+    """Return the running pods to read through, best first: serving non-leaders, then the leader, then the rest."""
 
     def rank(mode: ServerMode) -> int:
         return 2 if not mode.is_serving else 1 if mode is ServerMode.LEADER else 0
@@ -25,85 +25,90 @@ def preferred(view: EnsembleView) -> tuple[Pod, ...]:
     return tuple(member.pod for member in sorted(members, key=lambda member: rank(member.role)))
 
 
-class Reader:
-    """One session at a time, opened by the first read. A reborn pod means another session, by itself."""
+class ZnodeReader:
+    """Reads through one session at a time, which the first read opens.
 
-    def __init__(self, trees: BrowserConnector, on_fault: Callable[[Exception], object]) -> None:
-        """`on_fault` is told of errors that are none of the ensemble's; whoever reads is told that there was one."""
-        self._trees = trees
-        self._on_fault = on_fault
+    It reopens the session after pods are replaced.
+    """
+
+    def __init__(self, connector: BrowserConnector, report_error: Callable[[Exception], object]) -> None:
+        """`report_error` receives unexpected errors, for which the caller of the read gets a `BrowserError`."""
+        self._connector = connector
+        self._report_error = report_error
         self._view: EnsembleView | None = None
-        self._tree: BrowserSession | None = None
-        self._opened: frozenset[str] = frozenset()
+        self._session: BrowserSession | None = None
+        self._session_pod_uids: frozenset[str] = frozenset()
         self._closing: set[asyncio.Task[None]] = set()
 
-    def aim(self, view: EnsembleView | None) -> None:
-        """Read this ensemble from now on."""
+    def set_ensemble(self, view: EnsembleView | None) -> None:
+        """Switch to this ensemble, and close the session if it belongs to another one."""
         if self._view is not None and (view is None or view.key != self._view.key):
-            self._drop()
+            self._discard_session()
         self._view = view
 
     @property
     def member_name(self) -> str:
-        """Name of the member the session talks to; empty while there is none."""
-        return self._tree.member_name if self._tree is not None else ""
+        """The name of the member that the session is connected to, or "" if there is no session."""
+        return self._session.member_name if self._session is not None else ""
 
     async def stat(self, path: str) -> Znode:
-        """Raises TreeError."""
-        return await self._read(lambda tree: tree.stat(path))
+        """Return the znode's stat and ACL. Raises `BrowserError`."""
+        return await self._read(lambda session: session.stat(path))
 
     async def get(self, path: str) -> Znode:
-        """Raises TreeError."""
-        return await self._read(lambda tree: tree.get(path))
+        """Return the znode with its data. Raises `BrowserError`."""
+        return await self._read(lambda session: session.get(path))
 
     async def get_children(self, path: str) -> ZnodeChildren:
-        """Raises TreeError."""
-        return await self._read(lambda tree: tree.get_children(path))
+        """Return the znode's children. Raises `BrowserError`."""
+        return await self._read(lambda session: session.get_children(path))
 
     async def close(self) -> None:
-        self._drop()
+        self._discard_session()
         await asyncio.gather(*self._closing, return_exceptions=True)
 
     async def _read(self, read: Callable[[BrowserSession], Awaitable[T]]) -> T:
         try:
-            return await self._through_any(read)
+            return await self._read_with_reconnect(read)
         except BrowserError:
             raise
         except Exception as error:
-            self._on_fault(error)
+            self._report_error(error)
             raise BrowserError(f"zktui failed to read it ({type(error).__name__})") from error
 
-    async def _through_any(self, read: Callable[[BrowserSession], Awaitable[T]]) -> T:
-        tree = self._current()
+    async def _read_with_reconnect(self, read: Callable[[BrowserSession], Awaitable[T]]) -> T:
+        session = self._ensure_session()
         try:
-            return await read(tree)
+            return await read(session)
         except BrowserError as error:
-            # The session may have been closed under this read, or its pods may be none that still exist.
-            if error.not_found or (self._pods_of(self._view) == self._opened and tree is self._tree):
+            # Retry if the session was closed during this read, or if its pods have been replaced.
+            if error.not_found or (
+                self._get_pod_uids(self._view) == self._session_pod_uids and session is self._session
+            ):
                 raise
-            if tree is self._tree:
-                self._drop()
-        return await read(self._current())
+            if session is self._session:
+                self._discard_session()
+        return await read(self._ensure_session())
 
-    def _current(self) -> BrowserSession:
+    def _ensure_session(self) -> BrowserSession:
         if self._view is None:
             raise BrowserError("there is no ensemble to read")
-        pods = preferred(self._view)
+        pods = rank_pods(self._view)
         if not pods:
             raise BrowserError("no member runs")
-        if self._tree is None:
-            self._tree = self._trees.open(self._view.ensemble, pods)
-            self._opened = frozenset(pod.uid for pod in pods)
-        return self._tree
+        if self._session is None:
+            self._session = self._connector.open(self._view.ensemble, pods)
+            self._session_pod_uids = frozenset(pod.uid for pod in pods)
+        return self._session
 
     @staticmethod
-    def _pods_of(view: EnsembleView | None) -> frozenset[str]:
-        pods: Sequence[Pod] = preferred(view) if view is not None else ()
+    def _get_pod_uids(view: EnsembleView | None) -> frozenset[str]:
+        pods: Sequence[Pod] = rank_pods(view) if view is not None else ()
         return frozenset(pod.uid for pod in pods)
 
-    def _drop(self) -> None:
-        tree, self._tree = self._tree, None
-        if tree is not None:
-            task = spawn_task(tree.close(), "close znode session", self._on_fault)
+    def _discard_session(self) -> None:
+        session, self._session = self._session, None
+        if session is not None:
+            task = spawn_task(session.close(), "close znode session", self._report_error)
             self._closing.add(task)
             task.add_done_callback(self._closing.discard)

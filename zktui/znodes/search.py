@@ -1,4 +1,4 @@
-"""Finds znodes by name, value and kind, and tells where the weight is, over any walk."""
+"""Searches the znodes of a walk by name, value and kind, and sums up their sizes."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from msgspec import Struct
 from zktui.util.errors import UsageError
 from zktui.util.timed_regex import compile_regex
 from zktui.znodes.fetch import ZnodeState
-from zktui.znodes.paths import inside, name_of
-from zktui.znodes.stat import Kind, kind_of, session_of
+from zktui.znodes.paths import get_basename, is_within
+from zktui.znodes.stat import ZnodeKind, get_owner_session, get_znode_kind
 
 SEARCH_BUDGET = 2.0
 """Seconds of processor time that a pattern may use beyond its allowance."""
@@ -23,14 +23,14 @@ _ALLOWANCE_PER_CHARACTER = 2e-6
 
 
 class SearchPattern(Generic[AnyStr]):
-    """A regular expression that fails when it keeps taking too long. Raises UsageError if it is invalid."""
+    """A regular expression that fails when it keeps taking too long. Raises `UsageError` if it is invalid."""
 
     def __init__(self, pattern: AnyStr, *, ignore_case: bool = False) -> None:
         self._regex = compile_regex(pattern, "Use -F to search for plain text.", ignore_case=ignore_case)
         self._budget = SEARCH_BUDGET
 
     def search(self, text: AnyStr, path: str) -> tuple[int, int] | None:
-        """Return the span of the first match in `text`, which belongs to `path`. Raises UsageError on a timeout."""
+        """Return the span of the first match in `text`, which belongs to `path`. Raises `UsageError` on a timeout."""
         timeout = self._budget + _ALLOWANCE_PER_SEARCH + len(text) * _ALLOWANCE_PER_CHARACTER
         started = time.thread_time()
         try:
@@ -44,61 +44,66 @@ class SearchPattern(Generic[AnyStr]):
         return None if match is None else match.span()
 
 
-class Wanted(Struct, frozen=True):
-    """All that is given has to fit."""
+class ZnodeFilter(Struct, frozen=True):
+    """Search criteria. A znode must match all that are set."""
 
     name: str = ""
-    """A pattern as the shell knows it; without any of *?[ it may be anywhere in the name. Against the whole path when
-    it has a slash."""
+    """A shell glob.
+
+    Without any of `*?[`, it matches a substring. With a slash, it is matched against the whole path.
+    """
     value: bytes = b""
-    """Somewhere in the data."""
-    kind: Kind | None = None
+    """Bytes that the data must contain."""
+    kind: ZnodeKind | None = None
     owner: str = ""
-    """Session of an ephemeral znode: 0x…"""
-    least: int | None = None
-    """Bytes of data."""
-    most: int | None = None
-    since: float | None = None
-    """Changed at or after this time, in seconds since the epoch."""
-    before: float | None = None
+    """The session ID of an ephemeral znode, in hex (0x…)."""
+    min_size: int | None = None
+    """The minimum size of the data, in bytes."""
+    max_size: int | None = None
+    modified_since: float | None = None
+    """The earliest modification time, inclusive, in seconds since the epoch."""
+    modified_before: float | None = None
 
 
-def find(walk: Iterable[ZnodeState], wanted: Wanted) -> Iterator[ZnodeState]:
-    """Those that fit, as they are read. Capitals in the name count when there is one in the pattern."""
-    tests = list(_tests(wanted))
-    return (found for found in walk if all(test(found) for test in tests))
+def find_znodes(znodes: Iterable[ZnodeState], criteria: ZnodeFilter) -> Iterator[ZnodeState]:
+    """Yield the matching znodes as they are read.
+
+    The name pattern is case-sensitive only if it has a capital letter.
+    """
+    predicates = list(_build_predicates(criteria))
+    return (znode for znode in znodes if all(predicate(znode) for predicate in predicates))
 
 
-def _tests(wanted: Wanted) -> Iterator[Callable[[ZnodeState], bool]]:
-    if wanted.name:
-        yield _named(wanted.name)
-    if wanted.kind is not None:
-        yield lambda found: kind_of(found.stat) is wanted.kind
-    if wanted.owner:
-        owner = f"0x{int(wanted.owner, 16):x}"
-        yield lambda found: session_of(found.stat) == owner
-    if (least := wanted.least) is not None:
-        yield lambda found: found.stat.data_length >= least
-    if (most := wanted.most) is not None:
-        yield lambda found: found.stat.data_length <= most
-    if (since := wanted.since) is not None:
-        yield lambda found: found.stat.mtime >= since * 1000
-    if (before := wanted.before) is not None:
-        yield lambda found: found.stat.mtime < before * 1000
-    if wanted.value:
-        yield lambda found: wanted.value in (found.data or b"")
+def _build_predicates(criteria: ZnodeFilter) -> Iterator[Callable[[ZnodeState], bool]]:
+    if criteria.name:
+        yield _make_name_predicate(criteria.name)
+    if criteria.kind is not None:
+        yield lambda znode: get_znode_kind(znode.stat) is criteria.kind
+    if criteria.owner:
+        owner = f"0x{int(criteria.owner, 16):x}"
+        yield lambda znode: get_owner_session(znode.stat) == owner
+    if (min_size := criteria.min_size) is not None:
+        yield lambda znode: znode.stat.data_length >= min_size
+    if (max_size := criteria.max_size) is not None:
+        yield lambda znode: znode.stat.data_length <= max_size
+    if (since := criteria.modified_since) is not None:
+        yield lambda znode: znode.stat.mtime >= since * 1000
+    if (before := criteria.modified_before) is not None:
+        yield lambda znode: znode.stat.mtime < before * 1000
+    if criteria.value:
+        yield lambda znode: criteria.value in (znode.data or b"")
 
 
-def _named(pattern: str) -> Callable[[ZnodeState], bool]:
-    loose = pattern if any(sign in pattern for sign in "*?[") else f"*{pattern}*"
-    regex = SearchPattern(rf"\A{fnmatch.translate(loose)}", ignore_case=pattern == pattern.lower())
+def _make_name_predicate(pattern: str) -> Callable[[ZnodeState], bool]:
+    glob = pattern if any(char in pattern for char in "*?[") else f"*{pattern}*"
+    regex = SearchPattern(rf"\A{fnmatch.translate(glob)}", ignore_case=pattern == pattern.lower())
     if "/" in pattern:
         return lambda znode: regex.search(znode.path, znode.path) is not None
-    return lambda znode: regex.search(name_of(znode.path), znode.path) is not None
+    return lambda znode: regex.search(get_basename(znode.path), znode.path) is not None
 
 
-class Hit(NamedTuple):
-    """One line of a value. `line` is 0 where the value is no text: it matches somewhere."""
+class GrepMatch(NamedTuple):
+    """A matching line of a value. `line` is 0 for a match anywhere in binary data."""
 
     path: str
     line: int
@@ -107,63 +112,63 @@ class Hit(NamedTuple):
     end: int = 0
 
 
-def grep(walk: Iterable[ZnodeState], pattern: SearchPattern[bytes]) -> Iterator[Hit]:
-    """Each line that matches. A value with a NUL in it is not text, as for grep(1)."""
-    for found in walk:
-        data = found.data
-        if not data or (first := pattern.search(data, found.path)) is None:
+def grep(znodes: Iterable[ZnodeState], pattern: SearchPattern[bytes]) -> Iterator[GrepMatch]:
+    """Yield each matching line. As in grep(1), a value that contains a NUL counts as binary."""
+    for znode in znodes:
+        data = znode.data
+        if not data or (first := pattern.search(data, znode.path)) is None:
             continue
         if b"\0" in data:
-            yield Hit(found.path, 0, b"", *first)
+            yield GrepMatch(znode.path, 0, b"", *first)
             continue
         for number, line in enumerate(data.split(b"\n"), 1):
-            if (match := pattern.search(line, found.path)) is not None:
-                yield Hit(found.path, number, line, *match)
+            if (match := pattern.search(line, znode.path)) is not None:
+                yield GrepMatch(znode.path, number, line, *match)
 
 
 @dataclass(slots=True)
-class Usage:
-    """What a znode and everything below it come to."""
+class SubtreeUsage:
+    """The totals of a znode and all of its descendants."""
 
     path: str
     znodes: int = 0
     size: int = 0
-    """Bytes of data."""
+    """The total size of the data, in bytes."""
     ephemerals: int = 0
     denied: int = 0
-    """Znodes below which nothing could be seen."""
+    """The number of znodes whose children could not be listed."""
 
-    def add(self, other: Usage) -> None:
+    def add(self, other: SubtreeUsage) -> None:
         self.znodes += other.znodes
         self.size += other.size
         self.ephemerals += other.ephemerals
         self.denied += other.denied
 
 
-def usage(walk: Iterable[ZnodeState], top: str, depth: int = 1) -> Iterator[Usage]:
-    """Of `top` and what is up to `depth` levels below it; children before their parents."""
-    base = _level(top)
-    above: list[Usage] = []
-    for found in walk:
-        while above and not inside(found.path, above[-1].path):
-            yield _close(above)
-        if _level(found.path) - base <= depth:
-            above.append(Usage(found.path))
-        counted = above[-1]
-        counted.znodes += 1
-        counted.size += found.stat.data_length
-        counted.ephemerals += kind_of(found.stat) is Kind.EPHEMERAL
-        counted.denied += bool(found.problem and (found.stat.num_children or not found.stat.czxid))
-    while above:
-        yield _close(above)
+def compute_usage(znodes: Iterable[ZnodeState], root: str, depth: int = 1) -> Iterator[SubtreeUsage]:
+    """Yield the totals of `root` and of its descendants down to `depth` levels, children before their parents."""
+    root_depth = _get_depth(root)
+    stack: list[SubtreeUsage] = []
+    for znode in znodes:
+        while stack and not is_within(znode.path, stack[-1].path):
+            yield _pop_usage(stack)
+        if _get_depth(znode.path) - root_depth <= depth:
+            stack.append(SubtreeUsage(znode.path))
+        totals = stack[-1]
+        totals.znodes += 1
+        totals.size += znode.stat.data_length
+        totals.ephemerals += get_znode_kind(znode.stat) is ZnodeKind.EPHEMERAL
+        totals.denied += bool(znode.read_error and (znode.stat.num_children or not znode.stat.czxid))
+    while stack:
+        yield _pop_usage(stack)
 
 
-def _close(above: list[Usage]) -> Usage:
-    done = above.pop()
-    if above:
-        above[-1].add(done)
-    return done
+def _pop_usage(stack: list[SubtreeUsage]) -> SubtreeUsage:
+    finished = stack.pop()
+    if stack:
+        stack[-1].add(finished)
+    return finished
 
 
-def _level(path: str) -> int:
+def _get_depth(path: str) -> int:
     return 0 if path == "/" else path.count("/")

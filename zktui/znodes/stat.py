@@ -1,4 +1,4 @@
-"""What a stat tells of a znode's life. Containers and znodes with a TTL look persistent: servers tell no client."""
+"""Derives a znode's kind and session from its stat. Servers report container and TTL znodes as persistent."""
 
 from __future__ import annotations
 
@@ -7,15 +7,15 @@ import enum
 from zktui.core.zookeeper.types import Stat
 
 
-class Kind(enum.StrEnum):
+class ZnodeKind(enum.StrEnum):
     PERSISTENT = "persistent"
     EPHEMERAL = "ephemeral"
 
 
-def kind_of(stat: Stat) -> Kind:
-    return Kind.EPHEMERAL if stat.ephemeral_owner else Kind.PERSISTENT
+def get_znode_kind(stat: Stat) -> ZnodeKind:
+    return ZnodeKind.EPHEMERAL if stat.ephemeral_owner else ZnodeKind.PERSISTENT
 
 
-def session_of(stat: Stat) -> str:
-    """The session that owns an ephemeral znode, as `cons` and `dump` write it; empty for any other."""
+def get_owner_session(stat: Stat) -> str:
+    """Return the session that owns an ephemeral znode, formatted as in `cons` and `dump`, or "" for any other znode."""
     return f"0x{stat.ephemeral_owner & 0xFFFF_FFFF_FFFF_FFFF:x}" if stat.ephemeral_owner else ""

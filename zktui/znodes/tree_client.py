@@ -29,17 +29,19 @@ READ_TIMEOUT = 5.0
 _SECONDS_PER_CHILD = 1 / 50_000
 _SECONDS_PER_BYTE = 1 / 250_000
 _CLOSE_TIMEOUT = 0.9
-_CLOSED = "the tree is closed"
+_CLOSED_MESSAGE = "the tree is closed"
 
 
-class LinkTrees:
-    """Implements `Trees`: anonymous reads through an ensemble's pods. `get_links` is called in a worker thread."""
+class AnonymousConnector:
+    """A `BrowserConnector` for anonymous reads through an ensemble's pods. `get_connector` runs in a worker thread."""
 
-    def __init__(self, get_links: Callable[[], ZnodeConnector]) -> None:
-        self._get_links = get_links
+    def __init__(self, get_connector: Callable[[], ZnodeConnector]) -> None:
+        self._get_connector = get_connector
 
     def open(self, ensemble: Ensemble, pods: Sequence[Pod]) -> BrowserSession:
-        return LinkTree(lambda failed: self._get_links().open(ensemble, order_pods(pods, failed), ClientCredentials()))
+        return FailoverSession(
+            lambda failed: self._get_connector().open(ensemble, order_pods(pods, failed), ClientCredentials())
+        )
 
 
 def order_pods(pods: Sequence[Pod], failed: Collection[str]) -> list[Pod]:
@@ -47,55 +49,55 @@ def order_pods(pods: Sequence[Pod], failed: Collection[str]) -> list[Pod]:
     return sorted(pods, key=lambda pod: pod.name in failed)
 
 
-class LinkTree:
-    """Implements `Tree` over one link at a time. It has its own threads, so a long listing delays nothing else."""
+class FailoverSession:
+    """A `BrowserSession` over one client at a time. It has its own threads, so a long listing delays nothing else."""
 
-    def __init__(self, open_link: Callable[[Collection[str]], ZnodeClient]) -> None:
-        """`open_link` gets the names of the members that have just failed, and should try the others first."""
-        self._open_link = open_link
+    def __init__(self, open_client: Callable[[Collection[str]], ZnodeClient]) -> None:
+        """`open_client` gets the names of the members that have just failed, and should try the others first."""
+        self._open_client = open_client
         self._threads = DaemonThreadPool("zk-tree", 3)
         self._lock = threading.Lock()
-        self._link: ZnodeClient | None = None
+        self._client: ZnodeClient | None = None
         self._closed = False
         self._last_failure = (0.0, "")
-        """When no member could be reached, by `time.monotonic`, and the reason."""
+        """The `time.monotonic` time at which no member could be reached, and the reason."""
 
     @property
     def member_name(self) -> str:
-        link = self._link
-        if link is None or self._closed or not link.is_alive:
+        client = self._client
+        if client is None or self._closed or not client.is_alive:
             return ""
-        return f"{link.member_name} (no quorum: read-only, may be old)" if link.is_read_only else link.member_name
+        return f"{client.member_name} (no quorum: read-only, may be old)" if client.is_read_only else client.member_name
 
     async def get_children(self, path: str) -> ZnodeChildren:
-        def read(link: ZnodeClient) -> ZnodeChildren:
+        def read(client: ZnodeClient) -> ZnodeChildren:
             # The stat comes first, so a list that changes in between looks outdated and is read again.
-            stat = _unwrap(link.get_stats([path], timeout=READ_TIMEOUT))
-            _, lists = link.read((), [path], timeout=READ_TIMEOUT + stat.num_children * _SECONDS_PER_CHILD)
+            stat = _unwrap(client.get_stats([path], timeout=READ_TIMEOUT))
+            _, lists = client.read((), [path], timeout=READ_TIMEOUT + stat.num_children * _SECONDS_PER_CHILD)
             return ZnodeChildren(path, sort_naturally(_unwrap(lists)), stat)
 
         return await self._run(read)
 
     async def stat(self, path: str) -> Znode:
-        return await self._run(lambda link: _read_stat(link, path))
+        return await self._run(lambda client: _read_stat(client, path))
 
     async def get(self, path: str, limit: int = 1_048_576) -> Znode:
         """Return the znode with at most `limit` bytes of its data. The server always sends all of it."""
 
-        def read(link: ZnodeClient) -> Znode:
-            znode = _read_stat(link, path)
-            values, _ = link.read([path], timeout=READ_TIMEOUT + znode.stat.data_length * _SECONDS_PER_BYTE)
+        def read(client: ZnodeClient) -> Znode:
+            znode = _read_stat(client, path)
+            values, _ = client.read([path], timeout=READ_TIMEOUT + znode.stat.data_length * _SECONDS_PER_BYTE)
             data, stat = _unwrap(values)
             return Znode(path, data and data[:limit], stat, znode.acl, truncated=stat.data_length > limit)
 
         return await self._run(read)
 
     async def close(self) -> None:
-        """End the session within a second, whatever the server does. Reads in progress raise TreeError."""
+        """End the session within a second, whatever the server does. Reads in progress raise `BrowserError`."""
         self._closed = True
         self._threads.close()
-        if self._link is not None:
-            await run_in_daemon_thread(self._link.close, _CLOSE_TIMEOUT)
+        if self._client is not None:
+            await run_in_daemon_thread(self._client.close, _CLOSE_TIMEOUT)
 
     async def _run(self, read: Callable[[ZnodeClient], T]) -> T:
         try:
@@ -103,7 +105,7 @@ class LinkTree:
         except RuntimeError:
             if not self._closed:
                 raise
-            raise BrowserError(_CLOSED) from None
+            raise BrowserError(_CLOSED_MESSAGE) from None
         except UnicodeDecodeError:
             raise BrowserError("the reply contains a name that is not valid UTF-8") from None
 
@@ -111,43 +113,43 @@ class LinkTree:
         """Retry through other members, until none is reachable or one fails for the second time."""
         failed: set[str] = set()
         while True:
-            link = self._connect(failed)
+            client = self._connect(failed)
             try:
-                return read(link)
+                return read(client)
             except ConnectionLostError:
-                if link.member_name in failed:
+                if client.member_name in failed:
                     raise
-                failed.add(link.member_name)
+                failed.add(client.member_name)
 
     def _connect(self, failed: Collection[str]) -> ZnodeClient:
         requested_at = time.monotonic()
         with self._lock:
-            if not self._closed and (self._link is None or not self._link.is_alive):
+            if not self._closed and (self._client is None or not self._client.is_alive):
                 failed_at, reason = self._last_failure
                 if failed_at > requested_at:  # another read tried every member while this one waited for the lock
                     raise ConnectionLostError(reason)
-                if self._link is not None:
-                    self._link.close()
+                if self._client is not None:
+                    self._client.close()
                 try:
-                    self._link = self._open_link(failed)
+                    self._client = self._open_client(failed)
                 except ConnectionLostError as error:
                     self._last_failure = time.monotonic(), error.reason
                     raise
                 if self._closed:
-                    self._link.close()
-            if self._closed or self._link is None:
-                raise BrowserError(_CLOSED)
-            return self._link
+                    self._client.close()
+            if self._closed or self._client is None:
+                raise BrowserError(_CLOSED_MESSAGE)
+            return self._client
 
 
-def _read_stat(link: ZnodeClient, path: str) -> Znode:
+def _read_stat(client: ZnodeClient, path: str) -> Znode:
     """Return the stat, with the ACL if it is readable."""
-    (reply,) = link.get_acls([path], timeout=READ_TIMEOUT)
+    (reply,) = client.get_acls([path], timeout=READ_TIMEOUT)
     if isinstance(reply, ZnodeAcl):
         return Znode(path, b"", reply.stat, tuple(map(format_entry, reply.entries)))
     if reply.not_found:
         raise reply
-    return Znode(path, b"", _unwrap(link.get_stats([path], timeout=READ_TIMEOUT)))
+    return Znode(path, b"", _unwrap(client.get_stats([path], timeout=READ_TIMEOUT)))
 
 
 def _unwrap(replies: Sequence[T | ZnodeError]) -> T:

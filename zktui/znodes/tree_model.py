@@ -1,7 +1,7 @@
-"""The shape of a lazily read tree of znodes: which row shows what, for any number of children. No Textual in here.
+"""Maps rows to the znodes of a lazily loaded tree, for any number of children. It does not use Textual.
 
-A branch keeps its children's names as the server gave them and nothing per child, so that a million siblings cost
-what their names cost. A row is found by walking only the branches that are open above it.
+A branch stores only its children's names, and no object per child, so a million siblings cost no more than their names.
+A row is found by walking only the expanded branches above it.
 """
 
 from __future__ import annotations
@@ -17,169 +17,177 @@ from zktui.core.zookeeper.types import Stat
 from zktui.util.natsort import choose_sort_key
 
 
-def join(parent: str, name: str) -> str:
+def join_path(parent: str, name: str) -> str:
     return f"/{name}" if parent == "/" else f"{parent}/{name}"
 
 
-def parent_of(path: str) -> str:
+def get_parent_path(path: str) -> str:
     return path.rpartition("/")[0] or "/"
 
 
-def name_of(path: str) -> str:
+def get_basename(path: str) -> str:
     return path.rpartition("/")[2] or "/"
 
 
-class State(enum.Enum):
-    UNREAD = enum.auto()
-    """Nothing is known of its children, and nobody has asked."""
-    READING = enum.auto()
+class BranchState(enum.Enum):
+    NOT_LOADED = enum.auto()
+    """The children have not been requested yet."""
+    LOADING = enum.auto()
     LISTED = enum.auto()
     TOO_MANY = enum.auto()
-    """Not listed, since there are so many; `names` holds only those that were gone to by their path."""
+    """There are too many children to list. `names` has only those that the user navigated to by path."""
     FAILED = enum.auto()
-    """Can't be listed; `names` holds those known before, and those that were gone to by their path."""
+    """The listing failed. `names` has the children known before, and those that the user navigated to by path."""
 
 
 class Branch:
-    """An open znode. Its rows are its children in the filter, each followed by its own open branch, then a note."""
+    """An expanded znode.
 
-    def __init__(self, path: str, above: Branch | None = None) -> None:
+    Its rows are the children that match the filter, each followed by its own branch if expanded, and then a note row.
+    """
+
+    def __init__(self, path: str, parent: Branch | None = None) -> None:
         self.path = path
-        self.above = above
-        self.state = State.UNREAD if above is None else State.READING
+        self.parent = parent
+        self.state = BranchState.NOT_LOADED if parent is None else BranchState.LOADING
         self.stat: Stat | None = None
-        """As it was when the children were listed or counted."""
-        self.why = ""
-        """What went wrong, in the state FAILED."""
+        """The stat from when the children were listed or counted."""
+        self.error = ""
+        """The reason for the `FAILED` state."""
         self.names: Sequence[str] = ()
-        """Sorted as core.ordering has it. Never changed in place."""
-        self.gone: frozenset[str] = frozenset()
-        """Those of `names` that were deleted and are still shown."""
-        self._key: Callable[[str], str] = choose_sort_key(0)
+        """The children's names in display order. The sequence is never changed in place."""
+        self.deleted: frozenset[str] = frozenset()
+        """The names of children that were deleted but are still shown."""
+        self._sort_key: Callable[[str], str] = choose_sort_key(0)
         self.filter = ""
-        self._shown: array[int] | None = None
-        self._open: dict[str, Branch] = {}
-        self._placed: list[tuple[int, Branch]] = []
-        self.height = int(self.note)
-        """Rows it takes below its own."""
+        self._filtered_indexes: array[int] | None = None
+        self._expanded: dict[str, Branch] = {}
+        self._visible_branches: list[tuple[int, Branch]] = []
+        self.height = int(self.has_note)
+        """The number of rows below this znode's own row."""
 
     def __len__(self) -> int:
-        """Children in the filter."""
-        return len(self.names) if self._shown is None else len(self._shown)
+        """Return the number of children that match the filter."""
+        return len(self.names) if self._filtered_indexes is None else len(self._filtered_indexes)
 
-    def name(self, position: int) -> str:
-        return self.names[position if self._shown is None else self._shown[position]]
+    def get_name(self, position: int) -> str:
+        return self.names[position if self._filtered_indexes is None else self._filtered_indexes[position]]
 
-    def position(self, name: str) -> int | None:
-        """Where that child is among those shown; None when it is not."""
-        at = self._at(name)
-        if at is None:
+    def get_position(self, name: str) -> int | None:
+        """Return the child's position among the visible children, or None if it is not visible."""
+        index = self._find_index(name)
+        if index is None:
             return None
-        if self._shown is None:
-            return at
-        place = bisect_left(self._shown, at)
-        return place if place < len(self._shown) and self._shown[place] == at else None
+        if self._filtered_indexes is None:
+            return index
+        position = bisect_left(self._filtered_indexes, index)
+        return (
+            position if position < len(self._filtered_indexes) and self._filtered_indexes[position] == index else None
+        )
 
     @property
-    def note(self) -> bool:
-        """There is a row below the children that says something about them."""
-        if self.state is State.UNREAD:
+    def has_note(self) -> bool:
+        """Whether a status row follows the children."""
+        if self.state is BranchState.NOT_LOADED:
             return False
-        return self.state is not State.LISTED or not len(self) or bool(self.filter)
+        return self.state is not BranchState.LISTED or not len(self) or bool(self.filter)
 
     @property
-    def open(self) -> Sequence[Branch]:
-        """Open branches among its children, also those that the filter hides."""
-        return list(self._open.values())
+    def expanded_children(self) -> Sequence[Branch]:
+        """The expanded branches among the children, including those that the filter hides."""
+        return list(self._expanded.values())
 
     @property
-    def dead(self) -> bool:
-        """It is below a znode that was deleted, or is one."""
-        above = self.above
-        return above is not None and (name_of(self.path) in above.gone or above.dead)
+    def is_deleted(self) -> bool:
+        """Whether this znode or one of its ancestors has been deleted."""
+        parent = self.parent
+        return parent is not None and (get_basename(self.path) in parent.deleted or parent.is_deleted)
 
-    def settle(
+    def update(
         self,
-        state: State,
+        state: BranchState,
         *,
         names: Sequence[str] | None = None,
         stat: Stat | None = None,
-        why: str = "",
-        shown: Collection[str] = (),
+        error: str = "",
+        keep_visible: Collection[str] = (),
     ) -> None:
-        """What came of reading it; `names` as core.ordering sorts them.
+        """Apply the result of a read. `names` must be in display order.
 
-        Of the children that are no more, those in `shown` stay as `gone`, as do those that were gone before. The others
-        are closed; what is left stays as open as it was.
+        Children that no longer exist remain in `deleted` if they are in `keep_visible` or were already marked as
+        deleted. The others are removed. The remaining children stay expanded or collapsed as they were.
         """
-        self.state, self.why = state, why
+        self.state, self.error = state, error
         self.stat = stat or self.stat
         if names is not None:
-            known = [name for name in {*shown, *self.gone} if self._at(name) is not None]
-            self.names, self._key = names, choose_sort_key(len(names))
-            self.gone = frozenset(name for name in known if self._at(name) is None)
-            self._add(self.gone)
-            self._settled()
-        self._place()
+            retained = [name for name in {*keep_visible, *self.deleted} if self._find_index(name) is not None]
+            self.names, self._sort_key = names, choose_sort_key(len(names))
+            self.deleted = frozenset(name for name in retained if self._find_index(name) is None)
+            self._insert_names(self.deleted)
+            self._reindex()
+        self._update_layout()
 
     def pin(self, name: str) -> None:
-        """Show this child of a branch that is not listed."""
-        if self._at(name) is None:
-            self._add((name,))
-        self.gone -= {name}
-        self._settled()
-        self._place()
+        """Show this child even though the branch has not been listed."""
+        if self._find_index(name) is None:
+            self._insert_names((name,))
+        self.deleted -= {name}
+        self._reindex()
+        self._update_layout()
 
-    def lose(self, name: str) -> None:
-        """This child was deleted, and stays on show as that."""
-        if self._at(name) is not None:
-            self.gone |= {name}
+    def mark_deleted(self, name: str) -> None:
+        """Mark a child as deleted, but keep showing it."""
+        if self._find_index(name) is not None:
+            self.deleted |= {name}
 
-    def drop(self, names: Collection[str]) -> None:
-        """Show these children that are gone no longer."""
-        leaving = self.gone.intersection(names)
-        if leaving:
-            self.names = [name for name in self.names if name not in leaving]
-            self.gone -= leaving
-            self._settled()
-            self._place()
+    def remove_deleted(self, names: Collection[str]) -> None:
+        """Stop showing those of these children that are marked as deleted."""
+        removed = self.deleted.intersection(names)
+        if removed:
+            self.names = [name for name in self.names if name not in removed]
+            self.deleted -= removed
+            self._reindex()
+            self._update_layout()
 
-    def _add(self, names: Collection[str]) -> None:
+    def _insert_names(self, names: Collection[str]) -> None:
         if names:
-            made = list(self.names)
+            merged = list(self.names)
             for name in names:
-                made.insert(bisect_left(made, self._key(name), key=self._key), name)
-            self.names = made
+                merged.insert(bisect_left(merged, self._sort_key(name), key=self._sort_key), name)
+            self.names = merged
 
-    def _settled(self) -> None:
-        self._shown = self._matching()
-        self._open = {name: branch for name, branch in self._open.items() if self._at(name) is not None}
+    def _reindex(self) -> None:
+        self._filtered_indexes = self._apply_filter()
+        self._expanded = {name: branch for name, branch in self._expanded.items() if self._find_index(name) is not None}
 
     def set_filter(self, text: str) -> None:
-        """Show only children whose name holds the text; capitals count when there is one in it."""
+        """Show only children whose name contains the text.
+
+        The match is case-sensitive only if it has a capital letter.
+        """
         self.filter = text
-        self._shown = self._matching()
-        self._place()
+        self._filtered_indexes = self._apply_filter()
+        self._update_layout()
 
-    def unfold(self, name: str) -> Branch:
-        """Open a child. Raises KeyError when there is none of that name."""
-        if self._at(name) is None:
+    def expand(self, name: str) -> Branch:
+        """Expand a child and return its branch. Raises `KeyError` if there is no such child."""
+        if self._find_index(name) is None:
             raise KeyError(name)
-        if name not in self._open:
-            self._open[name] = Branch(join(self.path, name), self)
-            self._place()
-        return self._open[name]
+        if name not in self._expanded:
+            self._expanded[name] = Branch(join_path(self.path, name), self)
+            self._update_layout()
+        return self._expanded[name]
 
-    def fold(self, name: str) -> None:
-        if self._open.pop(name, None) is not None:
-            self._place()
+    def collapse(self, name: str) -> None:
+        if self._expanded.pop(name, None) is not None:
+            self._update_layout()
 
-    def _at(self, name: str) -> int | None:
-        """Where it is among `names`."""
-        at = bisect_left(self.names, self._key(name), key=self._key)
-        return at if at < len(self.names) and self.names[at] == name else None
+    def _find_index(self, name: str) -> int | None:
+        """Return the name's index in `names`, or None if it is absent."""
+        index = bisect_left(self.names, self._sort_key(name), key=self._sort_key)
+        return index if index < len(self.names) and self.names[index] == name else None
 
-    def _matching(self) -> array[int] | None:
+    def _apply_filter(self) -> array[int] | None:
         text = self.filter
         if not text:
             return None
@@ -187,50 +195,57 @@ class Branch:
             return array("I", (i for i, name in enumerate(self.names) if text in name))
         return array("I", (i for i, name in enumerate(self.names) if text in name.lower()))
 
-    def _place(self) -> None:
-        places = ((self.position(name), branch) for name, branch in self._open.items())
-        self._placed = sorted(((at, branch) for at, branch in places if at is not None), key=lambda item: item[0])
-        self._measure()
+    def _update_layout(self) -> None:
+        positions = ((self.get_position(name), branch) for name, branch in self._expanded.items())
+        self._visible_branches = sorted(
+            ((position, branch) for position, branch in positions if position is not None), key=lambda item: item[0]
+        )
+        self._update_height()
 
-    def _measure(self) -> None:
-        self.height = len(self) + sum(branch.height for _, branch in self._placed) + self.note
-        if self.above is not None:
-            self.above._measure()
+    def _update_height(self) -> None:
+        self.height = len(self) + sum(branch.height for _, branch in self._visible_branches) + self.has_note
+        if self.parent is not None:
+            self.parent._update_height()
 
-    def find(self, row: int) -> tuple[Branch, int]:
-        """The branch that holds the row (0 is its first child), and the position in it; its length is the note's."""
-        below = 0
-        for at, branch in self._placed:
-            start = at + below
+    def locate_row(self, row: int) -> tuple[Branch, int]:
+        """Return the branch that contains a row, and the position in it.
+
+        Row 0 is this branch's first child. A position equal to the branch's length means its note row.
+        """
+        nested_rows = 0
+        for position, branch in self._visible_branches:
+            start = position + nested_rows
             if row <= start:
                 break
             if row <= start + branch.height:
-                return branch.find(row - start - 1)
-            below += branch.height
-        return self, row - below
+                return branch.locate_row(row - start - 1)
+            nested_rows += branch.height
+        return self, row - nested_rows
 
-    def row_before(self, position: int) -> int:
-        """The row of that child, within this branch."""
-        return position + sum(branch.height for at, branch in self._placed if at < position)
+    def get_child_row(self, position: int) -> int:
+        """Return the row of the child at this position, relative to this branch."""
+        return position + sum(
+            branch.height for branch_position, branch in self._visible_branches if branch_position < position
+        )
 
-    def child(self, name: str) -> Branch | None:
-        return self._open.get(name)
+    def get_child(self, name: str) -> Branch | None:
+        return self._expanded.get(name)
 
 
-class Spot(Struct, frozen=True):
-    """What stands in a row: a znode, or with `note` what there is to say about a branch's children."""
+class TreeRow(Struct, frozen=True):
+    """One row of the tree: a znode, or with `is_note`, a status line about a branch's children."""
 
     path: str
     depth: int
     branch: Branch | None
-    """The znode's own branch if it is open; for a note the branch it is about."""
-    note: bool = False
-    gone: bool = False
-    """It was deleted, and is still shown."""
+    """The znode's own branch if it is expanded. For a note row, the branch that it describes."""
+    is_note: bool = False
+    deleted: bool = False
+    """Whether the znode was deleted but is still shown."""
 
 
-class Shape:
-    """The whole tree; row 0 is the root."""
+class TreeModel:
+    """The rows of the whole tree. Row 0 is the root."""
 
     def __init__(self) -> None:
         self.root = Branch("/")
@@ -238,48 +253,48 @@ class Shape:
     def __len__(self) -> int:
         return 1 + self.root.height
 
-    def spot(self, row: int) -> Spot:
-        """Raises IndexError for a row that is not there."""
-        if not 0 <= row < len(self):
-            raise IndexError(row)
-        if row == 0:
-            return Spot("/", 0, self.root)
-        branch, position = self.root.find(row - 1)
+    def get_row(self, index: int) -> TreeRow:
+        """Return the row at this index. Raises `IndexError` if there is none."""
+        if not 0 <= index < len(self):
+            raise IndexError(index)
+        if index == 0:
+            return TreeRow("/", 0, self.root)
+        branch, position = self.root.locate_row(index - 1)
         depth = branch.path.count("/") if branch.path != "/" else 0
         if position == len(branch):
-            return Spot(branch.path, depth + 1, branch, note=True)
-        name = branch.name(position)
-        gone = name in branch.gone or branch.dead
-        return Spot(join(branch.path, name), depth + 1, branch.child(name), gone=gone)
+            return TreeRow(branch.path, depth + 1, branch, is_note=True)
+        name = branch.get_name(position)
+        deleted = name in branch.deleted or branch.is_deleted
+        return TreeRow(join_path(branch.path, name), depth + 1, branch.get_child(name), deleted=deleted)
 
-    def branch(self, path: str) -> Branch | None:
-        """The open branch of that znode."""
-        found: Branch | None = self.root
+    def find_branch(self, path: str) -> Branch | None:
+        """Return the znode's branch, or None if it is not expanded."""
+        branch: Branch | None = self.root
         for name in path.split("/")[1:] if path != "/" else ():
-            found = found.child(name) if found is not None else None
-        return found
+            branch = branch.get_child(name) if branch is not None else None
+        return branch
 
-    def row(self, path: str, *, note: bool = False) -> int | None:
-        """The row of a znode, or of the note on its children; None when it is not shown."""
+    def find_row_index(self, path: str, *, note: bool = False) -> int | None:
+        """Return the row index of a znode, or with `note` of its note row, or None if that is not visible."""
         if path == "/":
             return self.root.height if note else 0
-        above = self.branch(parent_of(path))
-        position = above.position(name_of(path)) if above is not None else None
-        if above is None or position is None:
+        parent = self.find_branch(get_parent_path(path))
+        position = parent.get_position(get_basename(path)) if parent is not None else None
+        if parent is None or position is None:
             return None
-        start = self.row(above.path)
+        start = self.find_row_index(parent.path)
         if start is None:
             return None
-        row = start + 1 + above.row_before(position)
-        own = above.child(name_of(path))
+        row = start + 1 + parent.get_child_row(position)
+        own_branch = parent.get_child(get_basename(path))
         if not note:
             return row
-        return row + own.height if own is not None and own.note else None
+        return row + own_branch.height if own_branch is not None and own_branch.has_note else None
 
-    def all_open(self) -> Iterator[Branch]:
-        """Every open branch, parents before their children."""
-        waiting = [self.root]
-        while waiting:
-            branch = waiting.pop()
+    def iter_branches(self) -> Iterator[Branch]:
+        """Yield every expanded branch, parents before their children."""
+        stack = [self.root]
+        while stack:
+            branch = stack.pop()
             yield branch
-            waiting += branch.open
+            stack += branch.expanded_children

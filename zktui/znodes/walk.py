@@ -8,46 +8,54 @@ from dataclasses import dataclass
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.util.natsort import sort_lexically
 from zktui.znodes.acl import is_world_readable
-from zktui.znodes.fetch import MAX_BATCH, REPLY_BUDGET, ChildLister, ZnodeState, fetch_acls, fetch_stats, fetch_values
-from zktui.znodes.progress import Pace
+from zktui.znodes.fetch import (
+    MAX_BATCH_SIZE,
+    TARGET_REPLY_BYTES,
+    ChildLister,
+    ZnodeState,
+    fetch_acls,
+    fetch_stats,
+    fetch_values,
+)
+from zktui.znodes.progress import Progress
 
-_FIRST_BATCH = 32
-"""Znodes in the first round. Each round doubles it, so that the first results come at once."""
-_MAX_READ_AHEAD = 4 * MAX_BATCH
-"""Znodes that have been read and wait for earlier ones."""
+_FIRST_BATCH_SIZE = 32
+"""The number of znodes in the first round. It is small so that results start at once, and doubles each round."""
+_MAX_READ_AHEAD = 4 * MAX_BATCH_SIZE
+"""The most znodes that may be read ahead while they wait for earlier ones."""
 
 
 def walk(
-    link: ZnodeClient,
-    top: str = "/",
-    pace: Pace | None = None,
+    client: ZnodeClient,
+    root: str = "/",
+    progress: Progress | None = None,
     *,
     values: bool = False,
     acls: bool = False,
     depth: int | None = None,
-    without: Collection[str] = (),
+    excluded: Collection[str] = (),
 ) -> Iterator[ZnodeState]:
-    """Yield `top` and its descendants, down to `depth` levels and except for the subtrees in `without`.
+    """Yield `root` and its descendants, down to `depth` levels and except for the subtrees in `excluded`.
 
     Only stats are read unless `values` or `acls` is set. With either, every unreadable znode is marked as such. The
-    order is that of `paths.steps`, and znodes that are deleted during the walk are left out.
+    order is that of `paths.split_path`, and znodes that are deleted during the walk are left out.
 
-    Raises ZnodeError if `top` does not exist, LinkLost, and Stopped.
+    Raises `ZnodeError` if `root` does not exist, `ConnectionLostError` or `StoppedError`.
     """
-    pace = pace or Pace()
-    for batch in _Walker(link, pace, depth, frozenset(without), acls=acls, probe=acls and not values).run(top):
+    progress = progress or Progress()
+    for batch in _Walker(client, progress, depth, frozenset(excluded), acls=acls, probe=acls and not values).run(root):
         size = 0
-        for znode in fetch_values(link, batch) if values else batch:
+        for znode in fetch_values(client, batch) if values else batch:
             if znode is None:
                 continue
-            pace.denied += bool(znode.problem)
+            progress.denied_count += bool(znode.read_error)
             size += len(znode.data or b"")
-            if size >= REPLY_BUDGET // 4:
-                pace.spend(0, size)
+            if size >= TARGET_REPLY_BYTES // 4:
+                progress.advance(0, size)
                 size = 0
             yield znode
         if size:
-            pace.spend(0, size)
+            progress.advance(0, size)
 
 
 @dataclass(slots=True)
@@ -81,24 +89,31 @@ class _Walker:
     """Keeps the remaining work on a stack, next item on top. Each round reads as much of the top as fits."""
 
     def __init__(
-        self, link: ZnodeClient, pace: Pace, depth: int | None, without: frozenset[str], *, acls: bool, probe: bool
+        self,
+        client: ZnodeClient,
+        progress: Progress,
+        depth: int | None,
+        excluded: frozenset[str],
+        *,
+        acls: bool,
+        probe: bool,
     ) -> None:
         """With `probe`, leaves are listed too, which shows whether they are readable without fetching their data."""
-        self._link = link
-        self._pace = pace
+        self._client = client
+        self._progress = progress
         self._max_depth = depth
-        self._without = without
+        self._excluded = excluded
         self._fetch = fetch_acls if acls else fetch_stats
         self._probe = probe
-        self._lister = ChildLister(link)
-        self._batch_size = _FIRST_BATCH
+        self._lister = ChildLister(client)
+        self._batch_size = _FIRST_BATCH_SIZE
         self._stack: list[ZnodeState | _Siblings | _Parent] = []
 
-    def run(self, top: str) -> Iterator[list[ZnodeState]]:
-        self._pace.check()
-        roots = self._fetch(self._link, [top])
+    def run(self, root: str) -> Iterator[list[ZnodeState]]:
+        self._progress.raise_if_stopped()
+        roots = self._fetch(self._client, [root])
         if roots[0] is None:
-            raise ZnodeError(top, ZnodeErrorReason.NO_NODE)
+            raise ZnodeError(root, ZnodeErrorReason.NO_NODE)
         self._push(roots, 0)
         stack = self._stack
         while stack:
@@ -111,8 +126,8 @@ class _Walker:
                 self._read_round()
 
     def _read_round(self) -> None:
-        taken, paths, parents = self._take()
-        znodes = self._fetch(self._link, paths)
+        taken, paths, parents = self._pop_round()
+        znodes = self._fetch(self._client, paths)
         child_lists = list(self._lister.fetch(parents))
         for item in reversed(taken):
             if isinstance(item, _StatRange):
@@ -121,10 +136,10 @@ class _Walker:
                 self._push_children(item, child_lists.pop())
             else:
                 self._stack.append(item)
-        self._batch_size = min(MAX_BATCH, 2 * self._batch_size)
-        self._pace.spend(len(paths), at=paths[-1] if paths else "")
+        self._batch_size = min(MAX_BATCH_SIZE, 2 * self._batch_size)
+        self._progress.advance(len(paths), last_path=paths[-1] if paths else "")
 
-    def _take(self) -> tuple[list[ZnodeState | _Parent | _StatRange], list[str], list[ZnodeState]]:
+    def _pop_round(self) -> tuple[list[ZnodeState | _Parent | _StatRange], list[str], list[ZnodeState]]:
         """Pop one round of work. Return it, the paths to stat, and the znodes to list."""
         taken: list[ZnodeState | _Parent | _StatRange] = []
         paths: list[str] = []
@@ -142,7 +157,7 @@ class _Walker:
                     break
             elif isinstance(item, _Parent):
                 list_size += self._lister.estimate_size(item.znode)
-                if taken and list_size > REPLY_BUDGET:
+                if taken and list_size > TARGET_REPLY_BYTES:
                     break
                 taken.append(item)
                 parents.append(item.znode)
@@ -154,10 +169,10 @@ class _Walker:
     def _push(self, znodes: list[ZnodeState | None], depth: int) -> None:
         descend = self._max_depth is None or depth < self._max_depth
         for znode in reversed(znodes):
-            if znode is None or znode.path in self._without:
+            if znode is None or znode.path in self._excluded:
                 continue
             must_list = znode.stat.num_children or (self._probe and not is_world_readable(znode.acl or ()))
-            self._stack.append(_Parent(znode, depth) if descend and must_list and not znode.problem else znode)
+            self._stack.append(_Parent(znode, depth) if descend and must_list and not znode.read_error else znode)
 
     def _push_children(self, parent: _Parent, names: list[str] | ZnodeError) -> None:
         znode = parent.znode

@@ -16,9 +16,9 @@ from tests.unit.znodes.editing import apply
 from tests.unit.znodes.memory_client import Memory
 from zktui.core.interfaces.znodes import AclEntry, ConnectionLostError, CreateMode, CreateOp, DeleteOp, Login, SetDataOp
 from zktui.tui.znodes import pipe
-from zktui.znodes.acl import OPEN, parse_acl
-from zktui.znodes.edit.apply_diff import apply_diff, gather_differences, selection_problem
-from zktui.znodes.transfer.export_format import export
+from zktui.znodes.acl import OPEN_ACL, parse_acl
+from zktui.znodes.edit.apply_diff import build_diff_edit, find_selection_error, gather_differences
+from zktui.znodes.transfer.export_format import read_subtree
 
 
 class Servers(Shared):
@@ -189,26 +189,26 @@ def test_all_differences_applied_make_both_the_same(seed, tmp_path):
     for tree in (here, there):
         for path in sorted({"/" + "/".join(dice.choices("abc", k=dice.randint(1, 3))) for _ in range(12)}):
             tree.put(path, dice.choice([None, b"", b"\xff"]), acl=(AclEntry(dice.choice([1, 31]), "world", "anyone"),))
-    found = gather_differences("/", "", export(here), export(there))
-    assert not selection_problem(found, {each.path for each in found.differences})
-    assert apply(here, tmp_path, apply_diff("/", found.differences)).error is None
+    found = gather_differences("/", "", read_subtree(here), read_subtree(there))
+    assert not find_selection_error(found, {each.path for each in found.differences})
+    assert apply(here, tmp_path, build_diff_edit("/", found.differences)).error is None
     assert here.tree() == there.tree()
 
 
 def test_lines_that_can_not_be_applied_alone():
     here, there = Memory().make(gone__child=b"", shut__child=b""), Memory().make(new__child=b"")
     there.put("/shut", None, acl=(AclEntry(0, "world", "anyone"),))
-    found = gather_differences("/", "", export(here), export(there))
-    assert "needs its parent" in selection_problem(found, {"/new/child"})
-    assert "without /gone/child" in selection_problem(found, {"/gone"})
-    assert "unread" in selection_problem(found, {"/shut/child"})
+    found = gather_differences("/", "", read_subtree(here), read_subtree(there))
+    assert "needs its parent" in find_selection_error(found, {"/new/child"})
+    assert "without /gone/child" in find_selection_error(found, {"/gone"})
+    assert "unread" in find_selection_error(found, {"/shut/child"})
 
 
 async def test_a_znode_that_was_recreated_during_the_question_is_not_deleted(browse, memory):
     async with browse("/app") as do:
         await do("D", "Delete /app?")
         assert not memory.is_alive, "no session waits for the answer"
-        memory.by_another(DeleteOp("/app/one", 0), CreateOp("/app/one", b"theirs", OPEN))
+        memory.by_another(DeleteOp("/app/one", 0), CreateOp("/app/one", b"theirs", OPEN_ACL))
         await do("/app\n", "changed in the meantime")
     assert memory.nodes["/app/one"].data == b"theirs"
 

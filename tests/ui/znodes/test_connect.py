@@ -13,7 +13,7 @@ from tests.unit.clients.zookeeper.servers import LoopbackDialer, ZooKeepers
 from tests.unit.clients.zookeeper.test_znode_client_tls import Front, authority, mine  # noqa: F401 - fixtures
 from zktui.clients.zookeeper.znode_connect import PodConnector, connect
 from zktui.core.interfaces.znodes import AclEntry, ClientCredentials, ConnectionLostError, CreateOp
-from zktui.znodes.acl import OPEN
+from zktui.znodes.acl import OPEN_ACL
 
 JAAS = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="s3cret"; };'
 PROVIDER = "-Dzookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
@@ -34,7 +34,7 @@ def server(distribution, tmp_path_factory):  # noqa: F811
             closing(connect("{}:{}".format(*address), ClientCredentials(writable=True))) as link,
         ):
             return link.commit(
-                [CreateOp("/app", None, OPEN), CreateOp("/app/hers", b"plum", (AclEntry(31, "sasl", "ann"),))]
+                [CreateOp("/app", None, OPEN_ACL), CreateOp("/app/hers", b"plum", (AclEntry(31, "sasl", "ann"),))]
             )
 
     try:

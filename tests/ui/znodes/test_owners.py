@@ -11,7 +11,7 @@ from tests.ui.znodes.driver import desk
 from zktui.clients.zookeeper.admin import adminserver, parsers
 from zktui.core.zookeeper.types import Stat
 from zktui.session import Session
-from zktui.znodes.formats.known_apps import in_turn, known, number_of
+from zktui.znodes.formats.known_apps import describe_known_znode, parse_sequence_number, sort_by_sequence
 
 
 @pytest.mark.parametrize(
@@ -46,14 +46,14 @@ from zktui.znodes.formats.known_apps import in_turn, known, number_of
     ],
 )
 def test_znodes_of_well_known_programs_are_told(path: str, value: object, said: str) -> None:
-    assert known(path, json.dumps(value) if value is not None else "") == said
+    assert describe_known_znode(path, json.dumps(value) if value is not None else "") == said
 
 
 def test_sequential_znodes_wait_in_the_order_of_their_numbers_whatever_stands_before_them() -> None:
     names = ["_c_b-lock-0000000002", "_c_c-lock-0000000001", "x", "a-lock-1234567890", "z--000000007", "z--2147483648"]
-    assert in_turn(names) == [names[1], names[0], names[3], names[5], names[4]]
-    assert number_of("lock-0000000123") == 123
-    assert number_of("z--000000007") == (1 << 32) - 7, "after 2147483647 it goes on below zero"
+    assert sort_by_sequence(names) == [names[1], names[0], names[3], names[5], names[4]]
+    assert parse_sequence_number("lock-0000000123") == 123
+    assert parse_sequence_number("z--000000007") == (1 << 32) - 7, "after 2147483647 it goes on below zero"
 
 
 def test_clients_are_read_from_cons_and_from_adminserver() -> None:

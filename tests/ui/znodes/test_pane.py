@@ -16,7 +16,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, ServerMode, Stat
 from zktui.session import Session
 from zktui.tui.znodes import controller as znodebrowser
-from zktui.znodes.tree_model import State
+from zktui.znodes.tree_model import BranchState
 
 KAFKA = ("/brokers/ids/0={}", "/brokers/ids/1", "/brokers/topics/a", "/zookeeper")
 
@@ -229,7 +229,7 @@ async def test_nothing_is_read_until_a_member_serves(world: World, session: Sess
         at.show()
         await at.settle(pilot)
         assert world.trees.listed == ["/"]
-        assert at.tree.shape.root.state is State.LISTED
+        assert at.tree.shape.root.state is BranchState.LISTED
 
 
 async def test_names_and_data_from_outside_are_neither_markup_nor_escape_sequences(

@@ -24,8 +24,8 @@ from zktui.core.interfaces.znodes import (
     ZnodeValue,
 )
 from zktui.core.zookeeper.types import Stat
-from zktui.znodes.acl import OPEN
-from zktui.znodes.paths import name_of, parent_of, problem
+from zktui.znodes.acl import OPEN_ACL
+from zktui.znodes.paths import find_path_error, get_basename, get_parent_path
 
 SESSION = 0x1000_0000_0001
 READ = 1
@@ -56,7 +56,7 @@ class Memory:
         self.is_read_only = False
         self.session_id = SESSION
         self.is_alive = True
-        self.nodes = {"/": Node(b"", OPEN, Stat())}
+        self.nodes = {"/": Node(b"", OPEN_ACL, Stat())}
         self.below: dict[str, set[str]] = {"/": set()}
         self.zxid = 0
         self.requests = 0
@@ -73,10 +73,14 @@ class Memory:
         return self
 
     def put(
-        self, path: str, data: bytes | None, mode: CreateMode = CreateMode.PERSISTENT, acl: tuple[AclEntry, ...] = OPEN
+        self,
+        path: str,
+        data: bytes | None,
+        mode: CreateMode = CreateMode.PERSISTENT,
+        acl: tuple[AclEntry, ...] = OPEN_ACL,
     ) -> None:
-        if parent_of(path) not in self.nodes:
-            self.put(parent_of(path), None)
+        if get_parent_path(path) not in self.nodes:
+            self.put(get_parent_path(path), None)
         self.zxid += 1
         self._create(CreateOp(path, data, acl, mode))
 
@@ -202,21 +206,21 @@ class Memory:
         if self.below[change.path]:
             raise ZnodeError(change.path, ZnodeErrorReason.NOT_EMPTY)
         del self.nodes[change.path], self.below[change.path]
-        self._children(parent_of(change.path), name_of(change.path), there=False)
+        self._children(get_parent_path(change.path), get_basename(change.path), there=False)
         return OpResult(change.path, None)
 
     def _create(self, change: CreateOp) -> OpResult:
-        above, path = self._there(parent_of(change.path)), change.path
+        above, path = self._there(get_parent_path(change.path)), change.path
         if change.mode.is_sequential:
             path = f"{path}{(above.stat.cversion + above.stat.num_children) // 2:010}"
-        if problem(path):
+        if find_path_error(path):
             raise ZnodeError(path, ZnodeErrorReason.BAD_ARGUMENTS)
         if path in self.nodes:
             raise ZnodeError(path, ZnodeErrorReason.NODE_EXISTS)
         owner = SESSION if change.mode.is_ephemeral else 0
         stat = Stat(self.zxid, self.zxid, ephemeral_owner=owner, data_length=len(change.data or b""), pzxid=self.zxid)
         self.nodes[path], self.below[path] = Node(change.data, change.acl, stat), set()
-        self._children(parent_of(path), name_of(path), there=True)
+        self._children(get_parent_path(path), get_basename(path), there=True)
         return OpResult(path, stat)
 
     def _children(self, path: str, name: str, *, there: bool) -> None:

@@ -6,14 +6,14 @@ import pytest
 
 from tests.unit.znodes.memory_client import Memory
 from zktui.core.interfaces.znodes import ConnectionLostError
-from zktui.znodes.tree_client import READ_TIMEOUT, LinkTree
+from zktui.znodes.tree_client import READ_TIMEOUT, FailoverSession
 
 
 async def test_timeouts_grow_with_the_size_of_the_reply():
     memory = Memory().make(a=b"x" * 500_000)
     memory.nodes["/"].stat = memory.nodes["/"].stat._replace(num_children=1_000_000)
     memory.read = Mock(wraps=memory.read)
-    tree = LinkTree(memory.reopen)
+    tree = FailoverSession(memory.reopen)
     await tree.get("/a")
     await tree.get_children("/")
     await tree.close()
@@ -29,7 +29,7 @@ async def test_a_read_gives_up_when_a_member_fails_for_the_second_time():
         memory.member_name, memory.is_alive = "zk-1" if "zk-0" in failed and "zk-1" not in failed else "zk-0", False
         return memory
 
-    tree = LinkTree(open_dead_link)
+    tree = FailoverSession(open_dead_link)
     with pytest.raises(ConnectionLostError):
         await tree.stat("/")
     await tree.close()

@@ -18,10 +18,10 @@ from zktui.tui.znodes.search import HITS, USAGES, Rows, WalkScreen, hits, weight
 from zktui.tui.znodes.transfer import Carrying
 from zktui.tui.znodes.value import ValuePane
 from zktui.util.concurrency import run_in_daemon_thread
-from zktui.znodes.connection import Route, Router
+from zktui.znodes.connection import SessionRoute, SessionRouter
 from zktui.znodes.edit.execute import WriteAccess
-from zktui.znodes.paths import name_of, typed_path
-from zktui.znodes.reader import preferred
+from zktui.znodes.paths import get_basename, normalize_path
+from zktui.znodes.reader import rank_pods
 
 WORK = "work on znodes"
 Outcome = Awaitable[bool | str | None]
@@ -32,7 +32,12 @@ class Tools:
     """One at a time, on the znode and the ensemble that were shown when its key was pressed."""
 
     def __init__(
-        self, session: Session, router: Router, prompt: Prompt, value: ValuePane, show: Callable[[str, bool], None]
+        self,
+        session: Session,
+        router: SessionRouter,
+        prompt: Prompt,
+        value: ValuePane,
+        show: Callable[[str, bool], None],
     ) -> None:
         """`show` gets the path to go to afterwards, and whether the route is another one."""
         self._session, self._router, self._prompt, self._value, self._show = session, router, prompt, value, show
@@ -51,7 +56,7 @@ class Tools:
         if any(worker.group == WORK and not worker.is_finished for worker in self._app.workers):
             return
         work, run = self._over(view), partial(self._run, path)
-        file = "~/" + (re.sub(r"[^\w.-]+", "_", name_of(path)).lstrip(".") or "root")
+        file = "~/" + (re.sub(r"[^\w.-]+", "_", get_basename(path)).lstrip(".") or "root")
         reach = partial(self._reach, view, self._session.store.get_view().ensembles, self._router.route)
         compare = partial(work.compare, path, reach=reach, read_only=self._session.settings.read_only)
 
@@ -60,7 +65,7 @@ class Tools:
             self._prompt.ask(name, label, hint, text, offers=offers)
 
         async def copy(typed: str) -> str:
-            return target if await work.copy(path, target := typed_path(typed), move=name == "move") else ""
+            return target if await work.copy(path, target := normalize_path(typed), move=name == "move") else ""
 
         match name:
             case "find":
@@ -75,7 +80,7 @@ class Tools:
                 ask(f"import into {path}", "an export's file", "", lambda typed: compare(f"file:{typed}"))
             case "compare":
                 others = [_name(each) for each in self._session.store.get_view().ensembles if each.key != view.key]
-                offers = [f"{side}:{path}" for side in (*(pod.name for pod in preferred(view)), *others)]
+                offers = [f"{side}:{path}" for side in (*(pod.name for pod in rank_pods(view)), *others)]
                 ask("compare with", "/path, MEMBER:/path, a file; ↑", "", compare, offers)
             case "copy" | "move":
                 ask(f"{name} to", "/path/of/the/new/znode", path, copy)
@@ -99,25 +104,25 @@ class Tools:
 
         self._value.run_worker(run, name=WORK, group=WORK)
 
-    def _over(self, view: EnsembleView, route: Route | None = None) -> Carrying:
+    def _over(self, view: EnsembleView, route: SessionRoute | None = None) -> Carrying:
         settings, route = self._session.settings, route or self._router.route
-        opener = partial(self._router.opener, view.ensemble, preferred(view))
+        opener = partial(self._router.make_opener, view.ensemble, rank_pods(view))
         access = None if settings.read_only else WriteAccess(opener(route.as_writable()), settings.state_dir)
         return Carrying(self._app, opener(route), access)
 
-    def _reach(self, view: EnsembleView, known: Sequence[EnsembleView], route: Route, name: str) -> ZnodeClient:
+    def _reach(self, view: EnsembleView, known: Sequence[EnsembleView], route: SessionRoute, name: str) -> ZnodeClient:
         """Through a member, or through `NAMESPACE/ENSEMBLE`, which is not sent this one's login. It blocks."""
         if "/" not in name:
-            return self._router.opener(view.ensemble, preferred(view), route._replace(member=name))()
+            return self._router.make_opener(view.ensemble, rank_pods(view), route._replace(member=name))()
         if (other := next((each for each in known if _name(each) == name), None)) is None:
             raise ConnectionLostError(f"There is no ensemble {name} in view")
-        return self._router.opener(other.ensemble, preferred(other), Route())()
+        return self._router.make_opener(other.ensemble, rank_pods(other), SessionRoute())()
 
     async def _connect(self, view: EnsembleView, path: str) -> None:
         """The route is tried first; where it fails, the form comes back as it was filled in."""
         route = before = self._router.route
         while route := await self._app.push_screen_wait(route_form(route, [m.pod.name for m in view.members])):
-            if route == Route() or await self._over(view, route).reachable():
+            if route == SessionRoute() or await self._over(view, route).reachable():
                 if self._router.route is before:  # else another ensemble is shown by now
                     self._router.route = route
                     self._show(path if route.address == before.address else "/", True)
@@ -127,7 +132,7 @@ class Tools:
         return await self._walk(view, path, f"“{text}”", HITS.columns, hits(text))
 
     async def _walk(self, view: EnsembleView, path: str, what: str, columns: Sequence[Column], rows: Rows) -> str:
-        through = self._router.opener(view.ensemble, preferred(view))
+        through = self._router.make_opener(view.ensemble, rank_pods(view))
         return await self._app.push_screen_wait(WalkScreen(what, columns, rows, path, through))
 
     async def _pipe(self, path: str, data: bytes, command: str) -> None:

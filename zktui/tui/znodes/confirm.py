@@ -11,8 +11,8 @@ from zktui.tui.widgets.confirm import Confirm
 from zktui.tui.widgets.page import row
 from zktui.tui.znodes.progress import Task
 from zktui.znodes.edit.describe import describe_plan
-from zktui.znodes.edit.plan import Plan
-from zktui.znodes.progress import RATE, Pace
+from zktui.znodes.edit.plan import EditPlan
+from zktui.znodes.progress import DEFAULT_RATE, Progress
 
 _SHOWN = 2
 """Entries of each list, so that the dialog fits into 23 rows."""
@@ -37,19 +37,19 @@ class PlanDialog:
         self._task = task
         self._question = question
 
-    def start_planning(self) -> Pace:
-        return self._task.start_phase("Planning", RATE)
+    def start_planning(self) -> Progress:
+        return self._task.start_phase("Planning", DEFAULT_RATE)
 
-    def start_writing(self, total: int, rate: float) -> Pace:
+    def start_writing(self, total: int, rate: float) -> Progress:
         return self._task.start_phase("Changing", rate, total)
 
-    def show(self, plan: Plan) -> None:
+    def show_plan(self, plan: EditPlan) -> None:
         """The plan appears in the dialog of `confirm`."""
 
-    def unprotected(self, plan: Plan) -> Collection[str]:
+    def get_unprotected_paths(self, plan: EditPlan) -> Collection[str]:
         return (self._path_to_type(plan),)
 
-    def confirm(self, plan: Plan) -> bool:
+    def confirm(self, plan: EditPlan) -> bool:
         question, path = self._question, self._path_to_type(plan)
         lines = list(describe_plan(plan, _SHOWN))
         protection = plan.protected.get(path)
@@ -59,11 +59,11 @@ class PlanDialog:
         rows += [row("", Piece(line.text, Tone.WAITING if line.is_warning else Tone.PLAIN)) for line in lines]
         if protection:
             rows.append(row("", Piece(f"⚠ {path} is protected ({protection}).", Tone.BLOCKED)))
-        rows.append(row("", Piece(f"On {plan.place}. A backup is kept.", Tone.DIM)))
+        rows.append(row("", Piece(f"On {plan.ensemble_id}. A backup is kept.", Tone.DIM)))
         word = path if question.typed or protection else ""
         return self._task.ask(
             lambda: Confirm(question.title, rows, question.verb, "cancel", word=word, danger=bool(word))
         )
 
-    def _path_to_type(self, plan: Plan) -> str:
+    def _path_to_type(self, plan: EditPlan) -> str:
         return self._question.path or next(iter(plan.protected), "")

@@ -13,10 +13,10 @@ from zktui.core.zookeeper.types import Stat
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.watch import Watching
 from zktui.util.concurrency import spawn_task
-from zktui.znodes.connection import Route, Router
-from zktui.znodes.owners import Owners, explain
-from zktui.znodes.reader import Reader
-from zktui.znodes.tree_model import Branch, State, join, name_of, parent_of
+from zktui.znodes.connection import SessionRoute, SessionRouter
+from zktui.znodes.owners import OwnerResolver, explain_znode
+from zktui.znodes.reader import ZnodeReader
+from zktui.znodes.tree_model import Branch, BranchState, get_basename, get_parent_path, join_path
 
 MANY = 10_000
 """Children beyond which a znode is not listed before it was asked whether it should be."""
@@ -43,13 +43,13 @@ class Browser:
 
     def __init__(
         self,
-        reader: Reader,
+        reader: ZnodeReader,
         tree: ZnodeTree,
         on_data: Callable[[str, Znode | BrowserError], None],
         on_fault: Callable[[Exception], object],
-        owners: Owners,
+        owners: OwnerResolver,
         on_known: Callable[[str, Sequence[str]], None],
-        router: Router,
+        router: SessionRouter,
     ) -> None:
         self._reader = reader
         self._router = router
@@ -88,14 +88,14 @@ class Browser:
             for known in (self._values, self._gone, self._rest, self._stale, self._denied):
                 known.clear()
             self._tree.clear()
-            self._reader.aim(None)
+            self._reader.set_ensemble(None)
             self._watching.aim(None)
-        self._reader.aim(view)
-        self._owners.aim(view)
+        self._reader.set_ensemble(view)
+        self._owners.set_ensemble(view)
         self._watching.aim(view)
         serving = view is not None and any(member.role.is_serving for member in view.members)
         # A route was tried when it was chosen: its member may answer reads without a quorum.
-        if (serving or self._router.route != Route()) and not self._begun:
+        if (serving or self._router.route != SessionRoute()) and not self._begun:
             self._begun = True
             self.list("/")
             self.read("/")
@@ -148,9 +148,9 @@ class Browser:
         self._tree.fade()
         self._forget(time.monotonic() - GONE)
         spots = self._tree.in_view()
-        seen = {spot.path for spot in spots if not spot.gone} | {self._tree.cursor}
-        seen |= {parent_of(spot.path) for spot in spots}
-        self._watching.cover([branch.path for branch in self._tree.shape.all_open()])
+        seen = {spot.path for spot in spots if not spot.deleted} | {self._tree.cursor}
+        seen |= {get_parent_path(spot.path) for spot in spots}
+        self._watching.cover([branch.path for branch in self._tree.shape.iter_branches()])
         self._rechecks += 1
         if self._rechecks % TRUST:
             unwatched = self._stale | self._denied
@@ -164,25 +164,25 @@ class Browser:
         """The server told that these were changed, made or deleted."""
         self._tree.forget(paths)
         shown = {spot.path for spot in self._tree.in_view()} | {self._tree.cursor}
-        self.look(path for path in paths if path in shown or self._tree.shape.branch(path) is not None)
+        self.look(path for path in paths if path in shown or self._tree.shape.find_branch(path) is not None)
 
     def refresh(self) -> None:
         """Read anew all that is open, but for the very long lists the cursor is not in."""
         self._forget(time.monotonic())
-        inside = {self._tree.cursor, parent_of(self._tree.cursor)}
-        for branch in list(self._tree.shape.all_open()):
-            if branch.state is not State.TOO_MANY and (len(branch.names) <= MANY or branch.path in inside):
-                self.list(branch.path, every=branch.state is State.LISTED)
-        spots = [spot.path for spot in self._tree.in_view() if not spot.note]
+        inside = {self._tree.cursor, get_parent_path(self._tree.cursor)}
+        for branch in list(self._tree.shape.iter_branches()):
+            if branch.state is not BranchState.TOO_MANY and (len(branch.names) <= MANY or branch.path in inside):
+                self.list(branch.path, every=branch.state is BranchState.LISTED)
+        spots = [spot.path for spot in self._tree.in_view() if not spot.is_note]
         self.look(spots)
         self.read(self._tree.cursor)
 
     async def completed(self, text: str) -> list[str]:
         """Paths that begin so, each with a slash behind it."""
         above, _, begun = text.rpartition("/")
-        branch = self._tree.shape.branch(above or "/")
-        if branch is not None and branch.state is State.LISTED:
-            names: Iterable[str] = (name for name in branch.names if name not in branch.gone)
+        branch = self._tree.shape.find_branch(above or "/")
+        if branch is not None and branch.state is BranchState.LISTED:
+            names: Iterable[str] = (name for name in branch.names if name not in branch.deleted)
         else:
             try:
                 if (await self._reader.stat(above or "/")).stat.num_children > MANY:
@@ -205,26 +205,26 @@ class Browser:
         return task
 
     async def _list(self, path: str, *, every: bool = False) -> None:
-        branch = self._tree.shape.branch(path)
+        branch = self._tree.shape.find_branch(path)
         self._stale.discard(path)
         if branch is None:
             return
-        if not branch.names and branch.state is not State.FAILED:
-            branch.settle(State.READING)
+        if not branch.names and branch.state is not BranchState.FAILED:
+            branch.update(BranchState.LOADING)
             self._tree.changed()
         try:
             async with self._room:
                 begun = time.monotonic()
                 stat = (await self._reader.stat(path)).stat
-                if stat.num_children > MANY and not every and branch.state is not State.LISTED:
-                    branch.settle(State.TOO_MANY, stat=stat)
+                if stat.num_children > MANY and not every and branch.state is not BranchState.LISTED:
+                    branch.update(BranchState.TOO_MANY, stat=stat)
                 else:
                     children = await self._reader.get_children(path)
                     stat = children.stat
-                    if branch.state is State.LISTED and len(children.names) <= MANY:
+                    if branch.state is BranchState.LISTED and len(children.names) <= MANY:
                         came = set(children.names).difference(branch.names)
-                        self._tree.mark(join(path, name) for name in came)
-                    branch.settle(State.LISTED, names=children.names, stat=stat, shown=self._on_show(path))
+                        self._tree.mark(join_path(path, name) for name in came)
+                    branch.update(BranchState.LISTED, names=children.names, stat=stat, keep_visible=self._on_show(path))
                     self._note_gone(branch)
                 now = time.monotonic()
                 self._rest[path] = now + REST * (now - begun)
@@ -232,7 +232,7 @@ class Browser:
             if error.not_found and path != "/":
                 self._lost(path)
                 return
-            branch.settle(State.FAILED, why=error.reason)
+            branch.update(BranchState.FAILED, error=error.reason)
         else:
             self._tree.learn(path, stat)
         self._tree.changed()
@@ -252,9 +252,9 @@ class Browser:
         await self._explain(answer)
 
     async def _explain(self, znode: Znode) -> None:
-        branch = self._tree.shape.branch(znode.path)
+        branch = self._tree.shape.find_branch(znode.path)
         async with self._room:
-            lines = await explain(self._reader, self._owners, znode, branch.names if branch else ())
+            lines = await explain_znode(self._reader, self._owners, znode, branch.names if branch else ())
         self._on_known(znode.path, lines)
 
     async def _look(self, path: str) -> None:
@@ -271,7 +271,7 @@ class Browser:
         self._denied.discard(path)
         self._back(path)
         self._tree.learn(path, stat)
-        branch = self._tree.shape.branch(path)
+        branch = self._tree.shape.find_branch(path)
         if branch is not None and _lists_other(branch, stat):
             if time.monotonic() >= self._rest.get(path, 0.0):
                 await self._list(path)
@@ -285,16 +285,16 @@ class Browser:
         branch = self._tree.shape.root
         names = path.split("/")[1:] if path != "/" else []
         for depth, name in enumerate(names, 1):
-            if branch.state is not State.LISTED or branch.position(name) is None:
+            if branch.state is not BranchState.LISTED or branch.get_position(name) is None:
                 await self._list(branch.path)
             found = await self._pinned(branch, name)
             if found is not None:
                 missing(found)
                 return
-            if branch.position(name) is None:
+            if branch.get_position(name) is None:
                 branch.set_filter("")
-            if depth < len(names) or branch.child(name) is not None:
-                branch = branch.unfold(name)
+            if depth < len(names) or branch.get_child(name) is not None:
+                branch = branch.expand(name)
         self._tree.changed()
         self._tree.go_to(path)
 
@@ -303,13 +303,13 @@ class Browser:
 
         The children of a znode whose ACL keeps them from being listed may well be readable themselves.
         """
-        path = join(branch.path, name)
+        path = join_path(branch.path, name)
         try:
             await self._reader.stat(path)
         except BrowserError as error:
             if not error.denied:  # a denial proves that the znode exists
                 return f"{path} does not exist" if error.not_found else error.reason
-        if branch.state is not State.LISTED:
+        if branch.state is not BranchState.LISTED:
             branch.pin(name)
         return None if name in branch.names else f"{path} came and went"
 
@@ -317,23 +317,23 @@ class Browser:
 
     def _on_show(self, path: str) -> set[str]:
         """Children of that znode which must not vanish from under the reader's eyes."""
-        spots = (spot.path for spot in self._tree.in_view() if not spot.note)
+        spots = (spot.path for spot in self._tree.in_view() if not spot.is_note)
         inside = "" if path == "/" else path
         # The cursor may be deeper: its way leads through one of them.
         way = self._tree.cursor[len(inside) + 1 :] if self._tree.cursor.startswith(f"{inside}/") else ""
-        return {name_of(spot) for spot in spots if parent_of(spot) == path} | {way.partition("/")[0]}
+        return {get_basename(spot) for spot in spots if get_parent_path(spot) == path} | {way.partition("/")[0]}
 
     def _lost(self, path: str) -> None:
         """A znode is no more: its row stays as that of a deleted one."""
-        above = self._tree.shape.branch(parent_of(path))
+        above = self._tree.shape.find_branch(get_parent_path(path))
         if above is not None and path not in self._gone:
-            above.lose(name_of(path))
+            above.mark_deleted(get_basename(path))
             self._note_gone(above)
             self._tree.changed()
 
     def _note_gone(self, branch: Branch) -> None:
         """Who looks at the data of one that is gone, or of one below it, is to know."""
-        for path in {join(branch.path, name) for name in branch.gone} - self._gone.keys():
+        for path in {join_path(branch.path, name) for name in branch.deleted} - self._gone.keys():
             self._gone[path] = time.monotonic()
             if f"{self._chosen}/".startswith(f"{path}/"):
                 self._on_data(self._chosen, BrowserError(f"{self._chosen} does not exist any more", not_found=True))
@@ -341,9 +341,9 @@ class Browser:
     def _back(self, path: str) -> None:
         """It is there. One that was deleted has been made again."""
         if self._gone.pop(path, None) is not None:
-            above = self._tree.shape.branch(parent_of(path))
+            above = self._tree.shape.find_branch(get_parent_path(path))
             if above is not None:
-                above.pin(name_of(path))
+                above.pin(get_basename(path))
                 self._tree.changed()
 
     def _forget(self, before: float) -> None:
@@ -353,11 +353,11 @@ class Browser:
         for path, since in list(self._gone.items()):
             if since <= before and not cursor.startswith(f"{path}/"):
                 del self._gone[path]
-                leaving.setdefault(parent_of(path), []).append(name_of(path))
+                leaving.setdefault(get_parent_path(path), []).append(get_basename(path))
         for path, names in leaving.items():
-            above = self._tree.shape.branch(path)
+            above = self._tree.shape.find_branch(path)
             if above is not None:
-                above.drop(names)
+                above.remove_deleted(names)
         if leaving:
             self._tree.changed()
 
@@ -371,8 +371,8 @@ class Browser:
 
 def _lists_other(branch: Branch, stat: Stat) -> bool:
     """The children listed are not those of now, or could not be listed."""
-    if branch.state is State.FAILED:
+    if branch.state is BranchState.FAILED:
         return True
-    if branch.stat is None or branch.state is State.READING:
+    if branch.stat is None or branch.state is BranchState.LOADING:
         return False
     return branch.stat.cversion != stat.cversion or branch.stat.num_children != stat.num_children

@@ -20,17 +20,17 @@ from zktui.tui.znodes.progress import DifferenceScreen, Doing, Task, merged, unr
 from zktui.util.text import format_count, format_time, sanitize
 from zktui.znodes.edit import basic
 from zktui.znodes.edit.backup import find_last_change
-from zktui.znodes.edit.delete import delete
+from zktui.znodes.edit.delete import build_delete_edit
 from zktui.znodes.edit.describe import describe_failure, describe_leftovers
-from zktui.znodes.edit.execute import Execution, WriteAccess, execute
+from zktui.znodes.edit.execute import EditResult, WriteAccess, execute_edit
 from zktui.znodes.edit.operations import Edit
-from zktui.znodes.edit.undo import undo
-from zktui.znodes.edit.writer import Outcome
-from zktui.znodes.errors import ChangeRefused, ProtectedZnodes
+from zktui.znodes.edit.undo import build_undo_edit
+from zktui.znodes.edit.writer import EditOutcome
+from zktui.znodes.errors import ChangeRefusedError, ProtectedZnodesError
 from zktui.znodes.fetch import fetch_znode
-from zktui.znodes.formats.render import size
-from zktui.znodes.progress import RATE, Pace
-from zktui.znodes.tree_model import name_of
+from zktui.znodes.formats.render import format_size
+from zktui.znodes.progress import DEFAULT_RATE, Progress
+from zktui.znodes.tree_model import get_basename
 
 T = TypeVar("T")
 HEX = "# Not plain text: its bytes, in hex."
@@ -54,9 +54,11 @@ class Changes:
         if znode is None:
             return ""
         question = Question(f"Create {znode.path}?", "create it", optional=True)
-        execution = await self._execute(basic.create(znode), question, held if znode.mode.is_ephemeral else None)
+        execution = await self._execute(
+            basic.build_create_edit(znode), question, held if znode.mode.is_ephemeral else None
+        )
         outcome = execution and execution.outcome
-        path = outcome.last.path if outcome is not None and outcome.last is not None else ""
+        path = outcome.last_result.path if outcome is not None and outcome.last_result is not None else ""
         lifetime = ", until zktui exits or loses the session" if znode.mode.is_ephemeral else ""
         self._report(execution, lambda _: f"Created {path}{lifetime}")
         return path
@@ -66,9 +68,9 @@ class Changes:
         if znode is None or (answer := await self._app.push_screen_wait(acl_form(path, znode.acl or ()))) is None:
             return False
         acl, recursive = answer
-        edit = basic.set_acl(path, acl, recursive=recursive, seen=znode.stat)
+        edit = basic.build_acl_edit(path, acl, recursive=recursive, expected_stat=znode.stat)
         execution = await self._execute(edit, Question(f"Change the ACL of {path}?", "change it", path, typed=True))
-        return self._report(execution, lambda outcome: f"Changed the ACL of {format_count(outcome.made, 'znode')}")
+        return self._report(execution, lambda outcome: f"Changed the ACL of {format_count(outcome.applied, 'znode')}")
 
     async def edit(self, path: str) -> bool:
         """Its text in the person's editor; then the difference, and a write over the very version that was read."""
@@ -80,7 +82,7 @@ class Changes:
         new, warning, open_it = text, "", True
         while True:
             if open_it:
-                new = await in_editor(self._app, new, re.sub(r"[^\w.-]+", "_", name_of(path)))
+                new = await in_editor(self._app, new, re.sub(r"[^\w.-]+", "_", get_basename(path)))
                 if not text.endswith("\n") and new.endswith("\n"):
                     new = new[:-1]  # editors end the last line, and nobody asked for that
             if new == text:
@@ -89,7 +91,7 @@ class Changes:
             data = _bytes(new, as_hex=as_hex)
             if data is None:
                 warning = "These are not pairs of hex digits: e edits it again."
-            title = (Piece("Change ", Tone.STRONG), f"{path} · v{was.stat.version} · {size(len(data or b''))}")
+            title = (Piece("Change ", Tone.STRONG), f"{path} · v{was.stat.version} · {format_size(len(data or b''))}")
             answer = await self._app.push_screen_wait(DifferenceScreen(title, text, new, warning))
             if answer is None:
                 return False
@@ -100,7 +102,7 @@ class Changes:
                 warning = "It still has marks of a conflict: e edits it again."
                 continue
             question = Question(f"Change {path}?", "write it", path, optional=True)
-            execution = await self._execute(basic.set_data(path, data, seen=was.stat), question)
+            execution = await self._execute(basic.build_set_edit(path, data, expected_stat=was.stat), question)
             outcome = execution and execution.outcome
             if outcome is not None and outcome.error is None:
                 return self._report(execution, lambda _: f"Wrote {path}")
@@ -125,43 +127,47 @@ class Changes:
             self._say("/ cannot be deleted from the browser.")
             return False
         question = Question(f"Delete {path}?", "delete it", path, typed=True)
-        execution = await self._execute(delete(path, recursive=True), question)
-        return self._report(execution, lambda outcome: f"Deleted {format_count(outcome.made, 'znode')}")
+        execution = await self._execute(build_delete_edit(path, recursive=True), question)
+        return self._report(execution, lambda outcome: f"Deleted {format_count(outcome.applied, 'znode')}")
 
     async def undo(self) -> bool:
         """Undo the last change of this ensemble that is not undone."""
         if (access := self._access) is None:
             return False
-        backups = await self._read("Reading", lambda link, _: [find_last_change(access.state, link.ensemble_id)])
+        backups = await self._read("Reading", lambda link, _: [find_last_change(access.state_dir, link.ensemble_id)])
         if backups is None:
             return False
         if (backup := backups[0]) is None:
             self._say("There is no change of this ensemble to undo.", "information")
             return False
         question = Question(f"Undo the last change? ({format_time(backup.created_at)})", "undo it")
-        return self._report(await self._execute(undo(backup), question), lambda _: f"Undone: {backup.description}")
+        return self._report(
+            await self._execute(build_undo_edit(backup), question), lambda _: f"Undone: {backup.description}"
+        )
 
-    async def _read(self, label: str, work: Callable[[ZnodeClient, Pace], T]) -> T | None:
+    async def _read(self, label: str, work: Callable[[ZnodeClient, Progress], T]) -> T | None:
         """Return the result of `work` on a read-only session, or None after showing its error."""
 
         def run(task: Task) -> T:
             with closing(self._open()) as link:
-                return work(link, task.start_phase(label, RATE))
+                return work(link, task.start_phase(label, DEFAULT_RATE))
 
         return await self._run(label, run)
 
-    async def _execute(self, edit: Edit, question: Question, held: list[ZnodeClient] | None = None) -> Execution | None:
+    async def _execute(
+        self, edit: Edit, question: Question, held: list[ZnodeClient] | None = None
+    ) -> EditResult | None:
         """Return what became of the edit, or None after showing why it was refused."""
-        access = self._access and self._access._replace(hold=None if held is None else held.append)
+        access = self._access and self._access._replace(keep_session=None if held is None else held.append)
 
-        def run(task: Task) -> Execution:
+        def run(task: Task) -> EditResult:
             try:
-                return execute(edit, self._open(), PlanDialog(task, question), access)
-            except ProtectedZnodes as error:
+                return execute_edit(edit, self._open(), PlanDialog(task, question), access)
+            except ProtectedZnodesError as error:
                 flag = shlex.join(["--unprotect", next(iter(error.reasons))])
-                raise ChangeRefused(str(error), f"To go ahead, use zktui znode with {flag}") from None
-            except ChangeRefused as error:  # its hint may name flags, which the browser does not have
-                raise ChangeRefused(
+                raise ChangeRefusedError(str(error), f"To go ahead, use zktui znode with {flag}") from None
+            except ChangeRefusedError as error:  # its hint may name flags, which the browser does not have
+                raise ChangeRefusedError(
                     str(error), f"With zktui znode: {error.hint}" if "--" in error.hint else error.hint
                 ) from None
 
@@ -174,7 +180,7 @@ class Changes:
             return None
         return result[0]
 
-    def _report(self, execution: Execution | None, summarize: Callable[[Outcome], str]) -> bool:
+    def _report(self, execution: EditResult | None, summarize: Callable[[EditOutcome], str]) -> bool:
         """Show the outcome, and return whether anything may have changed."""
         if execution is None or execution.outcome is None:
             return False
@@ -194,7 +200,9 @@ class Changes:
     def _keep_text(self, path: str, text: str) -> str:
         """Save an edit that could not be written, and return a sentence that says where."""
         assert self._access is not None
-        file = self._access.state / "znodes" / f"unwritten-{re.sub(r'[^A-Za-z0-9.-]+', '_', path).strip('_')[-200:]}"
+        file = (
+            self._access.state_dir / "znodes" / f"unwritten-{re.sub(r'[^A-Za-z0-9.-]+', '_', path).strip('_')[-200:]}"
+        )
         try:
             file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             file.touch(mode=0o600)

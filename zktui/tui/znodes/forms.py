@@ -7,23 +7,23 @@ from collections.abc import Sequence
 
 from zktui.core.interfaces.znodes import PASSWORD_ENV_VAR, AclEntry, ClientCredentials, CreateMode, Login, TlsFiles
 from zktui.tui.widgets.form import Entry, Form, Given
-from zktui.znodes.acl import OPEN, InvalidAcl, format_entry, parse_acl
-from zktui.znodes.connection import Route
+from zktui.znodes.acl import OPEN_ACL, InvalidAclError, format_entry, parse_acl
+from zktui.znodes.connection import SessionRoute
 from zktui.znodes.edit.operations import CreateZnode
-from zktui.znodes.paths import problem
+from zktui.znodes.paths import find_path_error
 
 MODES = {mode.name.lower().replace("_", " "): mode for mode in CreateMode}
 
 
-def route_form(route: Route, members: Sequence[str]) -> Form[Route]:
-    login, tls, port = route.access.login, route.access.tls or TlsFiles(), route.access.port
+def route_form(route: SessionRoute, members: Sequence[str]) -> Form[SessionRoute]:
+    login, tls, port = route.credentials.login, route.credentials.tls or TlsFiles(), route.credentials.port
     entries = (
         Entry("member", "member", f"any of {', '.join(members)}", route.member),
         Entry("user", "user", "none; digest:USER or sasl:USER", f"{login.scheme}:{login.user}" if login else ""),
         Entry("password", "password", f"${PASSWORD_ENV_VAR}", login.password if login else "", secret=True),
         Entry("address", "address", "port-forward; or HOST:PORT,…/chroot", route.address),
         Entry("port", "port", "the ensemble's client port", str(port or "")),
-        Entry("tls", "TLS", "no; yes, or the CA's file", (tls.ca or "yes") if route.access.tls else ""),
+        Entry("tls", "TLS", "no; yes, or the CA's file", (tls.ca or "yes") if route.credentials.tls else ""),
         Entry("cert", "certificate", "none; a PEM file", tls.cert),
         Entry("key", "its key", "in the same file", tls.key),
         Entry("phrase", "key password", "none", tls.password, secret=True),
@@ -31,7 +31,7 @@ def route_form(route: Route, members: Sequence[str]) -> Form[Route]:
     return Form("Connect", entries, "connect", _route)
 
 
-def _route(given: Given) -> Route | str:
+def _route(given: Given) -> SessionRoute | str:
     login, tls, port = None, None, given["port"]
     if given["user"]:
         scheme, _, user = given["user"].partition(":")
@@ -44,7 +44,7 @@ def _route(given: Given) -> Route | str:
         ca = "" if given["tls"] in ("yes", "no") else given["tls"]
         ca, cert, key = map(os.path.expanduser, (ca, given["cert"], given["key"]))
         tls = TlsFiles(ca, cert, key, given["phrase"])
-    return Route(given["member"], given["address"], ClientCredentials(login, tls, int(port) if port else None))
+    return SessionRoute(given["member"], given["address"], ClientCredentials(login, tls, int(port) if port else None))
 
 
 def create_form(parent: str) -> Form[CreateZnode]:
@@ -53,14 +53,14 @@ def create_form(parent: str) -> Form[CreateZnode]:
         Entry("value", "value", "none (null); E edits it later", exact=True),
         Entry("mode", "mode", "persistent; ephemeral, sequential, container, ttl"),
         Entry("ttl", "TTL", "seconds, for the mode ttl"),
-        Entry("acl", "ACL", format_entry(OPEN[0])),
+        Entry("acl", "ACL", format_entry(OPEN_ACL[0])),
     )
     return Form("Create a znode", entries, "create it", _created)
 
 
 def _created(given: Given) -> CreateZnode | str:
     mode, acl, ttl = MODES.get(given["mode"] or "persistent"), _acl(given["acl"]), given["ttl"]
-    if why := problem(given["path"], sequential=mode is not None and mode.is_sequential):
+    if why := find_path_error(given["path"], sequential=mode is not None and mode.is_sequential):
         return why
     if mode is None:
         return f"the mode is one of: {', '.join(MODES)}"
@@ -69,7 +69,7 @@ def _created(given: Given) -> CreateZnode | str:
         return "the modes ttl and ttl sequential need a TTL in seconds, and no other takes one"
     if isinstance(acl, str):
         return acl
-    return CreateZnode(given["path"], given["value"].encode() or None, acl or OPEN, mode, int(ttl or 0) * 1000)
+    return CreateZnode(given["path"], given["value"].encode() or None, acl or OPEN_ACL, mode, int(ttl or 0) * 1000)
 
 
 def acl_form(path: str, now: Sequence[AclEntry]) -> Form[tuple[tuple[AclEntry, ...], bool]]:
@@ -92,5 +92,5 @@ def _acl(text: str) -> tuple[AclEntry, ...] | str:
     """Semicolons part the entries: the ids of x509 have commas and blanks."""
     try:
         return parse_acl(filter(None, map(str.strip, text.split(";"))))
-    except InvalidAcl as error:
+    except InvalidAclError as error:
         return str(error)

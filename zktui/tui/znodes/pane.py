@@ -24,11 +24,11 @@ from zktui.tui.znodes.bookmarks import Places
 from zktui.tui.znodes.controller import Browser
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.value import ValuePane
-from zktui.znodes.connection import Route, Router
-from zktui.znodes.owners import Owners
-from zktui.znodes.paths import typed_path
-from zktui.znodes.reader import Reader
-from zktui.znodes.tree_model import Branch, parent_of
+from zktui.znodes.connection import SessionRoute, SessionRouter
+from zktui.znodes.owners import OwnerResolver
+from zktui.znodes.paths import normalize_path
+from zktui.znodes.reader import ZnodeReader
+from zktui.znodes.tree_model import Branch, get_parent_path
 
 if TYPE_CHECKING:
     from zktui.tui.znodes.actions import Tools
@@ -98,13 +98,13 @@ class ZnodePane(Fed, Horizontal):
         self._prompt = Prompt()
         self._left = Pane(id="znode-tree")
         self._value = ValuePane(session.clock.timestamp, id="znode-data")
-        self._router = Router(session.browser_connector, lambda: session.znode_connector)
+        self._router = SessionRouter(session.browser_connector, lambda: session.znode_connector)
         self._browser = Browser(
-            Reader(self._router, self._misread),
+            ZnodeReader(self._router, self._misread),
             self._tree,
             self._read,
             self._misread,
-            Owners(session.members, session.cluster),
+            OwnerResolver(session.members, session.cluster),
             self._value.explain,
             self._router,
         )
@@ -164,7 +164,7 @@ class ZnodePane(Fed, Horizontal):
         self._key, self._view = key, view
         if other:
             self._filtered, self._told = None, False
-            self._router.route = Route()
+            self._router.route = SessionRoute()
             self._places.aim(f"{key.namespace}/{key.name}" if key else "")
             self._value.say(_WAITING if view else "There is no ensemble to browse.")
         self._browser.aim(view, other=other)
@@ -220,10 +220,10 @@ class ZnodePane(Fed, Horizontal):
         told: list[Piece] = []
         if self._old and self._told:
             told.append(Piece(f" · ⚠ old: as read before {self._old.removeprefix('before ')}", Tone.BLOCKED))
-        if route == Route():
+        if route == SessionRoute():
             told.append(Piece(f" · by {through}" if through and not self._old else "", Tone.DIM))
         else:
-            user = f" as {route.access.login.user}" if route.access.login else ""
+            user = f" as {route.credentials.login.user}" if route.credentials.login else ""
             told.insert(0, Piece(f" · by {through or route.address or route.member or 'any'}{user}", Tone.WAITING))
         room = self._left.size.width - 12 - sum(width(piece.text) for piece in told)
         cursor = middle(sanitize(self._tree.cursor), max(20, room))
@@ -271,7 +271,7 @@ class ZnodePane(Fed, Horizontal):
             case "back":
                 return self._places.way_back
             case "unfilter":
-                return any(branch.filter for branch in self._tree.shape.all_open())
+                return any(branch.filter for branch in self._tree.shape.iter_branches())
             case "stat":
                 return not self._value.stat
             case "data":
@@ -282,15 +282,15 @@ class ZnodePane(Fed, Horizontal):
                 return True
 
     def action_filter(self) -> None:
-        spot = self._tree.shape.spot(self._tree.cursor_row)
-        path = spot.path if spot.note or spot.path == "/" else parent_of(spot.path)
-        self._filtered = self._tree.shape.branch(path)
+        spot = self._tree.shape.get_row(self._tree.cursor_row)
+        path = spot.path if spot.is_note or spot.path == "/" else get_parent_path(spot.path)
+        self._filtered = self._tree.shape.find_branch(path)
         if self._filtered is not None:
             self._before = self._tree.cursor
             self._prompt.ask("filter", "/", f"part of a name below {path}", self._filtered.filter)
 
     def action_unfilter(self) -> None:
-        for branch in list(self._tree.shape.all_open()):
+        for branch in list(self._tree.shape.iter_branches()):
             branch.set_filter("")
         self._tree.changed()
         self._retitle()
@@ -380,7 +380,7 @@ class ZnodePane(Fed, Horizontal):
         if event.asked == "filter":
             self._filter(event.text)
         elif event.asked == "go":
-            self.go_to(typed_path(event.text))
+            self.go_to(normalize_path(event.text))
         elif event.text.strip():
             self._tools.answered(event.text)
         self._retitle()

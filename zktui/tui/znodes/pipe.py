@@ -20,7 +20,7 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.subscriptions import Fed
 from zktui.tui.znodes.value import DataView
-from zktui.znodes.formats.render import Form, document, size
+from zktui.znodes.formats.render import DisplayFormat, format_size, render_value
 
 MOST = 4 << 20
 """Bytes of output after which the command is ended."""
@@ -71,9 +71,9 @@ class PipeScreen(Fed, Screen[None]):
 
     async def _run(self) -> None:
         self._output, code = await piped(self._command, self._data)
-        made = await asyncio.to_thread(document, self._output, Form.TEXT, 16)
-        self._view.show_rows(made.rows, made.form)
-        ending = f"ended after {size(MOST)}" if code is None else f"exit code {code}"
+        made = await asyncio.to_thread(render_value, self._output, DisplayFormat.TEXT, 16)
+        self._view.show_rows(made.rows, made.display_format)
+        ending = f"ended after {format_size(MOST)}" if code is None else f"exit code {code}"
         self._pane.titled(self._line, Piece(f" · {ending}", Tone.DIM if code == 0 else Tone.BLOCKED))
 
     def action_copy(self) -> None:

@@ -25,8 +25,8 @@ from zktui.tui.widgets.page import Page, row
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.subscriptions import Fed
 from zktui.util.concurrency import DaemonThreadPool
-from zktui.znodes.errors import ChangeRefused, InvalidExport, StorageError
-from zktui.znodes.progress import Pace, Stopped
+from zktui.znodes.errors import ChangeRefusedError, InvalidExportError, StorageError
+from zktui.znodes.progress import Progress, StoppedError
 
 T = TypeVar("T")
 SHOW = 0.3
@@ -38,7 +38,7 @@ MOST = 5_000
 class Task(Protocol):
     """What work in a thread can ask of the screen that shows its progress."""
 
-    def start_phase(self, label: str, rate: float, total: int = 0) -> Pace:
+    def start_phase(self, label: str, rate: float, total: int = 0) -> Progress:
         """Show progress under this label from now on, and return its counter."""
         ...
 
@@ -72,7 +72,7 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
         """`what` labels the progress until the work starts a phase."""
         super().__init__()
         self._what, self._work, self._total = what, work, 0
-        self._pace = Pace()
+        self._pace = Progress()
         self._threads = DaemonThreadPool("znode-change", 1)
 
     def compose(self) -> ComposeResult:
@@ -85,8 +85,8 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
         self.set_interval(SHOW, self.guarded(self._tell))
         self.run_worker(self._run, name=self._what)
 
-    def start_phase(self, label: str, rate: float, total: int = 0) -> Pace:
-        self._what, self._total, self._pace = label, total, Pace(rate, self._pace.stop)
+    def start_phase(self, label: str, rate: float, total: int = 0) -> Progress:
+        self._what, self._total, self._pace = label, total, Progress(rate, self._pace.stop)
         return self._pace
 
     def ask(self, build_dialog: Callable[[], ModalScreen[bool]]) -> bool:
@@ -96,7 +96,7 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
             with suppress(queue.Empty):
                 return request.answer.get(timeout=SHOW)
             if self.leaving:
-                raise Stopped
+                raise StoppedError
 
     def on_dialog_requested(self, request: DialogRequested) -> None:
         request.stop()
@@ -112,11 +112,11 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
     async def _run(self) -> None:
         try:
             self.dismiss(await self._threads.run(lambda: self._work(self)))
-        except Stopped:
+        except StoppedError:
             self.dismiss("Stopped.")
-        except ChangeRefused as error:
+        except ChangeRefusedError as error:
             self.dismiss(f"{error} Nothing was changed. {error.hint}".rstrip())
-        except (InvalidExport, StorageError) as error:
+        except (InvalidExportError, StorageError) as error:
             self.dismiss(str(error))
         except OSError as error:
             self.dismiss(f"{error.filename or 'A file'}: {error.strerror or error}.")
@@ -131,7 +131,7 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
         self.query_one(Vertical).set_class(not self.is_active, "-early")
         of = f" of {self._total:,}" if self._total else ""
         stopping = " · stopping" if self._pace.stop.is_set() else ""
-        self.query_one("#far", Static).update(content(f"{self._what}: {self._pace.read:,}{of} znodes{stopping}"))
+        self.query_one("#far", Static).update(content(f"{self._what}: {self._pace.znode_count:,}{of} znodes{stopping}"))
 
     def action_stop(self) -> None:
         self._pace.stop.set()

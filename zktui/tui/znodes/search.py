@@ -24,10 +24,10 @@ from zktui.tui.widgets.table import Cell, Grid, Row, TableLayout, cell
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.text import format_count
 from zktui.znodes.fetch import ZnodeState
-from zktui.znodes.formats.render import size
-from zktui.znodes.progress import Pace, Stopped, stream
-from zktui.znodes.search import Usage, usage
-from zktui.znodes.tree_model import name_of
+from zktui.znodes.formats.render import format_size
+from zktui.znodes.progress import Progress, StoppedError, stream_batches
+from zktui.znodes.search import SubtreeUsage, compute_usage
+from zktui.znodes.tree_model import get_basename
 from zktui.znodes.walk import walk
 
 MOST = 2_000
@@ -40,7 +40,7 @@ TELL = 0.25
 Rows = Callable[[Iterable[ZnodeState]], Iterator[Row]]
 
 
-def _build_subtree_cell(subtree: Usage, root: str) -> Cell:
+def _build_subtree_cell(subtree: SubtreeUsage, root: str) -> Cell:
     denied = f", {subtree.denied} not readable" if subtree.denied else ""
     return cell(f"{subtree.path}{denied}", Tone.STRONG if subtree.path == root else Tone.PLAIN)
 
@@ -50,7 +50,7 @@ def _build_count_cell(number: int, tone: Tone = Tone.PLAIN) -> Cell:
 
 
 def _build_size_cell(byte_count: int, tone: Tone = Tone.PLAIN) -> Cell:
-    return cell(size(byte_count), tone, byte_count)
+    return cell(format_size(byte_count), tone, byte_count)
 
 
 HITS = TableLayout[ZnodeState, Cell](
@@ -58,7 +58,7 @@ HITS = TableLayout[ZnodeState, Cell](
     (Column("WHERE", 20, 90), lambda _, match: match),
     (Column("SIZE", 8, 12, "right", priority=1), lambda znode, _: _build_size_cell(znode.stat.data_length, Tone.DIM)),
 )
-USAGES = TableLayout[Usage, str](
+USAGES = TableLayout[SubtreeUsage, str](
     (Column("ZNODE", 30, 120), _build_subtree_cell),
     (Column("SIZE", 9, 12, "right"), lambda subtree, _: _build_size_cell(subtree.size)),
     (Column("ZNODES", 7, 12, "right"), lambda subtree, _: _build_count_cell(subtree.znodes)),
@@ -76,7 +76,7 @@ def hits(text: str) -> Rows:
 
     def found(walked: Iterable[ZnodeState]) -> Iterator[Row]:
         for one in walked:
-            name, data = name_of(one.path), one.data or b""
+            name, data = get_basename(one.path), one.data or b""
             named = text in (name if exact else name.lower())
             at = (data if exact else data.lower()).find(needle)
             if named or at >= 0:
@@ -91,7 +91,7 @@ def weights(top: str) -> Rows:
     """What each child of `top` comes to, with all that is below it; the last row is `top` itself."""
 
     def found(walked: Iterable[ZnodeState]) -> Iterator[Row]:
-        for subtree in usage(walked, top):
+        for subtree in compute_usage(walked, top):
             yield USAGES.build_row(subtree.path, subtree, top)
 
     return found
@@ -119,7 +119,7 @@ class WalkScreen(Fed, Screen[str]):
         self._grid = Grid(columns, empty="Reading …")
         self._pane = GridPane(self._grid, id="found")
         self._rows: list[Row] = []
-        self._pace = Pace()
+        self._pace = Progress()
         self._threads = DaemonThreadPool("znode-walk", 1)
         self._begun = time.monotonic()
         self._ended = ""
@@ -142,14 +142,14 @@ class WalkScreen(Fed, Screen[str]):
         try:
             link = await self._threads.run(self._opened)
             begin = partial(self._begin, link)
-            async for found in stream(self._threads, self._pace, begin):
+            async for found in stream_batches(self._threads, self._pace, begin):
                 self._rows += found[: MOST - len(self._rows)]
                 self._grid.set_rows(self._rows)
                 if len(self._rows) == MOST:
                     self._ended = f"ended after {MOST:,}: a narrower search tells more"
                     break
             self._ended = self._ended or "all read"
-        except Stopped:
+        except StoppedError:
             self._ended = "stopped"
         except BrowserError as error:
             self._ended = f"⚠ {error.reason}"
@@ -167,7 +167,7 @@ class WalkScreen(Fed, Screen[str]):
         link = self._open()
         if self._pace.stop.is_set():
             link.close()
-            raise Stopped
+            raise StoppedError
         return link
 
     def _begin(self, link: ZnodeClient) -> Iterator[Row]:
@@ -175,14 +175,14 @@ class WalkScreen(Fed, Screen[str]):
 
     def _tell(self) -> None:
         took = max(0.1, time.monotonic() - self._begun)
-        state = self._ended or f"{self._pace.read / took:,.0f} a second"
+        state = self._ended or f"{self._pace.znode_count / took:,.0f} a second"
         if self._ended and not self._pace.stop.is_set():
             self._pace.stop.set()
-        denied = f" · {format_count(self._pace.denied, 'znode')} not readable" if self._pace.denied else ""
+        denied = f" · {format_count(self._pace.denied_count, 'znode')} not readable" if self._pace.denied_count else ""
         tone = Tone.BLOCKED if state.startswith("⚠") else Tone.DIM if self._ended else Tone.WAITING
         self._pane.titled(
             Piece(self._what, Tone.STRONG),
-            f" below {self._top} · {len(self._rows):,} found in {self._pace.read:,} reads{denied} · ",
+            f" below {self._top} · {len(self._rows):,} found in {self._pace.znode_count:,} reads{denied} · ",
             Piece(state, tone),
         )
 

@@ -25,16 +25,22 @@ from zktui.tui.znodes.edit import Changes
 from zktui.tui.znodes.progress import difference
 from zktui.util.text import format_count
 from zktui.znodes.acl import format_entry
-from zktui.znodes.edit.actions import Action
-from zktui.znodes.edit.apply_diff import Comparison, apply_diff, find_obstacles, gather_differences, selection_problem
-from zktui.znodes.edit.copy_move import copy
-from zktui.znodes.errors import ChangeRefused
-from zktui.znodes.formats.render import size
-from zktui.znodes.paths import moved
-from zktui.znodes.progress import Pace
-from zktui.znodes.transfer.diff import Difference, side_of
-from zktui.znodes.transfer.export_file import Export, load_export, save_export
-from zktui.znodes.transfer.export_format import Record, export
+from zktui.znodes.edit.actions import ChangeKind
+from zktui.znodes.edit.apply_diff import (
+    Comparison,
+    build_diff_edit,
+    find_obstacles,
+    find_selection_error,
+    gather_differences,
+)
+from zktui.znodes.edit.copy_move import build_copy_edit
+from zktui.znodes.errors import ChangeRefusedError
+from zktui.znodes.formats.render import format_size
+from zktui.znodes.paths import to_absolute
+from zktui.znodes.progress import Progress
+from zktui.znodes.transfer.diff import Difference, parse_side
+from zktui.znodes.transfer.export_file import ExportStream, load_export, save_export
+from zktui.znodes.transfer.export_format import ZnodeRecord, read_subtree
 
 SHOWN = 20_000
 """Bytes of each value whose difference is shown."""
@@ -48,15 +54,15 @@ class Carrying(Changes):
         """Copy or move a subtree to a new path. Writing over existing znodes is left to the comparison."""
         verb = "move" if move else "copy"
         question = Question(f"{verb.capitalize()} {source}?", f"{verb} it", source, typed=move)
-        execution = await self._execute(copy(source, target, move=move), question)
-        copied = format_count(execution.plan.counts[Action.CREATE] if execution is not None else 0, "znode")
+        execution = await self._execute(build_copy_edit(source, target, move=move), question)
+        copied = format_count(execution.plan.counts[ChangeKind.CREATE] if execution is not None else 0, "znode")
         return self._report(execution, lambda _: f"{'Moved' if move else 'Copied'} {copied} to {target}")
 
     async def export(self, path: str, name: str) -> bool:
-        def write(link: ZnodeClient, pace: Pace) -> Export:
+        def write(link: ZnodeClient, pace: Progress) -> ExportStream:
             if (file := _file(name)).exists():
-                raise ChangeRefused(f"{name} already exists.", "Choose another name.")
-            lines = Export(link, path, pace)
+                raise ChangeRefusedError(f"{name} already exists.", "Choose another name.")
+            lines = ExportStream(link, path, pace)
             save_export(file, lines)
             return lines
 
@@ -66,22 +72,22 @@ class Carrying(Changes):
         if lines.is_complete:
             self._say(message, "information")
         else:
-            gaps = f"{lines.unread:,} unreadable, {lines.masked:,} with a masked ACL"
+            gaps = f"{lines.unreadable:,} unreadable, {lines.masked:,} with a masked ACL"
             self._say(f"{message} It is incomplete: {gaps}. Press L to log in.")
         return False
 
     async def compare(self, path: str, other: str, reach: Callable[[str], ZnodeClient], *, read_only: bool) -> bool:
         """`reach` opens a session through the member or the ensemble of a name."""
 
-        def look(link: ZnodeClient, pace: Pace) -> Comparison:
+        def look(link: ZnodeClient, pace: Progress) -> Comparison:
             with ExitStack() as stack:
-                theirs: Iterable[Record]
-                if (side := side_of(other)) is None:
+                theirs: Iterable[ZnodeRecord]
+                if (side := parse_side(other)) is None:
                     theirs = stack.enter_context(load_export(str(_file(other.removeprefix("file:")).absolute())))
                 else:
                     there = stack.enter_context(closing(reach(side[0]))) if side[0] else link
-                    theirs = export(_synced(there), side[1], pace)
-                return gather_differences(path, link.chroot, export(_synced(link), path, pace), theirs)
+                    theirs = read_subtree(_synced(there), side[1], pace)
+                return gather_differences(path, link.chroot, read_subtree(_synced(link), path, pace), theirs)
 
         found = await self._read("Comparing", look)
         chosen = found and await self._app.push_screen_wait(ComparisonScreen(found, other, read_only=read_only))
@@ -89,9 +95,9 @@ class Carrying(Changes):
             return False
         replaces = any(difference.left is not None for difference in chosen)
         execution = await self._execute(
-            apply_diff(path, chosen), Question(f"Change {path}?", "apply it", path, replaces)
+            build_diff_edit(path, chosen), Question(f"Change {path}?", "apply it", path, replaces)
         )
-        return self._report(execution, lambda outcome: f"Made {format_count(outcome.made, 'change')}")
+        return self._report(execution, lambda outcome: f"Made {format_count(outcome.applied, 'change')}")
 
 
 class ComparisonScreen(Contained, Screen[list[Difference] | None]):
@@ -116,16 +122,16 @@ class ComparisonScreen(Contained, Screen[list[Difference] | None]):
     def compose(self) -> ComposeResult:
         found, above, below = self._found, GridPane(self._grid), Pane(self._page)
         figures = f"{len(found.differences):,} differ" + (
-            f", {found.same:,} same" if found.is_complete else ", and more"
+            f", {found.same_count:,} same" if found.is_complete else ", and more"
         )
-        above.titled(Piece(figures, Tone.STRONG), f" · {found.top} and {self._other}")
+        above.titled(Piece(figures, Tone.STRONG), f" · {found.root} and {self._other}")
         below.titled("- here  + there", " · space chooses a line" if self._grid.marking else "")
         yield from (above, below, KeyBar())
 
     def on_mount(self) -> None:
         self._grid.set_rows(
             [
-                TABLE.build_row(difference.path, difference, self._found.top, self._obstacles.get(difference.path))
+                TABLE.build_row(difference.path, difference, self._found.root, self._obstacles.get(difference.path))
                 for difference in self._found.differences
             ]
         )
@@ -145,7 +151,7 @@ class ComparisonScreen(Contained, Screen[list[Difference] | None]):
 
     def action_apply(self) -> None:
         marks = self._grid.marks
-        if why := selection_problem(self._found, marks) if marks else "Choose lines first, by space or a.":
+        if why := find_selection_error(self._found, marks) if marks else "Choose lines first, by space or a.":
             self.notify(why, severity="warning", markup=False)
         else:
             self.dismiss([each for each in self._found.differences if each.path in marks])
@@ -155,13 +161,13 @@ def _effect(each: Difference) -> str:
     return CREATES if each.left is None else DELETES if each.right is None else OVERWRITES
 
 
-def _text(record: Record | None) -> str:
+def _text(record: ZnodeRecord | None) -> str:
     if record is None:
         return "(no such znode)"
     data = record.data or b""
-    about = f"({'null' if record.data is None else size(len(data))}; {' '.join(map(format_entry, record.acl or ()))})"
-    rest = f"\n(the first {size(SHOWN)} are shown)" if len(data) > SHOWN else ""
-    return record.problem or f"{about}\n{data[:SHOWN].decode('utf-8', 'backslashreplace')}{rest}"
+    about = f"({'null' if record.data is None else format_size(len(data))}; {' '.join(map(format_entry, record.acl or ()))})"
+    rest = f"\n(the first {format_size(SHOWN)} are shown)" if len(data) > SHOWN else ""
+    return record.read_error or f"{about}\n{data[:SHOWN].decode('utf-8', 'backslashreplace')}{rest}"
 
 
 def _synced(link: ZnodeClient) -> ZnodeClient:
@@ -174,12 +180,12 @@ def _file(name: str) -> Path:
     try:
         return Path(name).expanduser()
     except RuntimeError:
-        raise ChangeRefused(f"{name}: there is no such home directory.") from None
+        raise ChangeRefusedError(f"{name}: there is no such home directory.") from None
 
 
 def _build_difference_cell(difference: Difference) -> Cell:
     one_sided = {CREATES: "only there", DELETES: "only here"}
-    return cell(one_sided.get(_effect(difference), f"conflict: {', '.join(difference.what)}"))
+    return cell(one_sided.get(_effect(difference), f"conflict: {', '.join(difference.kinds)}"))
 
 
 def _build_effect_cell(difference: Difference, obstacle: str | None) -> Cell:
@@ -190,7 +196,7 @@ def _build_effect_cell(difference: Difference, obstacle: str | None) -> Cell:
 
 
 TABLE = TableLayout[Difference, str, str | None](
-    (Column("ZNODE", 24, 100), lambda difference, root, _: cell(moved(difference.path, root))),
+    (Column("ZNODE", 24, 100), lambda difference, root, _: cell(to_absolute(difference.path, root))),
     (Column("DIFFERENCE", 10, 30), lambda difference, _, __: _build_difference_cell(difference)),
     (Column("APPLYING IT", 11, 30), lambda difference, _, obstacle: _build_effect_cell(difference, obstacle)),
 )

@@ -17,8 +17,8 @@ from zktui.tui.support.text import middle, sanitize, width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import LongLines
 from zktui.tui.znodes.value import CHANGED
-from zktui.znodes.formats.render import owner, size
-from zktui.znodes.tree_model import Branch, Shape, Spot, State, name_of, parent_of
+from zktui.znodes.formats.render import format_owner, format_size
+from zktui.znodes.tree_model import Branch, BranchState, TreeModel, TreeRow, get_basename, get_parent_path
 
 STATS = 20_000
 """Stats remembered, of the znodes seen last."""
@@ -70,7 +70,7 @@ class ZnodeTree(LongLines):
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
         super().__init__(id=id)
-        self.shape = Shape()
+        self.shape = TreeModel()
         self._stats: dict[str, Stat] = {}
         self._asked: set[str] = set()
         self._path = "/"
@@ -93,7 +93,7 @@ class ZnodeTree(LongLines):
 
     def clear(self) -> None:
         """An empty tree, of another ensemble."""
-        self.shape = Shape()
+        self.shape = TreeModel()
         self._stats.clear()
         self._fresh.clear()
         self._asked.clear()
@@ -136,7 +136,7 @@ class ZnodeTree(LongLines):
 
     def changed(self) -> None:
         """The shape is another one: find the cursor's row again."""
-        row = self.shape.row(self._path, note=self._note)
+        row = self.shape.find_row_index(self._path, note=self._note)
         self._generation += 1
         self.set_extent(self.virtual_size.width, len(self.shape))
         self._go(min(self._row, len(self.shape) - 1) if row is None else row)
@@ -144,33 +144,33 @@ class ZnodeTree(LongLines):
 
     def go_to(self, path: str) -> bool:
         """Put the cursor on a znode, if it is in the shape."""
-        row = self.shape.row(path)
+        row = self.shape.find_row_index(path)
         if row is not None:
             self._go(row)
         return row is not None
 
     def show_matches(self, branch: Branch) -> None:
         """Its filter is another one: the cursor stays on its znode, or goes to the first that matches."""
-        row = self.shape.row(branch.path)
+        row = self.shape.find_row_index(branch.path)
         if row is None:
             return
-        if parent_of(self._path) != branch.path or self._note or self.shape.row(self._path) is None:
+        if get_parent_path(self._path) != branch.path or self._note or self.shape.find_row_index(self._path) is None:
             self._go(row + 1 if len(branch) else row)
         self.jump(row)
         self.reveal(self._row)
 
-    def in_view(self) -> list[Spot]:
+    def in_view(self) -> list[TreeRow]:
         """What stands in the rows in view."""
         top = self.scroll_offset.y
         bottom = min(len(self.shape), top + self.scrollable_content_region.height)
-        return [self.shape.spot(row) for row in range(top, bottom)]
+        return [self.shape.get_row(row) for row in range(top, bottom)]
 
     # -- cursor
 
     def _go(self, row: int) -> None:
-        spot = self.shape.spot(max(0, min(row, len(self.shape) - 1)))
-        moved = (spot.path, spot.note) != (self._path, self._note)
-        self._path, self._note = spot.path, spot.note
+        spot = self.shape.get_row(max(0, min(row, len(self.shape) - 1)))
+        moved = (spot.path, spot.is_note) != (self._path, self._note)
+        self._path, self._note = spot.path, spot.is_note
         self._row = max(0, min(row, len(self.shape) - 1))
         self.reveal(self._row)
         self.refresh()
@@ -181,7 +181,7 @@ class ZnodeTree(LongLines):
     def _ask(self) -> None:
         if not self.is_mounted:
             return
-        wanted = [s.path for s in self.in_view() if not s.note and s.path not in self._asked]
+        wanted = [s.path for s in self.in_view() if not s.is_note and s.path not in self._asked]
         if wanted:
             self._asked.update(wanted)
             self.post_message(self.Unknown(wanted))
@@ -204,23 +204,23 @@ class ZnodeTree(LongLines):
         return (self._generation, row) if row < len(self.shape) else None
 
     def paint_row(self, row: int) -> Iterable[Segment]:
-        spot = self.shape.spot(row)
+        spot = self.shape.get_row(row)
         tones = self.tones(self.is_cursor(row))
         indent = " " * (1 + INDENT * spot.depth)
-        if spot.note and spot.branch is not None:
+        if spot.is_note and spot.branch is not None:
             words, tone = self._said(spot.branch)
             return [Segment(f"{indent}{words}", tones[tone])]
         stat = self._stats.get(spot.path)
         mark = "▾" if spot.branch is not None else "·" if stat is None else "▸" if stat.num_children else " "
         said = self._facts(spot, stat)
-        fresh = spot.path in self._fresh and not spot.gone
-        head = f"{indent[1:]}{' ' if spot.gone else mark} "
-        name = sanitize(name_of(spot.path))
+        fresh = spot.path in self._fresh and not spot.deleted
+        head = f"{indent[1:]}{' ' if spot.deleted else mark} "
+        name = sanitize(get_basename(spot.path))
         space = self.scrollable_content_region.width - 1 - width(head)
         while len(said) > 1 and space - _cells(said) < min(LEAST, width(name)):
             said.pop()
         name = middle(name, max(LEAST // 2, space - _cells(said)))
-        style = tones[Tone.DIM] + STRUCK if spot.gone else tones[Tone.PLAIN]
+        style = tones[Tone.DIM] + STRUCK if spot.deleted else tones[Tone.PLAIN]
         return [
             Segment(CHANGED if fresh else " ", tones[Tone.WAITING]),
             Segment(head, tones[Tone.DIM]),
@@ -229,9 +229,9 @@ class ZnodeTree(LongLines):
         ]
 
     @staticmethod
-    def _facts(spot: Spot, stat: Stat | None) -> list[tuple[str, Tone]]:
+    def _facts(spot: TreeRow, stat: Stat | None) -> list[tuple[str, Tone]]:
         """What stands behind a name."""
-        if spot.gone:
+        if spot.deleted:
             return [("  deleted", Tone.WAITING)]
         if stat is None:
             return []
@@ -239,28 +239,30 @@ class ZnodeTree(LongLines):
         if stat.num_children:
             branch = spot.branch
             listed = (
-                len(branch.names) - len(branch.gone) if branch and branch.state is State.LISTED else stat.num_children
+                len(branch.names) - len(branch.deleted)
+                if branch and branch.state is BranchState.LISTED
+                else stat.num_children
             )
             old = f", {listed:,} listed" if listed != stat.num_children else ""
             said.append((f" ({stat.num_children:,}{old})", Tone.DIM))
         if stat.ephemeral_owner:
-            said.append((f"  {owner(stat).partition(' 0x')[0]}", Tone.WAITING))
+            said.append((f"  {format_owner(stat).partition(' 0x')[0]}", Tone.WAITING))
         if stat.data_length:
-            said.append((f"  {size(stat.data_length)}", Tone.DIM))
+            said.append((f"  {format_size(stat.data_length)}", Tone.DIM))
         return said
 
     def _said(self, branch: Branch) -> tuple[str, Tone]:
         count = f"{branch.stat.num_children:,}" if branch.stat is not None else "many"
         match branch.state:
-            case State.UNREAD | State.READING:
+            case BranchState.NOT_LOADED | BranchState.LOADING:
                 return "reading…", Tone.WAITING
-            case State.FAILED:
-                return f"⚠ {sanitize(branch.why)} (r reads again)", Tone.BLOCKED
-            case State.TOO_MANY:
+            case BranchState.FAILED:
+                return f"⚠ {sanitize(branch.error)} (r reads again)", Tone.BLOCKED
+            case BranchState.TOO_MANY:
                 return f"{count} children: ⏎ lists all, g goes to one", Tone.WAITING
-            case State.LISTED if branch.filter:
+            case BranchState.LISTED if branch.filter:
                 return f"{len(branch):,} of {len(branch.names):,} match “{sanitize(branch.filter)}”", Tone.KEY
-            case State.LISTED:
+            case BranchState.LISTED:
                 return "no children", Tone.DIM
 
     # -- keys and mouse
@@ -276,44 +278,44 @@ class ZnodeTree(LongLines):
 
     def action_toggle_branch(self) -> None:
         """Open or close; on a note, do what it offers."""
-        spot = self.shape.spot(self._row)
-        if spot.note:
-            if spot.branch is not None and spot.branch.state in (State.TOO_MANY, State.FAILED):
-                self.post_message(self.Unfolded(spot.path, every=spot.branch.state is State.TOO_MANY))
+        spot = self.shape.get_row(self._row)
+        if spot.is_note:
+            if spot.branch is not None and spot.branch.state in (BranchState.TOO_MANY, BranchState.FAILED):
+                self.post_message(self.Unfolded(spot.path, every=spot.branch.state is BranchState.TOO_MANY))
         elif spot.branch is not None and spot.path != "/":
             self._fold(spot.path)
         else:
             self._unfold(spot.path)
 
     def action_inward(self) -> None:
-        spot = self.shape.spot(self._row)
-        if spot.branch is not None and not spot.note:
+        spot = self.shape.get_row(self._row)
+        if spot.branch is not None and not spot.is_note:
             self._go(self._row + 1)
-        elif not spot.note:
+        elif not spot.is_note:
             self._unfold(spot.path)
 
     def action_outward(self) -> None:
-        spot = self.shape.spot(self._row)
-        if spot.branch is not None and not spot.note and spot.path != "/":
+        spot = self.shape.get_row(self._row)
+        if spot.branch is not None and not spot.is_note and spot.path != "/":
             self._fold(spot.path)
-        elif spot.path != "/" or spot.note:
-            self.go_to(spot.path if spot.note else parent_of(spot.path))
+        elif spot.path != "/" or spot.is_note:
+            self.go_to(spot.path if spot.is_note else get_parent_path(spot.path))
 
     def _unfold(self, path: str) -> None:
         stat = self._stats.get(path)
         if stat is not None and not stat.num_children and path != "/":
             self.post_message(self.Unknown([path]))
             return
-        above = self.shape.branch(parent_of(path))
+        above = self.shape.find_branch(get_parent_path(path))
         if path != "/" and above is not None:
-            above.unfold(name_of(path))
+            above.expand(get_basename(path))
             self.changed()
         self.post_message(self.Unfolded(path))
 
     def _fold(self, path: str) -> None:
-        above = self.shape.branch(parent_of(path))
+        above = self.shape.find_branch(get_parent_path(path))
         if above is not None:
-            above.fold(name_of(path))
+            above.collapse(get_basename(path))
             self.changed()
 
     def on_click(self, event: events.Click) -> None:
@@ -322,7 +324,7 @@ class ZnodeTree(LongLines):
             return
         again = row == self._row
         self._go(row)
-        depth = self.shape.spot(row).depth
+        depth = self.shape.get_row(row).depth
         if event.chain > 1 or (again and event.x <= 2 + INDENT * depth):
             self.action_toggle_branch()
 

@@ -27,14 +27,14 @@ from zktui.tui.widgets.line_view import LongLines
 from zktui.tui.widgets.pane import Pane
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.znodes.formats.render import (
-    UNREADABLE_NOT_WATCHED,
-    Document,
-    Form,
+    UNREADABLE_NOT_WATCHED_MESSAGE,
+    DisplayFormat,
     HexRows,
-    document,
-    size,
-    stat_rows,
-    summary,
+    RenderedValue,
+    build_stat_rows,
+    format_size,
+    render_value,
+    summarize_znode,
 )
 
 _KEY = re.compile(r'(\s*)("(?:[^"\\]|\\.)*")(: ?)(.*)', re.DOTALL)
@@ -65,7 +65,7 @@ class DataView(LongLines):
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
         super().__init__(id=id)
         self._rows: Sequence[str | tuple[str, str]] = ()
-        self._form = Form.TEXT
+        self._form = DisplayFormat.TEXT
         self._notice: tuple[str, Tone] | None = None
         self._marked: frozenset[int] = frozenset()
         """Rows that the document did not have before it changed."""
@@ -75,7 +75,7 @@ class DataView(LongLines):
         return self._rows
 
     @property
-    def form(self) -> Form:
+    def form(self) -> DisplayFormat:
         """What the data shown turned out to be."""
         return self._form
 
@@ -84,7 +84,7 @@ class DataView(LongLines):
         """The sentence that stands in place of a document; empty when there is one."""
         return self._notice[0] if self._notice else ""
 
-    def show_rows(self, rows: Sequence[str | tuple[str, str]], form: Form, *, again: bool = False) -> None:
+    def show_rows(self, rows: Sequence[str | tuple[str, str]], form: DisplayFormat, *, again: bool = False) -> None:
         """Lines of data, or (name, value) pairs. `again`: the same document anew, so stay where the reader is."""
         if not again:
             self._marked = frozenset()
@@ -123,14 +123,14 @@ class DataView(LongLines):
         if not isinstance(item, str):
             name, value = item
             return [edge, Segment(fit(name, LABEL), tones[Tone.DIM]), Segment(sanitize(value), tones[Tone.PLAIN])]
-        match = _KEY.match(item) if self._form is Form.JSON else None
+        match = _KEY.match(item) if self._form is DisplayFormat.JSON else None
         if match is not None:
             styles = (tones[Tone.PLAIN], tones[Tone.DIM], tones[Tone.DIM], tones[Tone.PLAIN])
             return [
                 edge,
                 *(Segment(sanitize(part), style) for part, style in zip(match.groups(), styles, strict=True)),
             ]
-        if self._form is Form.HEX:
+        if self._form is DisplayFormat.HEX:
             offset, rest = item[:6], item[6:]
             return [edge, Segment(offset, tones[Tone.DIM]), Segment(rest, tones[Tone.PLAIN])]
         return [edge, Segment(sanitize(item, 8), tones[Tone.PLAIN])]
@@ -180,7 +180,7 @@ class ValuePane(Pane):
         self._gone = False
         self._since = 0.0
         """When the wait for the znode began; 0 when there is none."""
-        self._form = Form.AUTO
+        self._form = DisplayFormat.AUTO
         self._said = ""
         """What the data turned out to be."""
         self._threads = DaemonThreadPool("znode-value", 1)
@@ -197,7 +197,7 @@ class ValuePane(Pane):
         self._threads.close()
 
     def on_resize(self) -> None:
-        if self.data.form is Form.HEX:  # the only form whose rows depend on the width
+        if self.data.form is DisplayFormat.HEX:  # the only form whose rows depend on the width
             self.call_after_refresh(self.guarded(self._paint), again=True)
         self._retitle()
 
@@ -240,7 +240,7 @@ class ValuePane(Pane):
             more = " Its value was not read before." if self._gone else ""
             self.data.show_notice(f"⚠ {answer.reason}{'.' if more else ''}{more}", Tone.BLOCKED)
             if answer.denied:
-                self.explain(path, (f"{UNREADABLE_NOT_WATCHED} Press L to log in.",))
+                self.explain(path, (f"{UNREADABLE_NOT_WATCHED_MESSAGE} Press L to log in.",))
         self._retitle()
 
     def explain(self, path: str, lines: Sequence[str]) -> None:
@@ -264,20 +264,20 @@ class ValuePane(Pane):
         if self._znode is None or not self.is_attached:
             return
         if self.stat:
-            self.data.show_rows(stat_rows(self._znode, self._wall()), Form.TEXT, again=again)
+            self.data.show_rows(build_stat_rows(self._znode, self._wall()), DisplayFormat.TEXT, again=again)
         elif self._znode.data is None:
             self.data.show_notice("No data (null).")
         elif not self._znode.data:
             self.data.show_notice("No data: 0 bytes.")
         else:
             columns = 16 if self.data.scrollable_content_region.width >= HEX_WIDTH else 8
-            make = partial(document, self._znode.data, self._form, columns)
+            make = partial(render_value, self._znode.data, self._form, columns)
             if len(self._znode.data) <= AT_ONCE:
                 self._put(make(), again=again)
             else:
                 self.run_worker(partial(self._prepare, make, again=again), name=PREPARE, group=PREPARE, exclusive=True)
 
-    async def _prepare(self, make: Callable[[], Document], *, again: bool) -> None:
+    async def _prepare(self, make: Callable[[], RenderedValue], *, again: bool) -> None:
         """A long value is unpacked and laid out beside the screen, which goes on."""
         znode, self.preparing = self._znode, True
         try:
@@ -288,14 +288,14 @@ class ValuePane(Pane):
             self._put(made, again=again)
             self._retitle()
 
-    def _put(self, made: Document, *, again: bool) -> None:
-        self._said = made.said
-        self.data.show_rows(made.rows, made.form, again=again)
+    def _put(self, made: RenderedValue, *, again: bool) -> None:
+        self._said = made.label
+        self.data.show_rows(made.rows, made.display_format, again=again)
 
     def _retitle(self) -> None:
         words: list[str] = []
         if self._znode is not None:
-            words = ["stat"] if self.stat else summary(self._znode, self._said)
+            words = ["stat"] if self.stat else summarize_znode(self._znode, self._said)
         pieces = [Piece(f" · {word}") for word in words]
         if self._gone:
             pieces.insert(0, Piece(" · deleted; its last value", Tone.BLOCKED) if self._znode else Piece(" · deleted"))
@@ -322,7 +322,7 @@ class ValuePane(Pane):
             self.notify(f"There is no value to {wanted}.", severity="warning", markup=False)
             return None
         if znode.truncated:
-            told = f"It has {size(znode.stat.data_length)}, of which {size(len(znode.data))} were read: too much to"
+            told = f"It has {format_size(znode.stat.data_length)}, of which {format_size(len(znode.data))} were read: too much to"
             self.notify(f"{told} {wanted}.", severity="warning", markup=False)
             return None
         return znode.data
@@ -338,7 +338,7 @@ class ValuePane(Pane):
             why = getattr(error, "strerror", None) or str(error)
             self.notify(f"Nothing was saved to {name}: {why}.", severity="warning", markup=False)
         else:
-            self.notify(f"Saved {size(len(data))} to {name}", markup=False, timeout=4)
+            self.notify(f"Saved {format_size(len(data))} to {name}", markup=False, timeout=4)
 
     def action_copy_value(self) -> None:
         """The value as text, exactly; one that is no text as hex."""
@@ -350,7 +350,7 @@ class ValuePane(Pane):
         except UnicodeDecodeError:
             text, what = data.hex(), " as hex, since it is no text"
         app_of(self).copy_to_clipboard(text)
-        told = f"Copied the value of {self.path!a}: {size(len(data))}{what}"
+        told = f"Copied the value of {self.path!a}: {format_size(len(data))}{what}"
         if len(text.encode()) * 4 // 3 > CLIPBOARD:
             self.notify(f"{told}. Some terminals take no more than 56 KB.", severity="warning", markup=False)
         else:

@@ -12,9 +12,9 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import BrowserError
 from zktui.core.interfaces.znodes import WatchEventType, ZnodeClient
 from zktui.util.concurrency import DaemonThreadPool, spawn_task
-from zktui.znodes.connection import Router
-from zktui.znodes.reader import preferred
-from zktui.znodes.tree_model import parent_of
+from zktui.znodes.connection import SessionRouter
+from zktui.znodes.reader import rank_pods
+from zktui.znodes.tree_model import get_parent_path
 
 GATHER = 0.1
 """Seconds for which changes are gathered before the screen hears of them."""
@@ -33,7 +33,7 @@ class Watching:
 
     def __init__(
         self,
-        router: Router,
+        router: SessionRouter,
         on_change: Callable[[set[str]], None],
         on_fault: Callable[[Exception], object],
     ) -> None:
@@ -97,7 +97,7 @@ class Watching:
             return
         try:
             if self._link is None:
-                opener = self._router.opener(view.ensemble, preferred(view))
+                opener = self._router.make_opener(view.ensemble, rank_pods(view))
                 link = await self._threads.run(partial(self._opened, opener))
                 if self._view is None or self._view.key != view.key or route != self._router.route:
                     self._threads.submit(link.close)
@@ -150,7 +150,7 @@ class Watching:
             return
         self._changed.add(path)
         if what in (WatchEventType.CREATED, WatchEventType.DELETED):
-            self._changed.add(parent_of(path))
+            self._changed.add(get_parent_path(path))
         if not self._gathering:
             self._gathering = True
             asyncio.get_running_loop().call_later(GATHER, self._tell)

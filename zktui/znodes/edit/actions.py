@@ -9,14 +9,14 @@ if TYPE_CHECKING:
     pass
 
 
-class Skip(NamedTuple):
+class SkippedZnode(NamedTuple):
     """A znode that the command leaves out."""
 
     path: str
     reason: str
 
 
-class Action(enum.StrEnum):
+class ChangeKind(enum.StrEnum):
     """The kinds of change, as plans and backups name them."""
 
     CREATE = "create"

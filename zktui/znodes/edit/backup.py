@@ -1,4 +1,4 @@
-"""Backup files: what a change replaces is on disk before the change is sent.
+"""Backup files, which save the state that a change replaces to disk before the change is sent.
 
 After a header, each batch has one line per change and then a line with its outcome. A batch is applied as a whole or
 not at all. A batch without an outcome line was sent, and its result is unknown.
@@ -19,20 +19,20 @@ from typing import Any, NamedTuple
 
 from zktui.core.interfaces.znodes import AclEntry
 from zktui.znodes.acl import format_entry
-from zktui.znodes.edit.actions import Action, Skip
+from zktui.znodes.edit.actions import ChangeKind, SkippedZnode
 from zktui.znodes.errors import StorageError
-from zktui.znodes.transfer.export_format import Record, decode_record, encode_record
+from zktui.znodes.transfer.export_format import ZnodeRecord, decode_record, encode_record
 
-FORMAT = "zktui/znode-changes/v1"
+BACKUP_FORMAT = "zktui/znode-changes/v1"
 UNDO_PREFIX = "undo "
-_DIRECTORY = "znodes"
-_MAX_HEADER = 8 << 20
+_BACKUP_DIRECTORY = "znodes"
+_MAX_HEADER_BYTES = 8 << 20
 
 
 class Backup(NamedTuple):
     file: Path
-    place: str
-    """The ensemble, as `Link.place` names it."""
+    ensemble_id: str
+    """The ensemble that was changed, as its `ZnodeClient` identifies it."""
     description: str
     created_at: float
     undone: bool
@@ -50,60 +50,60 @@ class Backup(NamedTuple):
 
 
 class BackupEntry(NamedTuple):
-    """One change, and what it replaced."""
+    """One change, and the state that it replaced."""
 
-    action: Action
+    action: ChangeKind
     path: str
-    previous: Record | None
+    previous: ZnodeRecord | None
     fingerprint: str
-    """Identifies the data or the ACL that the change left."""
-    mark: int | None = None
-    """The mzxid that the change left, or the aversion for an ACL. None if the outcome is unknown."""
+    """Identifies the data or the ACL after the change."""
+    revision: int | None = None
+    """The mzxid after the change, or the aversion for an ACL change. It is None if the outcome is unknown."""
 
 
-def data_fingerprint(data: bytes | None) -> str:
+def fingerprint_data(data: bytes | None) -> str:
     return "null" if data is None else hashlib.sha256(data).hexdigest()
 
 
-def acl_fingerprint(acl: Iterable[AclEntry]) -> str:
+def fingerprint_acl(acl: Iterable[AclEntry]) -> str:
     return " ".join(sorted(map(format_entry, acl)))
 
 
 class BackupWriter:
     """Writes one backup, which only its owner can read. The file is created with the first batch."""
 
-    def __init__(self, state: Path, place: str, description: str) -> None:
-        self._directory = state / _DIRECTORY
-        self._header = {"format": FORMAT, "place": place, "what": description}
+    def __init__(self, state_dir: Path, ensemble_id: str, description: str) -> None:
+        self._directory = state_dir / _BACKUP_DIRECTORY
+        self._header = {"format": BACKUP_FORMAT, "place": ensemble_id, "what": description}
         self._descriptor = -1
         self._batch_start = 0
         self._batches = 0
         self.file: Path | None = None
 
     def begin_batch(self, entries: Sequence[BackupEntry]) -> None:
-        """Write the entries to disk. Raises StorageError, in which case the batch must not be sent."""
+        """Write the entries to disk. Raises `StorageError`, in which case the batch must not be sent."""
         try:
             if self.file is None:
                 self._create()
             self._batch_start = os.lseek(self._descriptor, 0, os.SEEK_END)
         except OSError as error:
-            raise self._error(error) from error
+            raise self._to_storage_error(error) from error
         self._batches += 1
         try:
             self._write(map(_encode_entry, entries))
             os.fsync(self._descriptor)
         except OSError as error:
             self.cancel_batch()
-            raise self._error(error) from error
+            raise self._to_storage_error(error) from error
 
-    def end_batch(self, marks: Sequence[tuple[str, int]]) -> None:
-        """Record the actual path and the mark of each change. Raises StorageError."""
+    def end_batch(self, results: Sequence[tuple[str, int]]) -> None:
+        """Record the actual path and the revision of each change. Raises `StorageError`."""
         end = os.lseek(self._descriptor, 0, os.SEEK_END)
         try:
-            self._write([{"made": marks}])
+            self._write([{"made": results}])
         except OSError as error:
             self._truncate(end)
-            raise self._error(error) from error
+            raise self._to_storage_error(error) from error
 
     def cancel_batch(self) -> None:
         """Remove a batch that was not applied. If that fails, undo treats its outcome as unknown."""
@@ -141,7 +141,7 @@ class BackupWriter:
         with suppress(OSError):
             os.ftruncate(self._descriptor, size)
 
-    def _error(self, error: OSError) -> StorageError:
+    def _to_storage_error(self, error: OSError) -> StorageError:
         return StorageError(f"Cannot write the backup in {self._directory}: {error.strerror}")
 
 
@@ -150,23 +150,23 @@ def _encode_entry(entry: BackupEntry) -> dict[str, object]:
     return {"do": entry.action.value, "path": entry.path, "left": entry.fingerprint, **previous}
 
 
-def list_backups(state: Path) -> list[Backup]:
+def list_backups(state_dir: Path) -> list[Backup]:
     """Return the backups, newest first. Other files are ignored."""
-    backups = filter(None, map(_read_header, (state / _DIRECTORY).glob("*.jsonl")))
+    backups = filter(None, map(_read_header, (state_dir / _BACKUP_DIRECTORY).glob("*.jsonl")))
     return sorted(backups, key=lambda backup: (backup.created_at, backup.id), reverse=True)
 
 
-def find_last_change(state: Path, place: str) -> Backup | None:
+def find_last_change(state_dir: Path, ensemble_id: str) -> Backup | None:
     """Return the newest change of this ensemble that is neither undone nor an undo, so that undo walks back in time."""
-    candidates = (backup for backup in list_backups(state) if backup.place == place)
+    candidates = (backup for backup in list_backups(state_dir) if backup.ensemble_id == ensemble_id)
     return next((backup for backup in candidates if not backup.undone and not backup.is_undo), None)
 
 
 def _read_header(file: Path) -> Backup | None:
     try:
         with file.open("rb") as lines:
-            header: Any = json.loads(lines.readline(_MAX_HEADER))
-        if header["format"] != FORMAT:
+            header: Any = json.loads(lines.readline(_MAX_HEADER_BYTES))
+        if header["format"] != BACKUP_FORMAT:
             return None
         undone = file.with_suffix(".undone").exists()
         return Backup(file, str(header["place"]), str(header["what"]), float(header["at"]), undone)
@@ -174,8 +174,11 @@ def _read_header(file: Path) -> Backup | None:
         return None
 
 
-def read_entries(backup: Backup) -> Iterator[BackupEntry | Skip]:
-    """Yield the changes that were or may have been made, in order, and a Skip for each damaged line. Raises OSError."""
+def read_entries(backup: Backup) -> Iterator[BackupEntry | SkippedZnode]:
+    """Yield the changes that were or may have been made, in order, and a `SkippedZnode` for each damaged line.
+
+    Raises `OSError`.
+    """
     batch: list[BackupEntry] = []
     with backup.file.open("rb") as lines:
         next(lines, None)
@@ -183,8 +186,8 @@ def read_entries(backup: Backup) -> Iterator[BackupEntry | Skip]:
             try:
                 row: Any = json.loads(line)
                 if "made" in row:
-                    marks = [(str(path), int(mark)) for path, mark in row["made"]]
-                    yield from _with_marks(batch, marks)
+                    results = [(str(path), int(revision)) for path, revision in row["made"]]
+                    yield from _with_results(batch, results)
                     batch = []
                 elif "refused" in row:
                     batch = []
@@ -192,22 +195,24 @@ def read_entries(backup: Backup) -> Iterator[BackupEntry | Skip]:
                     batch.append(_decode_entry(row, number))
             except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
                 if line.endswith(b"\n") and line.strip():  # an unfinished last line was never acted on
-                    yield Skip(f"line {number} of backup {backup.id}", "it is damaged")
+                    yield SkippedZnode(f"line {number} of backup {backup.id}", "it is damaged")
     yield from batch
 
 
 def _decode_entry(row: Any, line: int) -> BackupEntry:
-    action = Action(row["do"])
-    previous = None if action is Action.CREATE else decode_record(row["was"], line)
+    action = ChangeKind(row["do"])
+    previous = None if action is ChangeKind.CREATE else decode_record(row["was"], line)
     return BackupEntry(action, str(row["path"]), previous, str(row["left"]))
 
 
-def _with_marks(batch: list[BackupEntry], marks: list[tuple[str, int]]) -> Iterator[BackupEntry]:
-    """Give the marks to the last entries. Any before them belong to a batch whose outcome is unknown."""
-    first = len(batch) - len(marks)
-    pairs = list(zip(batch[first:], marks, strict=True)) if first >= 0 else []
+def _with_results(batch: list[BackupEntry], results: list[tuple[str, int]]) -> Iterator[BackupEntry]:
+    """Attach the results to the last entries. Any entries before them belong to a batch whose outcome is unknown."""
+    first = len(batch) - len(results)
+    pairs = list(zip(batch[first:], results, strict=True)) if first >= 0 else []
     if not pairs or not all(path.startswith(entry.path) for entry, (path, _) in pairs):  # a line is missing
         yield from batch
         return
     yield from batch[:first]
-    yield from (entry._replace(path=path, mark=mark) for entry, (path, mark) in pairs)  # a sequential path has grown
+    yield from (
+        entry._replace(path=path, revision=revision) for entry, (path, revision) in pairs
+    )  # a sequential znode's path has gained its suffix

@@ -6,48 +6,55 @@ from collections.abc import Iterator
 
 from zktui.core.interfaces.znodes import AclEntry, ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.core.zookeeper.types import Stat
-from zktui.znodes.acl import OPEN, format_acl, is_same
-from zktui.znodes.edit.operations import CreateZnode, Edit, Failure, PlanItem, UpdateZnode
-from zktui.znodes.errors import ChangeRefused
+from zktui.znodes.acl import OPEN_ACL, format_acl, is_same_acl
+from zktui.znodes.edit.operations import CreateZnode, Edit, PlanItem, PredictedFailure, UpdateZnode
+from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState, fetch_acls, fetch_stats, fetch_znode
-from zktui.znodes.progress import Pace
-from zktui.znodes.protected import reserved_roots
+from zktui.znodes.progress import Progress
+from zktui.znodes.protected import get_reserved_roots
 from zktui.znodes.walk import walk
 
 
-def set_data(path: str, data: bytes | None, *, version: int | None = None, seen: Stat | None = None) -> Edit:
-    """Replace the data, provided that the znode has `version`, or is still the one that was `seen`."""
+def build_set_edit(
+    path: str, data: bytes | None, *, version: int | None = None, expected_stat: Stat | None = None
+) -> Edit:
+    """Return an edit that replaces the data, provided that the znode has `version` or still matches `expected_stat`."""
 
-    def compute(link: ZnodeClient, _: Pace) -> Iterator[PlanItem]:
-        current = fetch_znode(link, path)
+    def compute(client: ZnodeClient, _: Progress) -> Iterator[PlanItem]:
+        current = fetch_znode(client, path)
         require_version(current, version)
-        if seen is not None and current.stat.mzxid != seen.mzxid:
+        if expected_stat is not None and current.stat.mzxid != expected_stat.mzxid:
             raise ZnodeError(path, ZnodeErrorReason.BAD_VERSION)
         if current.data != data:
-            yield UpdateZnode(current, writes=True, data=data)
+            yield UpdateZnode(current, writes_data=True, data=data)
 
     return Edit(f"set {path}", compute)
 
 
-def create(znode: CreateZnode, *, parents: bool = False) -> Edit:
-    """Create a znode. With `parents`, missing ancestors are created with the same ACL."""
+def build_create_edit(znode: CreateZnode, *, parents: bool = False) -> Edit:
+    """Return an edit that creates a znode. With `parents`, missing ancestors are created with the same ACL."""
 
-    def compute(link: ZnodeClient, _: Pace) -> Iterator[PlanItem]:
-        if not znode.mode.is_sequential and fetch_stats(link, [znode.path])[0] is not None:
-            yield Failure(ZnodeError(znode.path, ZnodeErrorReason.NODE_EXISTS))
+    def compute(client: ZnodeClient, _: Progress) -> Iterator[PlanItem]:
+        if not znode.mode.is_sequential and fetch_stats(client, [znode.path])[0] is not None:
+            yield PredictedFailure(ZnodeError(znode.path, ZnodeErrorReason.NODE_EXISTS))
         if parents:
-            yield from create_parents(link, znode.path, znode.acl)
+            yield from plan_missing_parents(client, znode.path, znode.acl)
         yield znode
 
     return Edit(f"create {znode.path}", compute)
 
 
-def set_acl(path: str, acl: tuple[AclEntry, ...], *, recursive: bool = False, seen: Stat | None = None) -> Edit:
-    """Replace the ACL wherever it differs, provided that the ACL of `path` is still the one that was `seen`."""
+def build_acl_edit(
+    path: str, acl: tuple[AclEntry, ...], *, recursive: bool = False, expected_stat: Stat | None = None
+) -> Edit:
+    """Return an edit that replaces the ACL wherever it differs.
 
-    def compute(link: ZnodeClient, pace: Pace) -> Iterator[PlanItem]:
-        without = reserved_roots(link.chroot) if path == "/" and not link.chroot else ()
-        znodes = walk(link, path, pace, acls=True, without=without) if recursive else fetch_acls(link, [path])
+    With `expected_stat`, it fails if the ACL of `path` has changed since that stat was read.
+    """
+
+    def compute(client: ZnodeClient, progress: Progress) -> Iterator[PlanItem]:
+        excluded = get_reserved_roots(client.chroot) if path == "/" and not client.chroot else ()
+        znodes = walk(client, path, progress, acls=True, excluded=excluded) if recursive else fetch_acls(client, [path])
         for znode in znodes:
             if znode is None or znode.acl is None:
                 raise (
@@ -55,30 +62,34 @@ def set_acl(path: str, acl: tuple[AclEntry, ...], *, recursive: bool = False, se
                     if znode is None
                     else ZnodeError(znode.path, ZnodeErrorReason.NO_AUTH)
                 )
-            if znode.problem and znode.stat.num_children:
+            if znode.read_error and znode.stat.num_children:
                 raise ZnodeError(
                     znode.path, ZnodeErrorReason.NO_AUTH, "its children cannot be listed; change its own ACL first"
                 )
-            if seen is not None and znode.path == path and _acl_version(znode.stat) != _acl_version(seen):
+            if (
+                expected_stat is not None
+                and znode.path == path
+                and _get_acl_version(znode.stat) != _get_acl_version(expected_stat)
+            ):
                 raise ZnodeError(path, ZnodeErrorReason.BAD_VERSION)
-            if not is_same(znode.acl, acl):
+            if not is_same_acl(znode.acl, acl):
                 yield UpdateZnode(znode, acl=acl)
 
     return Edit(f"acl {path} {format_acl(acl)}", compute)
 
 
-def create_parents(link: ZnodeClient, path: str, acl: tuple[AclEntry, ...] = OPEN) -> list[CreateZnode]:
+def plan_missing_parents(client: ZnodeClient, path: str, acl: tuple[AclEntry, ...] = OPEN_ACL) -> list[CreateZnode]:
     """Return the operations that create the missing ancestors of `path`."""
     names = path.split("/")[1:-1]
     ancestors = ["/" + "/".join(names[:depth]) for depth in range(len(names) + 1)] if path != "/" else []
-    existing = fetch_stats(link, ancestors)
+    existing = fetch_stats(client, ancestors)
     return [CreateZnode(parent, None, acl) for parent, znode in zip(ancestors, existing, strict=True) if znode is None]
 
 
 def require_version(znode: ZnodeState, version: int | None) -> None:
     if version is not None and znode.stat.version != version:
-        raise ChangeRefused(f"{znode.path} has version {znode.stat.version}, not {version}.", "Read it again.")
+        raise ChangeRefusedError(f"{znode.path} has version {znode.stat.version}, not {version}.", "Read it again.")
 
 
-def _acl_version(stat: Stat) -> tuple[int, int]:
+def _get_acl_version(stat: Stat) -> tuple[int, int]:
     return stat.czxid, stat.aversion

@@ -7,38 +7,41 @@ from collections.abc import Iterator
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.util.text import format_count
 from zktui.znodes.edit.basic import require_version
-from zktui.znodes.edit.operations import Blocker, DeleteZnode, Edit, PlanItem
-from zktui.znodes.errors import ChangeRefused
+from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanBlocker, PlanItem
+from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState, fetch_znode
-from zktui.znodes.progress import Pace
-from zktui.znodes.protected import RESERVED
+from zktui.znodes.progress import Progress
+from zktui.znodes.protected import RESERVED_PATH
 from zktui.znodes.walk import walk
 
 
-def delete(path: str, *, recursive: bool = False, version: int | None = None) -> Edit:
-    """Delete a znode, provided that it has `version`. With `recursive`, its descendants are deleted too."""
+def build_delete_edit(path: str, *, recursive: bool = False, version: int | None = None) -> Edit:
+    """Return an edit that deletes a znode if it has `version`. With `recursive`, its descendants are deleted too."""
 
-    def compute_one(link: ZnodeClient, _: Pace) -> Iterator[PlanItem]:
-        znode = fetch_znode(link, path)
+    def compute_one(client: ZnodeClient, _: Progress) -> Iterator[PlanItem]:
+        znode = fetch_znode(client, path)
         require_version(znode, version)
         if znode.stat.num_children:
             children = format_count(znode.stat.num_children, "child", "children")
-            raise ChangeRefused(f"{path} has {children}.", "Use -r to delete the subtree.")
-        yield from delete_znode(znode)
+            raise ChangeRefusedError(f"{path} has {children}.", "Use -r to delete the subtree.")
+        yield from plan_deletion(znode)
 
-    def compute_subtree(link: ZnodeClient, pace: Pace) -> Iterator[PlanItem]:
-        if path == "/" and not link.chroot:
-            raise ChangeRefused(f"/ cannot be deleted: it holds {RESERVED}, which is reserved by ZooKeeper.")
-        for znode in walk(link, path, pace, acls=True):
-            if znode.path == path and not znode.problem:
+    def compute_subtree(client: ZnodeClient, progress: Progress) -> Iterator[PlanItem]:
+        if path == "/" and not client.chroot:
+            raise ChangeRefusedError(f"/ cannot be deleted: it holds {RESERVED_PATH}, which is reserved by ZooKeeper.")
+        for znode in walk(client, path, progress, acls=True):
+            if znode.path == path and not znode.read_error:
                 require_version(znode, version)
-            yield from delete_znode(znode)
+            yield from plan_deletion(znode)
 
     return Edit(f"rm -r {path}", compute_subtree) if recursive else Edit(f"rm {path}", compute_one)
 
 
-def delete_znode(znode: ZnodeState) -> Iterator[PlanItem]:
-    """Yield the deletion. An unreadable znode blocks the plan: it cannot be backed up, nor its children listed."""
-    if znode.problem:
-        yield Blocker(ZnodeError(znode.path, ZnodeErrorReason.NO_AUTH, "nothing was deleted"))
+def plan_deletion(znode: ZnodeState) -> Iterator[PlanItem]:
+    """Yield the deletion.
+
+    An unreadable znode blocks the plan: it cannot be backed up, nor can its children be listed.
+    """
+    if znode.read_error:
+        yield PlanBlocker(ZnodeError(znode.path, ZnodeErrorReason.NO_AUTH, "nothing was deleted"))
     yield DeleteZnode(znode._replace(data=None))

@@ -1,4 +1,4 @@
-"""Puts plans and outcomes into words, for the command line and the browser alike."""
+"""Describes plans and outcomes as text, for both the command line and the browser."""
 
 from __future__ import annotations
 
@@ -7,41 +7,48 @@ from itertools import islice
 from typing import NamedTuple
 
 from zktui.util.text import format_count
-from zktui.znodes.acl import OPEN, format_acl
-from zktui.znodes.edit.actions import Action
-from zktui.znodes.edit.plan import NotesByCause, PathNotes, Plan
-from zktui.znodes.edit.writer import Outcome
-from zktui.znodes.formats.render import size
+from zktui.znodes.acl import OPEN_ACL, format_acl
+from zktui.znodes.edit.actions import ChangeKind
+from zktui.znodes.edit.plan import EditPlan, NotesByCause, PathNotes
+from zktui.znodes.edit.writer import EditOutcome
+from zktui.znodes.formats.render import format_size
 
-_VERBS = {Action.CREATE: "Create", Action.WRITE: "Overwrite", Action.ACL: "Change the ACL of", Action.DELETE: "Delete"}
+_VERBS = {
+    ChangeKind.CREATE: "Create",
+    ChangeKind.WRITE: "Overwrite",
+    ChangeKind.ACL: "Change the ACL of",
+    ChangeKind.DELETE: "Delete",
+}
 
 
-class Line(NamedTuple):
+class PlanLine(NamedTuple):
     text: str
     is_warning: bool = False
 
 
-def describe_plan(plan: Plan, limit: int) -> Iterator[Line]:
+def describe_plan(plan: EditPlan, limit: int) -> Iterator[PlanLine]:
     """Yield the totals, then the details, with at most `limit` entries of each kind."""
-    for action in Action:
+    for action in ChangeKind:
         if plan.counts[action]:
-            data = "" if action is Action.ACL else f", {size(plan.sizes[action])} of data"
-            yield Line(f"{_VERBS[action]} {format_count(plan.counts[action], 'znode')}{data}")
+            data = "" if action is ChangeKind.ACL else f", {format_size(plan.sizes[action])} of data"
+            yield PlanLine(f"{_VERBS[action]} {format_count(plan.counts[action], 'znode')}{data}")
     if not plan.total:
-        yield Line("Nothing to change")
-    yield from map(Line, _describe_acls(plan, limit))
-    yield from map(Line, describe_notes(plan.counter_steps, "Advance the sequence counter of {path} {text}", limit))
-    yield from map(Line, describe_notes(plan.temporary_acls, "Add {text} to {path} until the change is done", limit))
+        yield PlanLine("Nothing to change")
+    yield from map(PlanLine, _describe_acls(plan, limit))
+    yield from map(PlanLine, describe_notes(plan.counter_steps, "Advance the sequence counter of {path} {text}", limit))
+    yield from map(
+        PlanLine, describe_notes(plan.temporary_acls, "Add {text} to {path} until the change is done", limit)
+    )
     warnings = (
         *_describe_sessions(plan, limit),
         *describe_notes(plan.denials, "The server will probably refuse this at {path}: {text}", limit),
         *describe_warnings(plan, limit),
     )
-    yield from (Line(text, is_warning=True) for text in warnings)
+    yield from (PlanLine(text, is_warning=True) for text in warnings)
 
 
-def describe_warnings(plan: Plan, limit: int) -> Iterator[str]:
-    """Yield what the user must be told even if the plan is not shown."""
+def describe_warnings(plan: EditPlan, limit: int) -> Iterator[str]:
+    """Yield the warnings that the user must see even if the plan is not shown."""
     skipped = "Not restored: {path}: {text}" if plan.edit.undoes is not None else "Left out: {path}: {text}"
     yield from describe_notes(plan.skipped, skipped, limit)
     yield from _describe_causes(plan.irreversible, "Undo cannot restore {path}: {text}", limit)
@@ -56,20 +63,20 @@ def describe_notes(notes: PathNotes, template: str, limit: int) -> Iterator[str]
         yield f"  and {notes.count - limit:,} more"
 
 
-def describe_leftovers(outcome: Outcome, limit: int) -> Iterator[str]:
-    """Yield what turned out differently from the plan."""
+def describe_leftovers(outcome: EditOutcome, limit: int) -> Iterator[str]:
+    """Yield a line for each deviation from the plan."""
     yield from describe_notes(outcome.skipped, "Not restored: {path}: {text}", limit)
     yield from describe_notes(outcome.temporary_acls, "{path} may still have its temporary ACL; check it", limit)
 
 
-def describe_failure(outcome: Outcome, total: int) -> str:
+def describe_failure(outcome: EditOutcome, total: int) -> str:
     """Return why a change stopped and how far it got."""
     cause = str(outcome.error).rstrip(".") or "Interrupted"
     if outcome.unknown:
         unknown = f"The reply for {format_count(outcome.unknown, 'more change')} was lost: either all were made or none"
-        return f"{cause}. {outcome.made:,} of {total:,} changes were confirmed. {unknown}."
-    if outcome.made:
-        return f"{cause}. {outcome.made:,} of {total:,} changes were made."
+        return f"{cause}. {outcome.applied:,} of {total:,} changes were confirmed. {unknown}."
+    if outcome.applied:
+        return f"{cause}. {outcome.applied:,} of {total:,} changes were made."
     return f"{cause}. {'Only an ACL was changed temporarily' if outcome.backup_id else 'Nothing was changed'}."
 
 
@@ -83,8 +90,8 @@ def _describe_causes(notes: NotesByCause, template: str, limit: int) -> Iterator
         yield template.format(path=next(iter(znodes.listed)) + others, text=cause)
 
 
-def _describe_acls(plan: Plan, limit: int) -> Iterator[str]:
-    if set(plan.resulting_acls) == {OPEN} and not (plan.counts[Action.ACL] or plan.counts[Action.WRITE]):
+def _describe_acls(plan: EditPlan, limit: int) -> Iterator[str]:
+    if set(plan.resulting_acls) == {OPEN_ACL} and not (plan.counts[ChangeKind.ACL] or plan.counts[ChangeKind.WRITE]):
         return
     for acl, znodes in islice(plan.resulting_acls.items(), limit):
         others = f" and {znodes.count - 1:,} more" if znodes.count > 1 else ""
@@ -93,10 +100,10 @@ def _describe_acls(plan: Plan, limit: int) -> Iterator[str]:
         yield "  and other ACLs"
 
 
-def _describe_sessions(plan: Plan, limit: int) -> Iterator[str]:
-    for session, number in plan.sessions.most_common(limit):
+def _describe_sessions(plan: EditPlan, limit: int) -> Iterator[str]:
+    for session, znode_count in plan.sessions.most_common(limit):
         client = f" (client {plan.clients[session]})" if session in plan.clients else ""
-        example = f"{'such as ' * (number > 1)}{plan.session_examples[session]}"
-        yield f"{format_count(number, 'live ephemeral znode')} of session {session}{client}: {example}"
+        example = f"{'such as ' * (znode_count > 1)}{plan.session_examples[session]}"
+        yield f"{format_count(znode_count, 'live ephemeral znode')} of session {session}{client}: {example}"
     if len(plan.sessions) > limit:
         yield f"  and {format_count(len(plan.sessions) - limit, 'more session')}"

@@ -7,93 +7,109 @@ from typing import NamedTuple
 
 from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.util.text import format_count
-from zktui.znodes.acl import OPEN
+from zktui.znodes.acl import OPEN_ACL
 from zktui.znodes.disk_map import PathStore
-from zktui.znodes.edit.actions import Skip
-from zktui.znodes.edit.basic import create_parents
-from zktui.znodes.edit.delete import delete_znode
-from zktui.znodes.edit.merge import AclChoice, Verdict, import_acl_choice, merge_znode, pair_with_targets, verdict_of
-from zktui.znodes.edit.operations import Blocker, Edit, PlanItem
-from zktui.znodes.errors import ChangeRefused
+from zktui.znodes.edit.actions import SkippedZnode
+from zktui.znodes.edit.basic import plan_missing_parents
+from zktui.znodes.edit.delete import plan_deletion
+from zktui.znodes.edit.merge import (
+    AclChoice,
+    MergeVerdict,
+    choose_import_acl,
+    get_verdict,
+    merge_znode,
+    pair_with_targets,
+)
+from zktui.znodes.edit.operations import Edit, PlanBlocker, PlanItem
+from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import fetch_stats
-from zktui.znodes.paths import inside, moved, steps, under
-from zktui.znodes.progress import Pace
-from zktui.znodes.protected import reserved_roots
-from zktui.znodes.transfer.export_format import Record
+from zktui.znodes.paths import is_within, split_path, to_absolute, to_relative
+from zktui.znodes.progress import Progress
+from zktui.znodes.protected import get_reserved_roots
+from zktui.znodes.transfer.export_format import ZnodeRecord
 from zktui.znodes.walk import walk
 
 
 class ImportOptions(NamedTuple):
     overwrite: bool = False
     delete: bool = False
-    """Also delete the znodes that the export does not have."""
+    """Whether to also delete the znodes that are not in the export."""
     parents: bool = False
     only: tuple[str, ...] = ()
     acl: AclChoice = None
 
 
-def import_tree(
-    top: str, records: PathStore[Record], options: ImportOptions, on_verdict: Callable[[str, Verdict], None]
+def build_import_edit(
+    root: str, records: PathStore[ZnodeRecord], options: ImportOptions, on_verdict: Callable[[str, MergeVerdict], None]
 ) -> Edit:
-    """Put an export below `top`. `on_verdict` is called for each record while the plan is made."""
+    """Return an edit that imports an export below `root`. `on_verdict` is called for each record during planning."""
 
-    def compute(link: ZnodeClient, pace: Pace) -> Iterator[PlanItem]:
-        yield from _merge(link, top, records, options, on_verdict, pace)
-        if options.delete and fetch_stats(link, [top])[0] is not None:
-            yield from _delete_surplus(link, top, records, pace)
+    def compute(client: ZnodeClient, progress: Progress) -> Iterator[PlanItem]:
+        yield from _plan_merge(client, root, records, options, on_verdict, progress)
+        if options.delete and fetch_stats(client, [root])[0] is not None:
+            yield from _plan_surplus_deletions(client, root, records, progress)
 
-    return Edit(f"import {top}", compute, advances_counters=True)
+    return Edit(f"import {root}", compute, advances_counters=True)
 
 
-def _merge(
-    link: ZnodeClient,
-    top: str,
-    records: PathStore[Record],
+def _plan_merge(
+    client: ZnodeClient,
+    root: str,
+    records: PathStore[ZnodeRecord],
     options: ImportOptions,
-    on_verdict: Callable[[str, Verdict], None],
-    pace: Pace,
+    on_verdict: Callable[[str, MergeVerdict], None],
+    progress: Progress,
 ) -> Iterator[PlanItem]:
-    roots = options.only or (top,)
-    selected = (record for record in records if any(inside(moved(record.path, top), root) for root in roots))
+    subtrees = options.only or (root,)
+    selected = (
+        record for record in records if any(is_within(to_absolute(record.path, root), subtree) for subtree in subtrees)
+    )
     created_root, parents, conflicts = "", set[str](), 0
-    for pairing in pair_with_targets(link, top, selected, pace):
-        path = pairing.path
-        if pairing.exclusion:
-            on_verdict(path, Verdict.LEFT_OUT)
-            yield Skip(path, pairing.exclusion)
+    for pair in pair_with_targets(client, root, selected, progress):
+        path = pair.path
+        if pair.skip_reason:
+            on_verdict(path, MergeVerdict.SKIPPED)
+            yield SkippedZnode(path, pair.skip_reason)
             continue
-        operation = merge_znode(pairing, options.acl or import_acl_choice(pairing))
-        verdict = verdict_of(operation)
+        operation = merge_znode(pair, options.acl or choose_import_acl(pair))
+        verdict = get_verdict(operation)
         on_verdict(path, verdict)
-        conflicts += verdict is Verdict.CONFLICT
-        if options.parents and verdict is Verdict.CREATE and not (created_root and inside(path, created_root)):
+        conflicts += verdict is MergeVerdict.CONFLICT
+        if options.parents and verdict is MergeVerdict.CREATE and not (created_root and is_within(path, created_root)):
             created_root = path
-            if path == top or path in roots:
-                for parent in create_parents(link, path, options.acl if isinstance(options.acl, tuple) else OPEN):
+            if path == root or path in subtrees:
+                for parent in plan_missing_parents(
+                    client, path, options.acl if isinstance(options.acl, tuple) else OPEN_ACL
+                ):
                     if parent.path not in parents:
                         parents.add(parent.path)
                         yield parent
-        if verdict is not Verdict.SAME:
+        if verdict is not MergeVerdict.SAME:
             yield operation
     if conflicts and not options.overwrite:
         message = f"{format_count(conflicts, 'znode')} would get other data or another ACL."
-        yield Blocker(ChangeRefused(message, "Use --overwrite to replace them; a backup is kept."))
+        yield PlanBlocker(ChangeRefusedError(message, "Use --overwrite to replace them; a backup is kept."))
 
 
-def _delete_surplus(link: ZnodeClient, top: str, records: Iterable[Record], pace: Pace) -> Iterator[PlanItem]:
-    """Delete each znode that is not in the export, not above one that is, and not below one that it could not read."""
+def _plan_surplus_deletions(
+    client: ZnodeClient, root: str, records: Iterable[ZnodeRecord], progress: Progress
+) -> Iterator[PlanItem]:
+    """Yield a deletion for each znode that the export lacks.
+
+    Ancestors of exported znodes are kept, as are descendants of a znode that the export could not read.
+    """
     remaining = iter(records)
     record = next(remaining, None)
     if record is None:
         return
-    unread = ""
-    for znode in walk(link, top, pace, acls=True, without=reserved_roots(link.chroot)):
-        path = under(znode.path, top)
-        while record is not None and steps(record.path) < steps(path):
+    unreadable_path = ""
+    for znode in walk(client, root, progress, acls=True, excluded=get_reserved_roots(client.chroot)):
+        path = to_relative(znode.path, root)
+        while record is not None and split_path(record.path) < split_path(path):
             record = next(remaining, None)
-        if unread and inside(path, unread):
+        if unreadable_path and is_within(path, unreadable_path):
             continue
-        if record is None or not inside(record.path, path):
-            yield from delete_znode(znode)
-        elif record.path == path and record.problem:
-            unread = path
+        if record is None or not is_within(record.path, path):
+            yield from plan_deletion(znode)
+        elif record.path == path and record.read_error:
+            unreadable_path = path

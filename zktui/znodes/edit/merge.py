@@ -1,4 +1,4 @@
-"""Compares records with the znodes below a target, and computes the operations that put them there."""
+"""Compares records with the znodes below a target path, and computes the operations that copy them there."""
 
 from __future__ import annotations
 
@@ -7,117 +7,124 @@ from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple
 
 from zktui.core.interfaces.znodes import AclEntry, ZnodeClient, ZnodeError, ZnodeErrorReason
-from zktui.znodes.acl import OPEN, format_acl, is_known_to_differ, is_masked, is_same
+from zktui.znodes.acl import OPEN_ACL, format_acl, is_known_to_differ, is_masked, is_same_acl
 from zktui.znodes.edit.operations import CreateZnode, UpdateZnode
-from zktui.znodes.errors import ChangeRefused
+from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState, batched, fetch_znodes
-from zktui.znodes.paths import inside, moved
-from zktui.znodes.progress import Pace
+from zktui.znodes.paths import is_within, to_absolute
+from zktui.znodes.progress import Progress
 from zktui.znodes.protected import is_reserved
-from zktui.znodes.transfer.export_format import Record
+from zktui.znodes.transfer.export_format import ZnodeRecord
 
 AclChoice = Literal["source", "target"] | tuple[AclEntry, ...] | None
 """The value of `--acl`: which ACL an existing target ends up with, or one ACL for every znode."""
 
 
-class Verdict(enum.StrEnum):
+class MergeVerdict(enum.StrEnum):
     CREATE = "create"
     SAME = "same"
     CONFLICT = "conflict"
     """The target exists with other data or another ACL."""
-    LEFT_OUT = "left out"
+    SKIPPED = "left out"
 
 
-class Pairing(NamedTuple):
-    """A record and the place where it goes."""
+class MergePair(NamedTuple):
+    """A source record, its destination path, and the znode that is there, if any."""
 
     path: str
-    source: Record
+    source: ZnodeRecord
     target: ZnodeState | None
-    exclusion: str = ""
-    """The reason why the record cannot be copied."""
+    skip_reason: str = ""
+    """Why the record cannot be copied, or "" if it can."""
 
 
-def pair_with_targets(link: ZnodeClient, top: str, records: Iterable[Record], pace: Pace) -> Iterator[Pairing]:
-    """Yield each record with the znode at its place below `top`. Raises ZnodeError if that znode is unreadable.
+def pair_with_targets(
+    client: ZnodeClient, root: str, records: Iterable[ZnodeRecord], progress: Progress
+) -> Iterator[MergePair]:
+    """Yield each record with the znode at its destination below `root`. Raises `ZnodeError` if that is unreadable.
 
-    The records must be in the order of a walk. Nothing is looked up below a znode that is known to be missing.
+    The records must be in walk order. Nothing is looked up below a znode that is known to be missing.
     """
-    missing = ""
+    missing_root = ""
     for batch in batched(records, lambda record: len(record.path) + len(record.data or b""), max_count=500):
-        paths = [moved(record.path, top) for record in batch]
-        unknown = [path for path in paths if not (missing and inside(path, missing))]
-        targets = fetch_znodes(link, unknown)
+        paths = [to_absolute(record.path, root) for record in batch]
+        unknown = [path for path in paths if not (missing_root and is_within(path, missing_root))]
+        targets = fetch_znodes(client, unknown)
         looked_up = set(unknown)
         for path, record in zip(paths, batch, strict=True):
             target = next(targets) if path in looked_up else None
-            if target is None and not (missing and inside(path, missing)):
-                missing = path
-            exclusion = exclusion_reason(record) or ("reserved by ZooKeeper" if is_reserved(link.chroot, path) else "")
-            if target is not None and target.problem and not exclusion:
+            if target is None and not (missing_root and is_within(path, missing_root)):
+                missing_root = path
+            skip_reason = exclusion_reason(record) or (
+                "reserved by ZooKeeper" if is_reserved(client.chroot, path) else ""
+            )
+            if target is not None and target.read_error and not skip_reason:
                 raise ZnodeError(path, ZnodeErrorReason.NO_AUTH)
-            yield Pairing(path, record, target, exclusion)
-        pace.spend(len(unknown), at=paths[-1])
+            yield MergePair(path, record, target, skip_reason)
+        progress.advance(len(unknown), last_path=paths[-1])
 
 
-def exclusion_reason(record: Record) -> str:
-    return "ephemeral" if record.owner else "not readable" if record.problem else ""
+def exclusion_reason(record: ZnodeRecord) -> str:
+    return "ephemeral" if record.owner else "not readable" if record.read_error else ""
 
 
-def merge_znode(pairing: Pairing, choice: AclChoice) -> CreateZnode | UpdateZnode:
-    """Return the operation that makes the target equal to the source. Raises ChangeRefused if an ACL must be chosen."""
-    path, source, target, _ = pairing
+def merge_znode(pair: MergePair, choice: AclChoice) -> CreateZnode | UpdateZnode:
+    """Return the operation that makes the target equal to the source.
+
+    Raises `ChangeRefusedError` if the user must choose an ACL.
+    """
+    path, source, target, _ = pair
     if target is None:
-        return CreateZnode(path, source.data, choice if isinstance(choice, tuple) else _source_acl(pairing) or OPEN)
+        return CreateZnode(
+            path, source.data, choice if isinstance(choice, tuple) else _get_source_acl(pair) or OPEN_ACL
+        )
     assert target.acl is not None
-    acl = _resulting_acl(pairing, target.acl, choice)
+    acl = _resolve_acl(pair, target.acl, choice)
     writes = target.data != source.data
     return UpdateZnode(
         target if writes else target._replace(data=None),
-        writes=writes,
+        writes_data=writes,
         data=source.data if writes else None,
-        acl=None if acl is None or is_same(acl, target.acl) else acl,
+        acl=None if acl is None or is_same_acl(acl, target.acl) else acl,
     )
 
 
-def verdict_of(operation: CreateZnode | UpdateZnode) -> Verdict:
+def get_verdict(operation: CreateZnode | UpdateZnode) -> MergeVerdict:
     if isinstance(operation, CreateZnode):
-        return Verdict.CREATE
-    return Verdict.CONFLICT if operation.writes or operation.acl is not None else Verdict.SAME
+        return MergeVerdict.CREATE
+    return MergeVerdict.CONFLICT if operation.writes_data or operation.acl is not None else MergeVerdict.SAME
 
 
-def import_acl_choice(pairing: Pairing) -> AclChoice:
-    """Return the default of an import: the file's ACL, unless the target's equals it as far as masks let it be seen."""
-    source, target = pairing.source.acl, pairing.target.acl if pairing.target is not None else None
+def choose_import_acl(pair: MergePair) -> AclChoice:
+    """Return an import's default ACL choice: the file's ACL, unless the target's equals it apart from masked hashes."""
+    source, target = pair.source.acl, pair.target.acl if pair.target is not None else None
     return (
         "target" if source is not None and target is not None and not is_known_to_differ(source, target) else "source"
     )
 
 
-def _resulting_acl(
-    pairing: Pairing, target_acl: tuple[AclEntry, ...], choice: AclChoice
-) -> tuple[AclEntry, ...] | None:
+def _resolve_acl(pair: MergePair, target_acl: tuple[AclEntry, ...], choice: AclChoice) -> tuple[AclEntry, ...] | None:
     """Return the ACL that an existing target gets, or None if it keeps its own."""
     if isinstance(choice, tuple):
         return choice
     if choice == "target":
         return None
-    acl = _source_acl(pairing)
-    if choice is None and acl is not None and not is_same(acl, target_acl):
-        raise ChangeRefused(
-            f"{pairing.path} has the ACL {format_acl(target_acl)}, but its source has {format_acl(acl)}.",
+    acl = _get_source_acl(pair)
+    if choice is None and acl is not None and not is_same_acl(acl, target_acl):
+        raise ChangeRefusedError(
+            f"{pair.path} has the ACL {format_acl(target_acl)}, but its source has {format_acl(acl)}.",
             "Choose the result with --acl source, --acl target or --acl SCHEME:ID:PERMS.",
         )
     return acl
 
 
-def _source_acl(pairing: Pairing) -> tuple[AclEntry, ...] | None:
-    acl = pairing.source.acl
+def _get_source_acl(pair: MergePair) -> tuple[AclEntry, ...] | None:
+    acl = pair.source.acl
     if acl is not None and is_masked(acl):
-        keep = "" if pairing.target is None else ", or keep the target's with --acl target"
-        raise ChangeRefused(
-            f"The ACL for {pairing.path} is masked ({format_acl(acl)}): the source was read without the admin "
+        keep_hint = "" if pair.target is None else ", or keep the target's with --acl target"
+        raise ChangeRefusedError(
+            f"The ACL for {pair.path} is masked ({format_acl(acl)}): the source was read without the admin "
             "permission, and copying this ACL would lock its owner out.",
-            f"Read the source with --auth as its owner, or give an ACL with --acl SCHEME:ID:PERMS{keep}.",
+            f"Read the source with --auth as its owner, or give an ACL with --acl SCHEME:ID:PERMS{keep_hint}.",
         )
     return acl

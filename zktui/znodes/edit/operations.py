@@ -1,4 +1,4 @@
-"""What a command hands to `execute`: at most one operation for each znode, in any order."""
+"""The operations that a command passes to `execute_edit`: at most one for each znode, in any order."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
 from zktui.core.interfaces.znodes import AclEntry, CreateMode, ZnodeClient, ZnodeError
-from zktui.znodes.edit.actions import Action, Skip
-from zktui.znodes.errors import ChangeRefused
+from zktui.znodes.edit.actions import ChangeKind, SkippedZnode
+from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState
-from zktui.znodes.progress import Pace
+from zktui.znodes.progress import Progress
 
 if TYPE_CHECKING:
     from zktui.znodes.edit.backup import Backup
@@ -21,21 +21,24 @@ class CreateZnode(NamedTuple):
     acl: tuple[AclEntry, ...]
     mode: CreateMode = CreateMode.PERSISTENT
     ttl: int = 0
-    """Milliseconds."""
+    """The time to live in milliseconds."""
 
 
 class UpdateZnode(NamedTuple):
-    """Replaces the data, the ACL, both or neither."""
+    """An operation that replaces a znode's data, its ACL, both or neither."""
 
     current: ZnodeState
-    """With its ACL, and with its data if that is replaced."""
-    writes: bool = False
+    """The znode as it was read, with its ACL, and with its data if that is replaced."""
+    writes_data: bool = False
     data: bytes | None = None
     acl: tuple[AclEntry, ...] | None = None
     skip_protection: bool = False
-    """It reverses a change that has already passed the guard."""
+    """Whether the protection guard is skipped, because this reverses a change that has already passed it."""
     holds_copy: bool = False
-    """Its data must be unchanged before anything is deleted, even if it is not written."""
+    """Whether the znode holds the copy of a moved znode.
+
+    Its data must then be unchanged before anything is deleted, even if it is not written.
+    """
 
     @property
     def path(self) -> str:
@@ -44,7 +47,7 @@ class UpdateZnode(NamedTuple):
 
 class DeleteZnode(NamedTuple):
     current: ZnodeState
-    """With its ACL. The data is read for the backup right before the deletion."""
+    """The znode as it was read, with its ACL. Its data is read for the backup right before the deletion."""
     skip_protection: bool = False
 
     @property
@@ -55,34 +58,34 @@ class DeleteZnode(NamedTuple):
 Operation = CreateZnode | UpdateZnode | DeleteZnode
 
 
-class Blocker(NamedTuple):
+class PlanBlocker(NamedTuple):
     """A reason to refuse the change, raised after the plan has been shown."""
 
-    error: ChangeRefused | ZnodeError
+    error: ChangeRefusedError | ZnodeError
 
 
-class Failure(NamedTuple):
+class PredictedFailure(NamedTuple):
     """An error that the server is certain to return. It is reported as the outcome, without sending anything."""
 
     error: ZnodeError
 
 
-PlanItem = Operation | Skip | Blocker | Failure
+PlanItem = Operation | SkippedZnode | PlanBlocker | PredictedFailure
 
 
 class Edit(NamedTuple):
-    """One change as the user means it. It is undone as a whole."""
+    """One change from the user's point of view. It is undone as a whole."""
 
     description: str
-    """The command in short, such as `rm -r /a`. It is stored in the backup."""
-    compute: Callable[[ZnodeClient, Pace], Iterable[PlanItem]]
+    """A short form of the command, such as `rm -r /a`. It is stored in the backup."""
+    compute: Callable[[ZnodeClient, Progress], Iterable[PlanItem]]
     advances_counters: bool = False
-    """It recreates znodes whose names may come from a sequence counter."""
+    """Whether the edit recreates znodes whose names may come from a sequence counter."""
     undoes: Backup | None = None
-    """The backup that it restores. An undo skips what it cannot restore, where any other edit stops."""
+    """The backup that this edit restores. An undo skips a znode that it cannot restore, whereas other edits stop."""
 
 
-def actions_of(operation: Operation) -> tuple[Action, ...]:
+def get_change_kinds(operation: Operation) -> tuple[ChangeKind, ...]:
     if isinstance(operation, UpdateZnode):
-        return (Action.WRITE,) * operation.writes + (Action.ACL,) * (operation.acl is not None)
-    return (Action.CREATE,) if isinstance(operation, CreateZnode) else (Action.DELETE,)
+        return (ChangeKind.WRITE,) * operation.writes_data + (ChangeKind.ACL,) * (operation.acl is not None)
+    return (ChangeKind.CREATE,) if isinstance(operation, CreateZnode) else (ChangeKind.DELETE,)

@@ -1,4 +1,4 @@
-"""Predicts what an ACL permits the current login to do, as the server's `checkACL` decides it."""
+"""Predicts what an ACL permits the current session to do, following the server's `checkACL`."""
 
 from __future__ import annotations
 
@@ -6,40 +6,40 @@ import ipaddress
 from functools import cached_property, lru_cache
 
 from zktui.core.interfaces.znodes import AclEntry, ZnodeClient
-from zktui.znodes.acl import ADMIN, ALL, WORLD, is_masked
+from zktui.znodes.acl import ADMIN, ALL_PERMS, WORLD_ID, is_masked
 
 _LOGIN_SCHEMES = ("digest", "sasl", "x509")
 _SHA1_BASE64_LENGTH = 28
 
 
-class Permissions:
-    """The session's ids are requested only when an ACL's `world` entries do not settle the question."""
+class PermissionChecker:
+    """Evaluates ACLs for one session. Its ids are requested only if an ACL's `world` entries are not decisive."""
 
-    def __init__(self, link: ZnodeClient) -> None:
-        self._link = link
-        self._granted = lru_cache(1024)(self._compute_granted)
+    def __init__(self, client: ZnodeClient) -> None:
+        self._client = client
+        self._get_granted = lru_cache(1024)(self._compute_granted)
 
     def allows(self, acl: tuple[AclEntry, ...], permissions: int) -> bool:
         """Return whether the ACL grants all of these permissions."""
-        if not permissions or any(entry.perms == ALL and entry[1:] == WORLD for entry in acl):
+        if not permissions or any(entry.perms == ALL_PERMS and entry[1:] == WORLD_ID for entry in acl):
             return True
-        return not permissions & ~self._granted(acl)
+        return not permissions & ~self._get_granted(acl)
 
-    def extend(self, acl: tuple[AclEntry, ...], permissions: int) -> tuple[AclEntry, ...]:
-        """Return an ACL that grants the permissions: `acl` itself, or `acl` with one entry more.
+    def extend_acl(self, acl: tuple[AclEntry, ...], permissions: int) -> tuple[AclEntry, ...]:
+        """Return an ACL that grants the permissions: `acl` itself, or `acl` with one more entry.
 
-        The entry includes the admin permission, to be able to remove it. It names the login if there is one, else the
-        client's address, and `world` only if the server is too old to report that.
+        The entry includes the admin permission, so that it can be removed again. It names the login if there is one, or
+        else the client's address, and `world` only if the server is too old to report that.
         """
         if self.allows(acl, permissions):
             return acl
         address = next((name for scheme, name in self._ids if scheme == "ip" and "." in name), "")
-        grantee = ("auth", "") if self._is_logged_in else ("ip", address) if address else WORLD
-        return (*acl, AclEntry((permissions | ADMIN) & ~self._granted(acl), *grantee))
+        grantee = ("auth", "") if self._is_logged_in else ("ip", address) if address else WORLD_ID
+        return (*acl, AclEntry((permissions | ADMIN) & ~self._get_granted(acl), *grantee))
 
     @cached_property
     def _ids(self) -> list[tuple[str, str]]:
-        return self._link.get_acl_ids()
+        return self._client.get_acl_ids()
 
     @property
     def _is_logged_in(self) -> bool:
@@ -48,9 +48,9 @@ class Permissions:
     def _compute_granted(self, acl: tuple[AclEntry, ...]) -> int:
         granted = 0
         for entry in acl:
-            if entry[1:] == WORLD or self._matches(entry):
+            if entry[1:] == WORLD_ID or self._matches(entry):
                 granted |= entry.perms
-        return ALL if granted != ALL and any(scheme == "super" for scheme, _ in self._ids) else granted
+        return ALL_PERMS if granted != ALL_PERMS and any(scheme == "super" for scheme, _ in self._ids) else granted
 
     def _matches(self, entry: AclEntry) -> bool:
         if entry.scheme == "auth":

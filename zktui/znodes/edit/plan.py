@@ -1,4 +1,4 @@
-"""Everything that a change will do, with the totals and warnings that the user sees first."""
+"""The plan of an edit: its steps, and the totals and warnings that the user sees before confirming."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from typing import NamedTuple, Self
 from zktui.core.interfaces.znodes import AclEntry, ZnodeError, ZnodeOp
 from zktui.core.zookeeper.types import Stat
 from zktui.znodes.disk_map import PathStore
-from zktui.znodes.edit.actions import Action
-from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Edit, Operation, actions_of
-from zktui.znodes.errors import ChangeRefused
+from zktui.znodes.edit.actions import ChangeKind
+from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Edit, Operation, get_change_kinds
+from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.protected import protection_reason
-from zktui.znodes.stat import session_of
-from zktui.znodes.transfer.export_format import Record
+from zktui.znodes.stat import get_owner_session
+from zktui.znodes.transfer.export_format import ZnodeRecord
 
 MAX_LISTED = 1_000
-"""Entries that are kept of each list. Totals count all of them."""
+"""The most entries that are kept in each list. The totals count all entries."""
 
 
 class PathNotes:
-    """Counts remarks about znodes, and keeps the first MAX_LISTED."""
+    """Counts notes about znodes, and keeps the first `MAX_LISTED`."""
 
     def __init__(self) -> None:
         self.count = 0
@@ -58,55 +58,55 @@ class NotesByCause(PathNotes):
         self.causes.setdefault(text, PathNotes()).add(path, text)
 
 
-class SetAcl(NamedTuple):
+class SetAclOp(NamedTuple):
     path: str
     acl: tuple[AclEntry, ...]
     version: int
 
 
-class AdvanceCounter(NamedTuple):
-    """Raises a znode's sequence counter by `steps`."""
+class AdvanceCounterOp(NamedTuple):
+    """A request to raise a znode's sequence counter by `steps`."""
 
     path: str
     steps: int
 
 
-class Step(NamedTuple):
-    """One request, and what must hold when it is sent."""
+class EditStep(NamedTuple):
+    """One request, and its preconditions."""
 
-    request: ZnodeOp | SetAcl | AdvanceCounter
+    request: ZnodeOp | SetAclOp | AdvanceCounterOp
     expected: Stat | None = None
     """The znode must still have this czxid and aversion, and for a write or a delete this version."""
-    previous: Record | None = None
-    """What a write replaces, for the backup."""
+    previous: ZnodeRecord | None = None
+    """The state that a write replaces, for the backup."""
     final_acl: tuple[AclEntry, ...] | None = None
     """The ACL to set at the end, because this step sets a temporary one."""
     counted: bool = True
-    """False for an auxiliary request, which is not one of the changes that the user is told about."""
+    """False for an auxiliary request, which is not among the changes that are reported to the user."""
 
 
-class Plan:
-    """The operations and their steps are kept in temporary storage until the plan is closed."""
+class EditPlan:
+    """The planned operations and steps of one edit. They are kept in temporary storage until the plan is closed."""
 
-    def __init__(self, edit: Edit, place: str, chroot: str) -> None:
+    def __init__(self, edit: Edit, ensemble_id: str, chroot: str) -> None:
         self.edit = edit
-        self.place = place
+        self.ensemble_id = ensemble_id
         self.chroot = chroot
         self.operations = PathStore[Operation]()
-        self.acls_first = PathStore[Step]()
-        self.writes = PathStore[list[Step]]()
-        self.counters = PathStore[Step]()
-        self.deletes = PathStore[Step]()
-        self.acls_last = PathStore[Step]()
+        self.acls_first = PathStore[EditStep]()
+        self.writes = PathStore[list[EditStep]]()
+        self.counters = PathStore[EditStep]()
+        self.deletes = PathStore[EditStep]()
+        self.acls_last = PathStore[EditStep]()
 
-        self.counts = Counter[Action]()
-        self.sizes = Counter[Action]()
-        """Bytes of data that are created, written or deleted."""
+        self.counts = Counter[ChangeKind]()
+        self.sizes = Counter[ChangeKind]()
+        """The bytes of data that are created, written or deleted."""
         self.resulting_acls: dict[tuple[AclEntry, ...], PathNotes] = {}
         self.protected: dict[str, str] = {}
         self.deletes_protected = False
         self.sessions = Counter[str]()
-        """Ephemeral znodes that are deleted, by session."""
+        """The number of ephemeral znodes that are deleted, by session."""
         self.session_examples: dict[str, str] = {}
         self.clients: Mapping[str, str] = {}
         """Client addresses by session."""
@@ -120,7 +120,7 @@ class Plan:
         self.denials = PathNotes()
         """Operations that an ACL seems to forbid. The server decides: it may have ACL checks turned off."""
         self.warnings = CombinedNotes()
-        self.blocker: ChangeRefused | ZnodeError | None = None
+        self.blocker: ChangeRefusedError | ZnodeError | None = None
         self.failure: ZnodeError | None = None
         """An error that the server is certain to return."""
 
@@ -139,7 +139,7 @@ class Plan:
     def has_warnings(self) -> bool:
         return bool(self.irreversible or self.unremovable or self.warnings)
 
-    def steps(self) -> Iterator[Step]:
+    def iter_steps(self) -> Iterator[EditStep]:
         """Yield the steps in the order in which they are sent. Nothing is deleted before everything is written."""
         yield from self.acls_first
         for steps in self.writes:
@@ -149,17 +149,17 @@ class Plan:
         yield from reversed(self.acls_last)
 
     def add_to_totals(self, operation: Operation) -> None:
-        actions, path = actions_of(operation), operation.path
+        actions, path = get_change_kinds(operation), operation.path
         for action in actions:
             self.counts[action] += 1
         if isinstance(operation, DeleteZnode):
-            self.sizes[Action.DELETE] += operation.current.stat.data_length
-            if session := session_of(operation.current.stat):
+            self.sizes[ChangeKind.DELETE] += operation.current.stat.data_length
+            if session := get_owner_session(operation.current.stat):
                 self.sessions[session] += 1
                 self.session_examples.setdefault(session, path)
         elif actions:
             self.sizes[actions[0]] += len(operation.data or b"")
-            self._add_resulting_acl(path, operation.acl or _current_acl(operation))
+            self._add_resulting_acl(path, operation.acl or _get_current_acl(operation))
         is_guarded = actions and not isinstance(operation, CreateZnode) and not operation.skip_protection
         if is_guarded and (reason := protection_reason(self.chroot, path)):
             self.protected[path] = reason
@@ -172,5 +172,5 @@ class Plan:
             self.resulting_acls[acl].add(path, "")
 
 
-def _current_acl(operation: Operation) -> tuple[AclEntry, ...]:
+def _get_current_acl(operation: Operation) -> tuple[AclEntry, ...]:
     return () if isinstance(operation, CreateZnode) else operation.current.acl or ()

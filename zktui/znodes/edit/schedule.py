@@ -28,34 +28,34 @@ from zktui.core.zookeeper.types import Stat
 from zktui.util.text import format_count
 from zktui.znodes.acl import ADMIN, CREATE, DELETE, READ, WRITE, format_entry, is_masked, keeps_readers
 from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Operation, UpdateZnode
-from zktui.znodes.edit.permissions import Permissions
-from zktui.znodes.edit.plan import AdvanceCounter, Plan, SetAcl, Step
-from zktui.znodes.edit.sizes import SERVER_LIMIT, request_size
+from zktui.znodes.edit.permissions import PermissionChecker
+from zktui.znodes.edit.plan import AdvanceCounterOp, EditPlan, EditStep, SetAclOp
+from zktui.znodes.edit.sizes import MAX_REQUEST_BYTES, compute_request_size
 from zktui.znodes.fetch import ZnodeState, batched, fetch_acls
-from zktui.znodes.paths import inside, parent_of
-from zktui.znodes.progress import Pace
-from zktui.znodes.stat import session_of
-from zktui.znodes.transfer.export_format import Record, to_record
+from zktui.znodes.paths import get_parent_path, is_within
+from zktui.znodes.progress import Progress
+from zktui.znodes.stat import get_owner_session
+from zktui.znodes.transfer.export_format import ZnodeRecord, to_record
 
 MAX_COUNTER_STEPS = 1_000
 _MAX_SEQUENCE = 2**31 - 1
-_SEQUENCE = re.compile(r"[0-9]{10}")
+_SEQUENCE_PATTERN = re.compile(r"[0-9]{10}")
 _PERMISSION_NAMES = {CREATE: "create", DELETE: "delete", READ: "read", WRITE: "write", ADMIN: "admin"}
 
 
-def schedule(plan: Plan, link: ZnodeClient, pace: Pace) -> None:
+def schedule_steps(plan: EditPlan, client: ZnodeClient, progress: Progress) -> None:
     """Fill in the plan's steps, totals and warnings from its operations."""
-    _Scheduler(plan, link).run(pace)
+    _Scheduler(plan, client).run(progress)
 
 
 @dataclass(slots=True)
-class _Node:
+class _PlanNode:
     """A znode that has an operation, or whose children have one."""
 
     path: str
     operation: Operation | None
     current: ZnodeState | None
-    parent: _Node | None = None
+    parent: _PlanNode | None = None
     child_creates: int = 0
     child_deletes: int = 0
     highest_sequence: int = -1
@@ -66,7 +66,7 @@ class _Node:
 
     @property
     def exists(self) -> bool:
-        """Whether it exists by the time its children are created."""
+        """Whether the znode exists by the time its children are created."""
         return self.current is not None or self.operation is not None
 
     @property
@@ -75,21 +75,21 @@ class _Node:
 
     @property
     def new_acl(self) -> tuple[AclEntry, ...] | None:
-        """The ACL that the plan gives it, if any."""
+        """The ACL that the plan gives the znode, if any."""
         return None if self.operation is None or isinstance(self.operation, DeleteZnode) else self.operation.acl
 
 
 class _Scheduler:
-    def __init__(self, plan: Plan, link: ZnodeClient) -> None:
+    def __init__(self, plan: EditPlan, client: ZnodeClient) -> None:
         self._plan = plan
-        self._link = link
-        self._permissions = Permissions(link)
+        self._client = client
+        self._permissions = PermissionChecker(client)
         self._is_undo = plan.edit.undoes is not None
-        self._stack: list[_Node] = []
+        self._stack: list[_PlanNode] = []
 
-    def run(self, pace: Pace) -> None:
-        for batch in batched(self._plan.operations, _memory_size):
-            pace.check()
+    def run(self, progress: Progress) -> None:
+        for batch in batched(self._plan.operations, _estimate_memory):
+            progress.raise_if_stopped()
             parents = self._fetch_unchanged_parents(batch)
             for operation in batch:
                 self._enter(operation, parents)
@@ -99,26 +99,26 @@ class _Scheduler:
     def _fetch_unchanged_parents(self, batch: Sequence[Operation]) -> dict[str, ZnodeState | None]:
         planned = {operation.path for operation in batch if not _is_sequential(operation)}
         planned.update(node.path for node in self._stack)
-        paths = list({parent_of(operation.path) for operation in batch if _changes_parent(operation)} - planned)
-        return dict(zip(paths, fetch_acls(self._link, paths), strict=True))
+        paths = list({get_parent_path(operation.path) for operation in batch if _changes_parent(operation)} - planned)
+        return dict(zip(paths, fetch_acls(self._client, paths), strict=True))
 
     def _enter(self, operation: Operation, parents: dict[str, ZnodeState | None]) -> None:
         stack, path = self._stack, operation.path
-        while stack and not inside(path, stack[-1].path):
+        while stack and not is_within(path, stack[-1].path):
             self._leave(stack.pop())
-        node = _Node(path, operation, None if isinstance(operation, CreateZnode) else operation.current)
+        node = _PlanNode(path, operation, None if isinstance(operation, CreateZnode) else operation.current)
         if _changes_parent(operation):
-            parent_path = parent_of(path)
+            parent_path = get_parent_path(path)
             if not stack or stack[-1].path != parent_path:
-                stack.append(_Node(parent_path, None, parents[parent_path]))
+                stack.append(_PlanNode(parent_path, None, parents[parent_path]))
             node.parent = stack[-1]
         stack.append(node)
         if isinstance(operation, CreateZnode) and node.parent is not None:
             self._register_create(node, node.parent)
         elif isinstance(operation, DeleteZnode) and not self._is_undo:
-            self._mark_irreversible(node, self._undelete_obstacle(node, operation))
+            self._mark_irreversible(node, self._find_undo_delete_obstacle(node, operation))
 
-    def _register_create(self, node: _Node, parent: _Node) -> None:
+    def _register_create(self, node: _PlanNode, parent: _PlanNode) -> None:
         if not parent.exists:
             self._drop(node, ZnodeError(parent.path, ZnodeErrorReason.NO_NODE), "its parent does not exist")
         elif parent.current is not None and parent.current.stat.ephemeral_owner:
@@ -126,9 +126,9 @@ class _Scheduler:
         else:
             parent.child_creates += 1
             if self._plan.edit.advances_counters:
-                parent.highest_sequence = max(parent.highest_sequence, _sequence_number(node.path))
+                parent.highest_sequence = max(parent.highest_sequence, _parse_sequence_number(node.path))
 
-    def _drop(self, node: _Node, error: ZnodeError, reason: str) -> None:
+    def _drop(self, node: _PlanNode, error: ZnodeError, reason: str) -> None:
         """Handle an operation that cannot succeed: an undo skips it, and any other plan fails."""
         node.operation = None
         self._plan.operations.remove(node.path)
@@ -137,7 +137,7 @@ class _Scheduler:
         else:
             self._plan.failure = self._plan.failure or error
 
-    def _leave(self, node: _Node) -> None:
+    def _leave(self, node: _PlanNode) -> None:
         if self._is_undo and isinstance(node.operation, DeleteZnode):
             self._drop_unless_emptied(node, node.operation)
         operation = node.operation
@@ -154,68 +154,70 @@ class _Scheduler:
         if operation is not None:
             self._plan.add_to_totals(operation)
 
-    def _drop_unless_emptied(self, node: _Node, operation: DeleteZnode) -> None:
+    def _drop_unless_emptied(self, node: _PlanNode, operation: DeleteZnode) -> None:
         if node.child_deletes < operation.current.stat.num_children:
             self._drop(node, ZnodeError(node.path, ZnodeErrorReason.NOT_EMPTY), "it has children that stay")
 
     # Steps
 
-    def _schedule_create(self, node: _Node, operation: CreateZnode, needed: int) -> None:
+    def _schedule_create(self, node: _PlanNode, operation: CreateZnode, needed: int) -> None:
         path, data, acl, mode, ttl = operation
-        request = CreateOp(path, data, self._permissions.extend(acl, needed), mode, ttl)
+        request = CreateOp(path, data, self._permissions.extend_acl(acl, needed), mode, ttl)
         write = SetDataOp(path, data, 0)
-        more: list[Step] = []
+        extra_steps: list[EditStep] = []
         # A create also carries the ACL, so the largest values that a write accepts do not fit into it.
         if mode is CreateMode.PERSISTENT and not self._fits(request) and self._fits(write):
-            request = CreateOp(path, None, self._permissions.extend(acl, needed | WRITE))
-            more.append(Step(write, previous=Record(path, None, acl), counted=False))
+            request = CreateOp(path, None, self._permissions.extend_acl(acl, needed | WRITE))
+            extra_steps.append(EditStep(write, previous=ZnodeRecord(path, None, acl), counted=False))
         self._warn_if_too_large(request)
-        self._plan.writes.put(path, [Step(request, final_acl=self._note_temporary(path, request.acl, acl)), *more])
+        self._plan.writes.put(
+            path, [EditStep(request, final_acl=self._note_temporary_acl(path, request.acl, acl)), *extra_steps]
+        )
         if not self._is_undo and not mode.is_ephemeral:
-            self._mark_irreversible(node, self._uncreate_obstacle(node, operation))
+            self._mark_irreversible(node, self._find_undo_create_obstacle(node, operation))
 
-    def _schedule_update(self, node: _Node, operation: UpdateZnode, needed: int) -> None:
+    def _schedule_update(self, node: _PlanNode, operation: UpdateZnode, needed: int) -> None:
         path, stat, old, new = node.path, operation.current.stat, node.old_acl, operation.acl
-        needed |= WRITE if operation.writes else READ * operation.holds_copy
+        needed |= WRITE if operation.writes_data else READ * operation.holds_copy
         self._expect_permissions(node, needed if new is None else ADMIN)
         if new is not None:
             # New data must never be readable under the old ACL if the new one is stricter.
-            is_stricter = operation.writes and not keeps_readers(old, new)
+            is_stricter = operation.writes_data and not keeps_readers(old, new)
             if is_stricter or not self._permissions.allows(old, needed):
-                acl = self._permissions.extend(new, needed)
-                final_acl = self._note_temporary(path, acl, new)
-                self._plan.acls_first.put(path, Step(SetAcl(path, acl, stat.aversion), stat, final_acl=final_acl))
-                stat = _after_acl_change(stat)
+                acl = self._permissions.extend_acl(new, needed)
+                final_acl = self._note_temporary_acl(path, acl, new)
+                self._plan.acls_first.put(path, EditStep(SetAclOp(path, acl, stat.aversion), stat, final_acl=final_acl))
+                stat = _with_next_aversion(stat)
             else:
-                self._plan.acls_last.put(path, Step(SetAcl(path, new, stat.aversion), stat))
-        if operation.writes:
+                self._plan.acls_last.put(path, EditStep(SetAclOp(path, new, stat.aversion), stat))
+        if operation.writes_data:
             request = SetDataOp(path, operation.data, stat.version)
             self._warn_if_too_large(request)
-            self._plan.writes.put(path, [Step(request, stat, to_record(operation.current))])
+            self._plan.writes.put(path, [EditStep(request, stat, to_record(operation.current))])
         elif operation.holds_copy:
-            self._plan.writes.put(path, [Step(CheckOp(path, stat.version), stat, counted=False)])
+            self._plan.writes.put(path, [EditStep(CheckOp(path, stat.version), stat, counted=False)])
         if not self._is_undo:
-            self._mark_irreversible(node, self._unupdate_obstacle(node, operation))
+            self._mark_irreversible(node, self._find_undo_update_obstacle(node, operation))
 
-    def _schedule_delete(self, node: _Node, operation: DeleteZnode, needed: int) -> None:
+    def _schedule_delete(self, node: _PlanNode, operation: DeleteZnode, needed: int) -> None:
         path, stat, acl = node.path, operation.current.stat, node.old_acl
         allows = self._permissions.allows
         if self._is_undo and not allows(acl, needed) and allows(acl, ADMIN) and not is_masked(acl):
-            request = SetAcl(path, self._permissions.extend(acl, needed), stat.aversion)
-            final_acl = self._note_temporary(path, request.acl, acl)
-            self._plan.acls_first.put(path, Step(request, stat, final_acl=final_acl, counted=False))
-            stat = _after_acl_change(stat)
+            request = SetAclOp(path, self._permissions.extend_acl(acl, needed), stat.aversion)
+            final_acl = self._note_temporary_acl(path, request.acl, acl)
+            self._plan.acls_first.put(path, EditStep(request, stat, final_acl=final_acl, counted=False))
+            stat = _with_next_aversion(stat)
         else:
             self._expect_permissions(node, needed)
-        self._plan.deletes.put(path, Step(DeleteOp(path, stat.version), stat))
+        self._plan.deletes.put(path, EditStep(DeleteOp(path, stat.version), stat))
         if node.highest_deleted_sequence + 1 - node.child_deletes > MAX_COUNTER_STEPS:
             self._plan.warnings.add(path, "undo can restore its sequential children, but not its sequence counter")
         if (parent := node.parent) is not None:
             parent.child_deletes += 1
             if not node.irreversible:
-                parent.highest_deleted_sequence = max(parent.highest_deleted_sequence, _sequence_number(path))
+                parent.highest_deleted_sequence = max(parent.highest_deleted_sequence, _parse_sequence_number(path))
 
-    def _schedule_counter(self, node: _Node) -> int:
+    def _schedule_counter(self, node: _PlanNode) -> int:
         """Advance the sequence counter past the recreated children. Return the permissions that this needs."""
         if node.highest_sequence < 0:
             return 0
@@ -230,7 +232,7 @@ class _Scheduler:
         elif node.new_acl is None and not self._permissions.allows(node.old_acl, CREATE | DELETE):
             obstacle = "that needs the create and delete permissions"
         else:
-            self._plan.counters.put(node.path, Step(AdvanceCounter(node.path, steps), counted=False))
+            self._plan.counters.put(node.path, EditStep(AdvanceCounterOp(node.path, steps), counted=False))
             self._plan.counter_steps.add(node.path, f"to {node.highest_sequence + 1} ({format_count(steps, 'step')})")
             return CREATE | DELETE
         self._plan.warnings.add(
@@ -240,62 +242,65 @@ class _Scheduler:
         )
         return 0
 
-    def _note_temporary(
+    def _note_temporary_acl(
         self, path: str, acl: tuple[AclEntry, ...], final: tuple[AclEntry, ...]
     ) -> tuple[AclEntry, ...] | None:
-        """Return the ACL to set at the end, or None if `acl` already is that."""
+        """Note a temporary ACL in the plan. Return the ACL to set at the end, or None if `acl` is already final."""
         if acl == final:
             return None
         self._plan.temporary_acls.add(path, format_entry(acl[-1]))
         return final
 
     def _fits(self, request: CreateOp | SetDataOp) -> bool:
-        return request_size(request, self._plan.chroot) <= SERVER_LIMIT
+        return compute_request_size(request, self._plan.chroot) <= MAX_REQUEST_BYTES
 
     def _warn_if_too_large(self, request: CreateOp | SetDataOp) -> None:
         if not self._fits(request):
-            limit = f"servers accept {SERVER_LIMIT:,} bytes in a request unless jute.maxbuffer is raised"
+            limit = f"servers accept {MAX_REQUEST_BYTES:,} bytes in a request unless jute.maxbuffer is raised"
             self._plan.warnings.add(request.path, f"its value may be refused: {limit}")
 
-    def _expect_permissions(self, node: _Node, needed: int) -> None:
+    def _expect_permissions(self, node: _PlanNode, needed: int) -> None:
         if node.current is None:
             return
         if node.current.acl is None:
             self._plan.denials.add(node.path, "you cannot read its ACL")
         elif not self._permissions.allows(node.old_acl, needed):
-            self._plan.denials.add(node.path, f"its ACL lacks {self._name_missing(node.old_acl, needed)}")
+            self._plan.denials.add(node.path, f"its ACL lacks {self._describe_missing(node.old_acl, needed)}")
 
-    # What undo will be able to do. Each method returns the obstacle, or "".
+    # Undo predictions. Each method returns why undo will fail, or "".
 
-    def _undelete_obstacle(self, node: _Node, operation: DeleteZnode) -> str:
+    def _find_undo_delete_obstacle(self, node: _PlanNode, operation: DeleteZnode) -> str:
         parent = node.parent
-        if session_of(operation.current.stat):
+        if get_owner_session(operation.current.stat):
             return "it is ephemeral"
         if is_masked(node.old_acl):
             return "its ACL is masked, because you lack the admin permission"
         if parent is not None and isinstance(parent.operation, DeleteZnode):
             return "its parent cannot be restored" if parent.irreversible else ""
-        return self._parent_obstacle(parent, CREATE)
+        return self._find_parent_obstacle(parent, CREATE)
 
-    def _uncreate_obstacle(self, node: _Node, operation: CreateZnode) -> str:
+    def _find_undo_create_obstacle(self, node: _PlanNode, operation: CreateZnode) -> str:
         if not self._permissions.allows(operation.acl, READ):
-            return f"its ACL will lack {self._name_missing(operation.acl, READ)}"
+            return f"its ACL will lack {self._describe_missing(operation.acl, READ)}"
         if node.has_irreversible_child:
             return "one of its children cannot be removed"
-        return self._parent_obstacle(node.parent, DELETE)
+        return self._find_parent_obstacle(node.parent, DELETE)
 
-    def _unupdate_obstacle(self, node: _Node, operation: UpdateZnode) -> str:
+    def _find_undo_update_obstacle(self, node: _PlanNode, operation: UpdateZnode) -> str:
         if operation.acl is None:
             return ""
         if is_masked(node.old_acl):
             return "its current ACL is masked"
-        needed = ADMIN | READ * operation.writes
+        needed = ADMIN | READ * operation.writes_data
         if not self._permissions.allows(operation.acl, needed):
-            return f"its ACL will lack {self._name_missing(operation.acl, needed)}"
+            return f"its ACL will lack {self._describe_missing(operation.acl, needed)}"
         return ""
 
-    def _parent_obstacle(self, parent: _Node | None, permission: int) -> str:
-        """Undo can lift the ACL of a parent that it removes or whose ACL it restores, but not of any other."""
+    def _find_parent_obstacle(self, parent: _PlanNode | None, permission: int) -> str:
+        """Return why the parent's ACL will block undo, or "".
+
+        Undo can relax the ACL of a parent that it removes or whose ACL it restores, but not of any other.
+        """
         if parent is None:
             return ""
         acl, allows = parent.new_acl or parent.old_acl, self._permissions.allows
@@ -303,9 +308,9 @@ class _Scheduler:
             return "its parent's ACL cannot be read"
         if allows(acl, permission) or (parent.new_acl and allows(acl, ADMIN | READ) and not is_masked(parent.old_acl)):
             return ""
-        return f"its parent's ACL lacks {self._name_missing(acl, permission)}"
+        return f"its parent's ACL lacks {self._describe_missing(acl, permission)}"
 
-    def _mark_irreversible(self, node: _Node, reason: str) -> None:
+    def _mark_irreversible(self, node: _PlanNode, reason: str) -> None:
         if reason:
             node.irreversible = True
             if node.parent is not None:
@@ -313,20 +318,20 @@ class _Scheduler:
             notes = self._plan.unremovable if isinstance(node.operation, CreateZnode) else self._plan.irreversible
             notes.add(node.path, reason)
 
-    def _name_missing(self, acl: tuple[AclEntry, ...], needed: int) -> str:
+    def _describe_missing(self, acl: tuple[AclEntry, ...], needed: int) -> str:
         allows = self._permissions.allows
         names = [name for bit, name in _PERMISSION_NAMES.items() if needed & bit and not allows(acl, bit)]
         return f"the {' and '.join(names)} permission{'s' * (len(names) > 1)} for you"
 
 
-def _after_acl_change(stat: Stat) -> Stat:
+def _with_next_aversion(stat: Stat) -> Stat:
     return stat._replace(aversion=stat.aversion + 1)
 
 
-def _sequence_number(path: str) -> int:
+def _parse_sequence_number(path: str) -> int:
     """Return the number at the end of the name if a sequence counter could have made it, or -1."""
     digits = path[-10:]
-    return int(digits) if _SEQUENCE.fullmatch(digits) and int(digits) <= _MAX_SEQUENCE else -1
+    return int(digits) if _SEQUENCE_PATTERN.fullmatch(digits) and int(digits) <= _MAX_SEQUENCE else -1
 
 
 def _is_sequential(operation: Operation) -> bool:
@@ -334,11 +339,14 @@ def _is_sequential(operation: Operation) -> bool:
 
 
 def _changes_parent(operation: Operation) -> bool:
-    """Return whether it adds or removes a child of a znode that this link can see. The parent of a chroot is not."""
+    """Return whether the operation adds or removes a child of a visible znode.
+
+    The parent of a chroot is not visible.
+    """
     return not isinstance(operation, UpdateZnode) and (operation.path != "/" or _is_sequential(operation))
 
 
-def _memory_size(operation: Operation) -> int:
+def _estimate_memory(operation: Operation) -> int:
     new = b"" if isinstance(operation, DeleteZnode) else operation.data
     old = b"" if isinstance(operation, CreateZnode) else operation.current.data
     return len(operation.path) + len(new or b"") + len(old or b"")

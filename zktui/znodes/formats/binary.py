@@ -1,33 +1,33 @@
-"""Java serialization and protobuf, read by their shape: nothing of them is ever loaded or run."""
+"""Renders Java serialization and protobuf data from their structure alone. Nothing is deserialized or executed."""
 
 from __future__ import annotations
 
 import struct
 from collections.abc import Iterator
 
-_FIELDS = 2_000
-"""Fields beyond which a message is not shown as one."""
-_DEEP = 12
+_MAX_FIELDS = 2_000
+"""Data with more fields than this is not shown as a protobuf message."""
+_MAX_DEPTH = 12
 
 
-def java_rows(data: bytes) -> list[str] | None:
-    """What a Java serialization stream holds, as far as its header tells; None for anything else."""
+def render_java(data: bytes) -> list[str] | None:
+    """Return rows that describe a Java serialization stream, based on its header, or None for any other data."""
     if not data.startswith(b"\xac\xed\x00\x05") or len(data) < 6:
         return None
     rows = ["Java serialization, version 5"]
-    kind, rest = data[4:5], data[5:]
-    if kind == b"t" and (text := _java_text(rest)) is not None:
+    type_code, rest = data[4:5], data[5:]
+    if type_code == b"t" and (text := _read_java_string(rest)) is not None:
         return [*rows, "a string:", *text.split("\n")]
-    if kind in (b"s", b"u", b"~") and rest[:1] == b"r":
-        name = _java_text(rest[1:])
+    if type_code in (b"s", b"u", b"~") and rest[:1] == b"r":
+        name = _read_java_string(rest[1:])
         if name is not None:
-            rows.append(f"{'an array' if kind == b'u' else 'an object'} of {name}")
-            rows += [f"  {field}" for field in _java_fields(rest[1 + 2 + len(name.encode()) :])]
-    texts = [text for text in _texts(data[5:]) if text not in rows]
+            rows.append(f"{'an array' if type_code == b'u' else 'an object'} of {name}")
+            rows += [f"  {field}" for field in _iter_java_fields(rest[1 + 2 + len(name.encode()) :])]
+    texts = [text for text in _extract_strings(data[5:]) if text not in rows]
     return [*rows, "", "Text in it:", *(f"  {text}" for text in texts)] if texts else rows
 
 
-def _java_text(data: bytes) -> str | None:
+def _read_java_string(data: bytes) -> str | None:
     length = int.from_bytes(data[:2], "big")
     try:
         return data[2 : 2 + length].decode() if len(data) >= 2 + length else None
@@ -35,72 +35,84 @@ def _java_text(data: bytes) -> str | None:
         return None
 
 
-_JAVA = {"B": "byte", "C": "char", "D": "double", "F": "float", "I": "int", "J": "long", "S": "short", "Z": "boolean"}
+_JAVA_PRIMITIVES = {
+    "B": "byte",
+    "C": "char",
+    "D": "double",
+    "F": "float",
+    "I": "int",
+    "J": "long",
+    "S": "short",
+    "Z": "boolean",
+}
 
 
-def _java_fields(data: bytes) -> Iterator[str]:
-    """Fields of a class: 8 bytes of serialVersionUID, flags, how many, and each with its type's letter and name."""
+def _iter_java_fields(data: bytes) -> Iterator[str]:
+    """Yield the fields of a class descriptor.
+
+    The layout is an 8-byte serialVersionUID, the flags, the field count, and then each field's type code and name.
+    """
     count = int.from_bytes(data[9:11], "big")
     data = data[11:]
     for _ in range(min(count, 200)):
-        letter, name = data[:1].decode("latin-1"), _java_text(data[1:])
+        type_code, name = data[:1].decode("latin-1"), _read_java_string(data[1:])
         if name is None:
             return
         data = data[3 + len(name.encode()) :]
-        if letter in _JAVA:
-            yield f"{_JAVA[letter]} {name}"
+        if type_code in _JAVA_PRIMITIVES:
+            yield f"{_JAVA_PRIMITIVES[type_code]} {name}"
             continue
-        kind = _java_text(data[1:]) if data[:1] == b"t" else None
-        data = data[3 + len(kind.encode()) :] if kind is not None else data[5:]  # else a handle of one told before
-        yield f"{kind.strip('L;').replace('/', '.') if kind else 'object'} {name}"
+        type_name = _read_java_string(data[1:]) if data[:1] == b"t" else None
+        data = data[3 + len(type_name.encode()) :] if type_name is not None else data[5:]  # else a back-reference
+        yield f"{type_name.strip('L;').replace('/', '.') if type_name else 'object'} {name}"
 
 
-def _texts(data: bytes) -> list[str]:
-    """Runs of plain text, in their order, each once."""
+def _extract_strings(data: bytes) -> list[str]:
+    """Return the distinct runs of printable ASCII, in order."""
     runs = "".join(chr(byte) if 0x20 <= byte < 0x7F else "\n" for byte in data[:65_536]).split("\n")
     return list(dict.fromkeys(run for run in runs if len(run) >= 4))[:200]
 
 
-def protobuf_rows(data: bytes) -> list[str] | None:
-    """A message as numbers and values of its fields; None for what can't be one."""
+def render_protobuf(data: bytes) -> list[str] | None:
+    """Return rows with the field numbers and values of a protobuf message, or None if the data is not one."""
     if len(data) < 4:
         return None
     try:
-        rows = list(_message(data, 0))
+        rows = list(_render_message(data, 0))
     except (ValueError, IndexError, struct.error):
         return None
-    # Any few bytes can be a message of numbers: text in it tells that it is one.
+    # Almost any few bytes parse as numeric fields, so a string field is required as evidence.
     return rows if any('"' in row for row in rows) else None
 
 
-def _message(data: bytes, depth: int) -> Iterator[str]:
-    at, fields, indent = 0, 0, "  " * depth
-    while at < len(data):
-        tag, at = _varint(data, at)
-        number, wire = tag >> 3, tag & 7
-        fields += 1
-        if not 0 < number < 20_000 or fields > _FIELDS:
+def _render_message(data: bytes, depth: int) -> Iterator[str]:
+    offset, field_count, indent = 0, 0, "  " * depth
+    while offset < len(data):
+        tag, offset = _read_varint(data, offset)
+        number, wire_type = tag >> 3, tag & 7
+        field_count += 1
+        if not 0 < number < 20_000 or field_count > _MAX_FIELDS:
             raise ValueError(number)
-        if wire == 0:
-            value, at = _varint(data, at)
+        if wire_type == 0:
+            value, offset = _read_varint(data, offset)
             yield f"{indent}{number}: {value}"
-        elif wire in (1, 5):
-            size = 8 if wire == 1 else 4
-            (value,) = struct.unpack("<Q" if wire == 1 else "<I", data[at : at + size])
-            at += size
+        elif wire_type in (1, 5):
+            size = 8 if wire_type == 1 else 4
+            (value,) = struct.unpack("<Q" if wire_type == 1 else "<I", data[offset : offset + size])
+            offset += size
             yield f"{indent}{number}: 0x{value:0{size * 2}x}"
-        elif wire == 2:
-            length, at = _varint(data, at)
-            if at + length > len(data):
+        elif wire_type == 2:
+            length, offset = _read_varint(data, offset)
+            if offset + length > len(data):
                 raise ValueError(length)
-            yield from _piece(number, data[at : at + length], depth)
-            at += length
+            yield from _render_bytes_field(number, data[offset : offset + length], depth)
+            offset += length
         else:
-            raise ValueError(wire)
+            raise ValueError(wire_type)
 
 
-def _piece(number: int, data: bytes, depth: int) -> Iterator[str]:
-    """A text, a message within the message, or bytes."""
+def _render_bytes_field(number: int, data: bytes, depth: int) -> Iterator[str]:
+    """Render a length-delimited field as text, as a nested message, or as hex."""
     indent = "  " * depth
     try:
         text = data.decode()
@@ -109,27 +121,27 @@ def _piece(number: int, data: bytes, depth: int) -> Iterator[str]:
     if all(char.isprintable() or char in "\t\r\n" for char in text):
         yield f'{indent}{number}: "{text}"'
         return
-    if depth < _DEEP:
+    if depth < _MAX_DEPTH:
         try:
-            inside = list(_message(data, depth + 1))
+            nested = list(_render_message(data, depth + 1))
         except (ValueError, IndexError, struct.error):
-            inside = []
-        if inside:
+            nested = []
+        if nested:
             yield f"{indent}{number} {{"
-            yield from inside
+            yield from nested
             yield f"{indent}}}"
             return
     yield f"{indent}{number}: {data.hex()}"
 
 
-def _varint(data: bytes, at: int) -> tuple[int, int]:
+def _read_varint(data: bytes, offset: int) -> tuple[int, int]:
     value = shift = 0
     while True:
-        byte = data[at]
-        at += 1
+        byte = data[offset]
+        offset += 1
         value |= (byte & 0x7F) << shift
         if byte < 0x80:
-            return value, at
+            return value, offset
         shift += 7
         if shift > 63:
             raise ValueError(shift)

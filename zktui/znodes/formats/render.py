@@ -1,4 +1,4 @@
-"""A znode's data and stat as rows of text. No Textual in here; what is shown is made printable where it is painted."""
+"""Renders a znode's data and stat as rows of text, without Textual. The widgets make the text printable."""
 
 from __future__ import annotations
 
@@ -13,19 +13,21 @@ from msgspec import Struct
 from zktui.core.interfaces import Znode
 from zktui.core.zookeeper.types import Stat, Zxid
 from zktui.util.text import format_age
-from zktui.znodes.formats.detect import peel
+from zktui.znodes.formats.detect import decode_value
 
-FOLD = 2_000
-"""Characters after which a line of data is folded: a row is painted whole even when little of it is in view."""
-PRETTY = 4_000_000
-"""Characters beyond which JSON is not indented: a small text can nest so deep that its indents fill the memory."""
-AUTOMATIC = 4 << 20
-"""Bytes up to which JSON is indented without being asked for."""
-UNREADABLE_NOT_WATCHED = "Since 3.8.4 and 3.9.2, ZooKeeper reports no changes to znodes that your login cannot read."
+WRAP_WIDTH = 2_000
+"""Characters after which a line of data is wrapped. A whole row is painted even if little of it is visible."""
+MAX_PRETTY_CHARS = 4_000_000
+"""The limit on the size of indented JSON. A small text can nest so deeply that its indentation exhausts memory."""
+MAX_AUTO_INDENT_BYTES = 4 << 20
+"""The largest JSON or XML value that is indented automatically."""
+UNREADABLE_NOT_WATCHED_MESSAGE = (
+    "Since 3.8.4 and 3.9.2, ZooKeeper reports no changes to znodes that your login cannot read."
+)
 
 
-class Form(enum.StrEnum):
-    """How data is shown. AUTO takes off its layers, and shows what is inside as that."""
+class DisplayFormat(enum.StrEnum):
+    """How data is shown. `AUTO` removes the encoding layers, and shows the content in its detected format."""
 
     AUTO = "auto"
     JSON = "json"
@@ -33,26 +35,26 @@ class Form(enum.StrEnum):
     HEX = "hex"
 
     @property
-    def next(self) -> Form:
-        order = list(Form)
+    def next(self) -> DisplayFormat:
+        order = list(DisplayFormat)
         return order[(order.index(self) + 1) % len(order)]
 
 
-class Document(Struct, frozen=True):
-    """Rows to show, and what they turned out to be."""
+class RenderedValue(Struct, frozen=True):
+    """The rows of a rendered value, and its detected format."""
 
-    form: Form
+    display_format: DisplayFormat
     rows: Sequence[str]
     layers: str = ""
-    """What was taken off to come to them, and what that is: `base64 › gzip › json`."""
+    """The layers that were removed and the content's format, such as `base64 › gzip › json`."""
 
     @property
-    def said(self) -> str:
-        return self.layers or self.form.value
+    def label(self) -> str:
+        return self.layers or self.display_format.value
 
 
 class HexRows(Sequence[str]):
-    """Rows of a hex dump, each made when it is asked for."""
+    """The rows of a hex dump, each rendered on demand."""
 
     def __init__(self, data: bytes, columns: int = 16) -> None:
         self._data = data
@@ -65,158 +67,160 @@ class HexRows(Sequence[str]):
         if isinstance(index, slice) or not 0 <= index < len(self):
             raise IndexError(index)
         start = index * self._columns
-        piece = self._data[start : start + self._columns]
-        text = "".join(chr(byte) if 0x20 <= byte < 0x7F else "·" for byte in piece)
-        return f"{start:06x}  {piece.hex(' ', -4):<{self._columns * 2 + self._columns // 4}} {text}"
+        chunk = self._data[start : start + self._columns]
+        text = "".join(chr(byte) if 0x20 <= byte < 0x7F else "·" for byte in chunk)
+        return f"{start:06x}  {chunk.hex(' ', -4):<{self._columns * 2 + self._columns // 4}} {text}"
 
 
-def document(data: bytes, form: Form = Form.AUTO, columns: int = 16) -> Document:
-    """The data in the form wished for, or in the next best one when it is not of that form.
+def render_value(data: bytes, display_format: DisplayFormat = DisplayFormat.AUTO, columns: int = 16) -> RenderedValue:
+    """Render the data in the requested format, or in the next best one if that does not apply.
 
-    AUTO and JSON are of what is inside all its layers; TEXT and HEX are of the data as it is.
+    `AUTO` and `JSON` show the content inside all layers. `TEXT` and `HEX` show the raw data.
     """
     if not data:
-        return Document(form, ())
-    if form is Form.HEX:
-        return Document(form, HexRows(data, columns))
-    if form is Form.TEXT:
-        return Document(form, list(_folded(data.decode("utf-8", "backslashreplace"))))
-    inside = peel(data)
-    said = " › ".join(inside.layers)
-    if inside.cut:
-        said += f", cut at {size(len(inside.data))}"
-    if inside.text is None:
-        if inside.rows:
-            return Document(Form.TEXT, [piece for row in inside.rows for piece in _folded(row)], said)
-        return Document(Form.HEX, HexRows(inside.data, columns), f"{said} › hex" if said else "")
+        return RenderedValue(display_format, ())
+    if display_format is DisplayFormat.HEX:
+        return RenderedValue(display_format, HexRows(data, columns))
+    if display_format is DisplayFormat.TEXT:
+        return RenderedValue(display_format, list(_wrap_lines(data.decode("utf-8", "backslashreplace"))))
+    decoded = decode_value(data)
+    label = " › ".join(decoded.layers)
+    if decoded.truncated:
+        label += f", cut at {format_size(len(decoded.data))}"
+    if decoded.text is None:
+        if decoded.rows:
+            return RenderedValue(DisplayFormat.TEXT, [line for row in decoded.rows for line in _wrap_lines(row)], label)
+        return RenderedValue(DisplayFormat.HEX, HexRows(decoded.data, columns), f"{label} › hex" if label else "")
     rows = None
-    if form is Form.JSON or (inside.kind == "json" and len(inside.data) <= AUTOMATIC):
-        rows = pretty(inside.text)
+    if display_format is DisplayFormat.JSON or (
+        decoded.format_name == "json" and len(decoded.data) <= MAX_AUTO_INDENT_BYTES
+    ):
+        rows = indent_json(decoded.text)
     if rows is not None:
-        return Document(Form.JSON, rows, said)
-    if inside.kind == "xml" and len(inside.data) <= AUTOMATIC:
-        rows = indented(inside.text)
-    return Document(Form.TEXT, rows or list(_folded(inside.text)), said)
+        return RenderedValue(DisplayFormat.JSON, rows, label)
+    if decoded.format_name == "xml" and len(decoded.data) <= MAX_AUTO_INDENT_BYTES:
+        rows = indent_xml(decoded.text)
+    return RenderedValue(DisplayFormat.TEXT, rows or list(_wrap_lines(decoded.text)), label)
 
 
-def _folded(text: str) -> Iterator[str]:
+def _wrap_lines(text: str) -> Iterator[str]:
     for raw in text.split("\n"):
         line = raw.removesuffix("\r")
-        yield line[:FOLD]
-        for start in range(FOLD, len(line), FOLD):
-            yield line[start : start + FOLD]
+        yield line[:WRAP_WIDTH]
+        for start in range(WRAP_WIDTH, len(line), WRAP_WIDTH):
+            yield line[start : start + WRAP_WIDTH]
 
 
-_OPEN, _CLOSE = ("{", "["), ("}", "]")
-_TOKEN = re.compile(r'"(?:[^"\\]|\\.)*"|[{}\[\],:]|[^\s{}\[\],:"]+')
+_OPENERS, _CLOSERS = ("{", "["), ("}", "]")
+_JSON_TOKEN_PATTERN = re.compile(r'"(?:[^"\\]|\\.)*"|[{}\[\],:]|[^\s{}\[\],:"]+')
 
 
-def pretty(text: str) -> list[str] | None:
-    """JSON indented, its tokens exactly as they were written; None when it is not JSON or too much of it."""
+def indent_json(text: str) -> list[str] | None:
+    """Return indented JSON with its tokens exactly as written, or None if the text is not JSON or is too large."""
     try:
         json.loads(text)
     except (ValueError, RecursionError):
         return None
     rows: list[str] = []
     line, depth, length = "", 0, 0
-    # Found one by one: a search for all of them at once would hold up every other thread.
-    parts = (found[0] for found in _TOKEN.finditer(text))
-    after = next(parts, "")
-    while after:
-        part, after = after, next(parts, "")
-        opens = part in _OPEN
-        depth += opens - (part in _CLOSE)
-        line += part + " " * (part == ":")
-        closing = after in _CLOSE
-        if part == "," or opens != closing:
-            rows += _folded(line)
+    # Match lazily. Finding all tokens in one call would block every other thread.
+    tokens = (match[0] for match in _JSON_TOKEN_PATTERN.finditer(text))
+    next_token = next(tokens, "")
+    while next_token:
+        token, next_token = next_token, next(tokens, "")
+        opens = token in _OPENERS
+        depth += opens - (token in _CLOSERS)
+        line += token + " " * (token == ":")
+        closing = next_token in _CLOSERS
+        if token == "," or opens != closing:
+            rows += _wrap_lines(line)
             line = "  " * (depth - closing)
-            length += max(len(rows[-1]), len(line))  # A deep indent is folded, so the last row alone may be short.
-            if length > PRETTY:
+            length += max(len(rows[-1]), len(line))  # A deep indent is wrapped, so the last row may be short.
+            if length > MAX_PRETTY_CHARS:
                 return None
-    return [*rows, *_folded(line)]
+    return [*rows, *_wrap_lines(line)]
 
 
-_TAG = re.compile(r"<[^>]+>|[^<]+")
+_XML_TOKEN_PATTERN = re.compile(r"<[^>]+>|[^<]+")
 
 
-def indented(text: str) -> list[str] | None:
-    """XML that was written in one line, a row for each element; None for any other, which stays as it is."""
+def indent_xml(text: str) -> list[str] | None:
+    """Return single-line XML with one row per element, or None for any other text, which is shown unchanged."""
     if "\n" in text.strip() or "<![CDATA[" in text or "<!--" in text:
         return None
     if not text.rstrip().endswith(">"):  # Every unclosed "<" would scan the rest of the text.
         return None
     rows: list[list[str]] = []
     depth, leaf = 0, False
-    for found in _TAG.finditer(text.strip()):
-        part = found[0]
-        closes = part.startswith("</")
+    for match in _XML_TOKEN_PATTERN.finditer(text.strip()):
+        token = match[0]
+        closes = token.startswith("</")
         depth -= closes
-        if rows and (not part.startswith("<") or (closes and leaf)):
-            rows[-1].append(part)
+        if rows and (not token.startswith("<") or (closes and leaf)):
+            rows[-1].append(token)
         else:
-            rows.append(["  " * min(max(0, depth), 40), part])
-        opens = part.startswith("<") and not closes and not part.endswith("/>") and part[1] not in "?!"
+            rows.append(["  " * min(max(0, depth), 40), token])
+        opens = token.startswith("<") and not closes and not token.endswith("/>") and token[1] not in "?!"
         depth += opens
-        leaf = opens or (leaf and not part.startswith("<"))
-    return [piece for row in rows for piece in _folded("".join(row))]
+        leaf = opens or (leaf and not token.startswith("<"))
+    return [line for row in rows for line in _wrap_lines("".join(row))]
 
 
-def stat_rows(znode: Znode, now: float) -> list[tuple[str, str]]:
-    """(name, value) rows of a stat, named as zkCli.sh names them. `now` is seconds since the epoch."""
+def build_stat_rows(znode: Znode, now: float) -> list[tuple[str, str]]:
+    """Return the (name, value) rows of a stat, named as in zkCli.sh. `now` is in seconds since the epoch."""
     stat = znode.stat
     return [
         ("cZxid", f"{Zxid(stat.czxid)}"),
-        ("ctime", moment(stat.ctime, now)),
+        ("ctime", format_stat_time(stat.ctime, now)),
         ("mZxid", f"{Zxid(stat.mzxid)}"),
-        ("mtime", moment(stat.mtime, now)),
+        ("mtime", format_stat_time(stat.mtime, now)),
         ("pZxid", f"{Zxid(stat.pzxid)}"),
         ("cversion", f"{stat.cversion}"),
         ("dataVersion", f"{stat.version}"),
         ("aclVersion", f"{stat.aversion}"),
-        ("ephemeralOwner", owner(stat) or _LASTING),
-        ("dataLength", f"{stat.data_length:,} B{_remark(znode)}"),
+        ("ephemeralOwner", format_owner(stat) or _NO_OWNER_LABEL),
+        ("dataLength", f"{stat.data_length:,} B{_format_length_note(znode)}"),
         ("numChildren", f"{stat.num_children:,}"),
         *(("acl" if n == 0 else "", entry) for n, entry in enumerate(znode.acl or ("not readable",))),
     ]
 
 
-_LASTING = "0x0: persistent, container or TTL"
-"""Servers tell clients no more."""
+_NO_OWNER_LABEL = "0x0: persistent, container or TTL"
+"""Servers do not let clients distinguish these kinds."""
 
 
-def _remark(znode: Znode) -> str:
-    """What the length alone does not tell of the data."""
+def _format_length_note(znode: Znode) -> str:
+    """Return a suffix for the data length if the data is null or truncated."""
     if znode.data is None:
         return ", no data (null)"
     return ", cut for the screen" if znode.truncated else ""
 
 
-def moment(millis: int, now: float) -> str:
-    """A time of a stat for people, with its zone and its age."""
+def format_stat_time(millis: int, now: float) -> str:
+    """Format a stat's timestamp in local time, with its zone and its age."""
     if millis <= 0:
         return "never (since the beginning)"
     try:
-        at = datetime.fromtimestamp(millis / 1000, UTC).astimezone()
+        local_time = datetime.fromtimestamp(millis / 1000, UTC).astimezone()
     except (ValueError, OverflowError, OSError):
         return f"{millis} ms"
-    zone = f" {at:%Z}" if at.utcoffset() else "Z"
-    return f"{at:%Y-%m-%d %H:%M:%S}{zone}, {format_age(now - millis / 1000)} ago"
+    zone = f" {local_time:%Z}" if local_time.utcoffset() else "Z"
+    return f"{local_time:%Y-%m-%d %H:%M:%S}{zone}, {format_age(now - millis / 1000)} ago"
 
 
-def summary(znode: Znode, shown: str) -> list[str]:
-    """What the title of the data says of a znode, in order of weight; `shown` is what Document says of it."""
+def summarize_znode(znode: Znode, format_label: str) -> list[str]:
+    """Return the parts of the value pane's title, most important first. `format_label` is `RenderedValue.label`."""
     stat = znode.stat
-    words = [str(shown)] if stat.data_length else []
-    words += [f"v{stat.version}", "null" if znode.data is None else size(stat.data_length)]
-    return [*words, owner(stat)] if stat.ephemeral_owner else words
+    parts = [str(format_label)] if stat.data_length else []
+    parts += [f"v{stat.version}", "null" if znode.data is None else format_size(stat.data_length)]
+    return [*parts, format_owner(stat)] if stat.ephemeral_owner else parts
 
 
-def owner(stat: Stat) -> str:
-    """What the ephemeralOwner field says; empty for a znode that belongs to no session.
+def format_owner(stat: Stat) -> str:
+    """Describe the ephemeralOwner field, or return "" for a znode that belongs to no session.
 
-    Container and TTL znodes keep what they are in it (EphemeralType of ZooKeeper 3.5 and later), but servers give
-    clients 0 for them.
+    Container and TTL znodes encode their type in it (EphemeralType, since ZooKeeper 3.5), but servers send clients 0
+    for them.
     """
     value = stat.ephemeral_owner & 0xFFFF_FFFF_FFFF_FFFF
     if value == 1 << 63:
@@ -226,7 +230,7 @@ def owner(stat: Stat) -> str:
     return f"ephemeral 0x{value:x}" if value else ""
 
 
-def size(count: int) -> str:
-    if count < 10_000:
-        return f"{count:,} B"
-    return f"{count / 1024:,.0f} KiB" if count < 1 << 20 else f"{count / (1 << 20):,.1f} MiB"
+def format_size(num_bytes: int) -> str:
+    if num_bytes < 10_000:
+        return f"{num_bytes:,} B"
+    return f"{num_bytes / 1024:,.0f} KiB" if num_bytes < 1 << 20 else f"{num_bytes / (1 << 20):,.1f} MiB"

@@ -1,4 +1,4 @@
-"""What differs between two subtrees, members, ensembles or files, told while both are read."""
+"""Compares two subtrees, members, ensembles or export files while both are being read."""
 
 from __future__ import annotations
 
@@ -8,62 +8,63 @@ from collections.abc import Iterable, Iterator
 from msgspec import Struct
 
 from zktui.znodes.acl import is_known_to_differ
-from zktui.znodes.paths import steps
-from zktui.znodes.transfer.export_format import Record
+from zktui.znodes.paths import split_path
+from zktui.znodes.transfer.export_format import ZnodeRecord
 
 
-class Differs(enum.StrEnum):
-    LEFT = "left"
-    """It is on the left alone."""
-    RIGHT = "right"
+class DifferenceKind(enum.StrEnum):
+    LEFT_ONLY = "left"
+    RIGHT_ONLY = "right"
     DATA = "data"
     ACL = "acl"
     OWNER = "owner"
-    """Ephemeral on one side, or of another session there."""
-    UNREAD = "unread"
-    """One side could not be read, so nobody knows."""
+    """The znode is ephemeral on only one side, or belongs to different sessions."""
+    UNREADABLE = "unread"
+    """One side could not be read, so the result is unknown."""
 
 
 class Difference(Struct, frozen=True):
     path: str
-    what: tuple[Differs, ...]
-    left: Record | None
-    right: Record | None
+    kinds: tuple[DifferenceKind, ...]
+    left: ZnodeRecord | None
+    right: ZnodeRecord | None
 
 
-def compare(left: Iterable[Record], right: Iterable[Record]) -> Iterator[Difference]:
-    """Yield the differences. Both sides must be in the order of `walk`, as `export` and `load_export` return them."""
+def diff_trees(left: Iterable[ZnodeRecord], right: Iterable[ZnodeRecord]) -> Iterator[Difference]:
+    """Yield the differences. Both sides must be in walk order, as `read_subtree` and `load_export` return them."""
     lefts, rights = iter(left), iter(right)
-    one, other = next(lefts, None), next(rights, None)
-    while one is not None or other is not None:
-        if other is None or (one is not None and steps(one.path) < steps(other.path)):
-            assert one is not None
-            yield Difference(one.path, (Differs.LEFT,), one, None)
-            one = next(lefts, None)
-        elif one is None or steps(other.path) < steps(one.path):
-            yield Difference(other.path, (Differs.RIGHT,), None, other)
-            other = next(rights, None)
+    left_record, right_record = next(lefts, None), next(rights, None)
+    while left_record is not None or right_record is not None:
+        if right_record is None or (
+            left_record is not None and split_path(left_record.path) < split_path(right_record.path)
+        ):
+            assert left_record is not None
+            yield Difference(left_record.path, (DifferenceKind.LEFT_ONLY,), left_record, None)
+            left_record = next(lefts, None)
+        elif left_record is None or split_path(right_record.path) < split_path(left_record.path):
+            yield Difference(right_record.path, (DifferenceKind.RIGHT_ONLY,), None, right_record)
+            right_record = next(rights, None)
         else:
-            if what := differences(one, other):
-                yield Difference(one.path, what, one, other)
-            one, other = next(lefts, None), next(rights, None)
+            if kinds := diff_records(left_record, right_record):
+                yield Difference(left_record.path, kinds, left_record, right_record)
+            left_record, right_record = next(lefts, None), next(rights, None)
 
 
-def differences(one: Record, other: Record) -> tuple[Differs, ...]:
-    if one.problem or other.problem:
-        return (Differs.UNREAD,)
-    found: list[Differs] = []
-    if one.data != other.data:
-        found.append(Differs.DATA)
-    if one.acl is not None and other.acl is not None and is_known_to_differ(one.acl, other.acl):
-        found.append(Differs.ACL)
-    if one.owner != other.owner:
-        found.append(Differs.OWNER)
-    return tuple(found)
+def diff_records(left: ZnodeRecord, right: ZnodeRecord) -> tuple[DifferenceKind, ...]:
+    if left.read_error or right.read_error:
+        return (DifferenceKind.UNREADABLE,)
+    kinds: list[DifferenceKind] = []
+    if left.data != right.data:
+        kinds.append(DifferenceKind.DATA)
+    if left.acl is not None and right.acl is not None and is_known_to_differ(left.acl, right.acl):
+        kinds.append(DifferenceKind.ACL)
+    if left.owner != right.owner:
+        kinds.append(DifferenceKind.OWNER)
+    return tuple(kinds)
 
 
-def side_of(text: str) -> tuple[str, str] | None:
-    """Name and path of `NAME:/path` or `/path`; None for a file."""
+def parse_side(text: str) -> tuple[str, str] | None:
+    """Parse `NAME:/path` or `/path` into a name and a path. Return None if the text names a file."""
     if text.startswith("/"):
         return "", text.rstrip("/") or "/"
     name, colon, path = text.partition(":/")

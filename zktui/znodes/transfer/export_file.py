@@ -1,4 +1,4 @@
-"""Writes export files atomically, and loads them in the order of a walk."""
+"""Writes export files atomically, and loads them in walk order."""
 
 from __future__ import annotations
 
@@ -18,35 +18,35 @@ from typing import IO, Any, NamedTuple
 from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.znodes.acl import is_masked
 from zktui.znodes.disk_map import PathStore
-from zktui.znodes.errors import InvalidExport, StorageError
-from zktui.znodes.progress import Pace
-from zktui.znodes.transfer.export_format import MAX_LINE, Record, decode_export, encode_export, export
+from zktui.znodes.errors import InvalidExportError, StorageError
+from zktui.znodes.progress import Progress
+from zktui.znodes.transfer.export_format import MAX_LINE_BYTES, ZnodeRecord, decode_export, encode_export, read_subtree
 
 _GZIP_MAGIC = b"\x1f\x8b"
 
 
-class Export:
+class ExportStream:
     """The lines of a subtree's export. The counters are final once all lines have been read."""
 
     def __init__(
-        self, link: ZnodeClient, top: str, pace: Pace, *, acls: bool = True, without: tuple[str, ...] = ()
+        self, client: ZnodeClient, root: str, progress: Progress, *, acls: bool = True, excluded: tuple[str, ...] = ()
     ) -> None:
-        self.count = self.unread = self.masked = 0
-        records = self._count(export(link, top, pace, acls=acls, without=without))
+        self.count = self.unreadable = self.masked = 0
+        records = self._count(read_subtree(client, root, progress, acls=acls, excluded=excluded))
         now = datetime.now(UTC).isoformat(timespec="seconds")
-        self._lines = encode_export(records, top=top, place=link.ensemble_id, at=now)
+        self._lines = encode_export(records, top=root, place=client.ensemble_id, at=now)
 
     def __iter__(self) -> Iterator[bytes]:
         return self._lines
 
     @property
     def is_complete(self) -> bool:
-        return not (self.unread or self.masked)
+        return not (self.unreadable or self.masked)
 
-    def _count(self, records: Iterable[Record]) -> Iterator[Record]:
+    def _count(self, records: Iterable[ZnodeRecord]) -> Iterator[ZnodeRecord]:
         for record in records:
             self.count += 1
-            self.unread += bool(record.problem)
+            self.unreadable += bool(record.read_error)
             self.masked += is_masked(record.acl)
             yield record
 
@@ -57,8 +57,8 @@ class SavedExport(NamedTuple):
     replaced: bool
 
 
-def save_export(file: Path, lines: Export) -> SavedExport:
-    """Write the export to a file that only its owner can read. Raises StorageError.
+def save_export(file: Path, export: ExportStream) -> SavedExport:
+    """Write the export to a file that only its owner can read. Raises `StorageError`.
 
     An existing file is replaced only after the new one is on disk, and a complete export never by an incomplete one.
     """
@@ -66,24 +66,24 @@ def save_export(file: Path, lines: Export) -> SavedExport:
     try:
         if file.exists() and not file.is_file():  # a pipe or a device must not be replaced
             with file.open("wb") as stream:
-                _write(stream, lines, compress=compress)
+                _write(stream, export, compress=compress)
             return SavedExport(file, replaced=False)
-        return _save_atomically(file, lines, compress=compress)
+        return _save_atomically(file, export, compress=compress)
     except OSError as error:
         reason = error.strerror or error
         raise StorageError(f"Cannot write {file}: {reason}. No existing file was changed.") from error
 
 
-def _save_atomically(file: Path, lines: Export, *, compress: bool) -> SavedExport:
+def _save_atomically(file: Path, export: ExportStream, *, compress: bool) -> SavedExport:
     destination = Path(os.path.realpath(file))
     descriptor, name = tempfile.mkstemp(prefix=".zktui-export-", dir=destination.parent)
     temporary = Path(name)
     try:
         with open(descriptor, "wb") as stream:  # noqa: PTH123  # a descriptor
-            _write(stream, lines, compress=compress)
+            _write(stream, export, compress=compress)
             stream.flush()
             os.fsync(descriptor)
-        if not lines.is_complete and _is_complete_export(destination):
+        if not export.is_complete and _is_complete_export(destination):
             file = destination = destination.with_stem(f"{destination.stem}.incomplete")
         replaced = destination.exists()
         temporary.replace(destination)
@@ -101,37 +101,39 @@ def _write(stream: IO[bytes], lines: Iterable[bytes], *, compress: bool) -> None
 def _is_complete_export(file: Path) -> bool:
     try:
         with file.open("rb") as stream:
-            return not any(record.problem or is_masked(record.acl) for _, record in _read_records(stream))
-    except (OSError, InvalidExport):
+            return not any(record.read_error or is_masked(record.acl) for _, record in _read_records(stream))
+    except (OSError, InvalidExportError):
         return False
 
 
-def load_export(file: str) -> PathStore[Record]:
+def load_export(file: str) -> PathStore[ZnodeRecord]:
     """Read and check a whole export, from standard input if `file` is `-`. The caller closes the store.
 
-    The lines may be in any order. Raises InvalidExport, OSError and StorageError.
+    The lines may be in any order. Raises `InvalidExportError`, `OSError` or `StorageError`.
     """
     with ExitStack() as on_error:
-        records = on_error.enter_context(PathStore[Record]())
+        records = on_error.enter_context(PathStore[ZnodeRecord]())
         with nullcontext(sys.stdin.buffer) if file == "-" else Path(file).open("rb") as stream:
             for line, record in _read_records(stream):
                 if not records.add(record.path, record):
-                    raise InvalidExport(f"Line {line} repeats the path {record.path}. Remove one of the two lines.")
+                    raise InvalidExportError(
+                        f"Line {line} repeats the path {record.path}. Remove one of the two lines."
+                    )
         on_error.pop_all()
     return records
 
 
-def _read_records(stream: IO[bytes]) -> Iterator[tuple[int, Record]]:
+def _read_records(stream: IO[bytes]) -> Iterator[tuple[int, ZnodeRecord]]:
     magic = stream.read(len(_GZIP_MAGIC))
-    whole = io.BufferedReader(_Rewound(magic, stream))
-    with gzip.GzipFile(fileobj=whole, mode="rb") if magic == _GZIP_MAGIC else whole as source:
+    buffered = io.BufferedReader(_RewoundStream(magic, stream))
+    with gzip.GzipFile(fileobj=buffered, mode="rb") if magic == _GZIP_MAGIC else buffered as source:
         try:
-            yield from decode_export(iter(partial(source.readline, MAX_LINE + 1), b""))
+            yield from decode_export(iter(partial(source.readline, MAX_LINE_BYTES + 1), b""))
         except (EOFError, zlib.error, gzip.BadGzipFile):
-            raise InvalidExport("The export is damaged or truncated: it cannot be decompressed.") from None
+            raise InvalidExportError("The export is damaged or truncated: it cannot be decompressed.") from None
 
 
-class _Rewound(io.RawIOBase):
+class _RewoundStream(io.RawIOBase):
     """A stream with the bytes that were already read put back in front, because a pipe cannot seek."""
 
     def __init__(self, head: bytes, rest: IO[bytes]) -> None:

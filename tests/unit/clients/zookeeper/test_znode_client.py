@@ -32,7 +32,7 @@ from zktui.core.interfaces.znodes import (
     ZnodeValue,
 )
 from zktui.core.zookeeper.types import Stat
-from zktui.znodes.acl import OPEN
+from zktui.znodes.acl import OPEN_ACL
 
 
 @pytest.fixture(scope="module")
@@ -47,7 +47,7 @@ def place(zookeepers: ZooKeepers) -> str:
             assert time.monotonic() < deadline
             time.sleep(0.2)
             continue
-        link.commit([CreateOp("/links", None, OPEN)])
+        link.commit([CreateOp("/links", None, OPEN_ACL)])
         link.close()
         return text
 
@@ -61,7 +61,7 @@ def link(place: str) -> Iterator[ZnodeClient]:
 
 @pytest.mark.smoke
 def test_many_znodes_are_read_in_one_request(link: ZnodeClient) -> None:
-    link.commit([CreateOp("/a", None, OPEN), *(CreateOp(f"/a/{n}", bytes([n]), OPEN) for n in range(50))])
+    link.commit([CreateOp("/a", None, OPEN_ACL), *(CreateOp(f"/a/{n}", bytes([n]), OPEN_ACL) for n in range(50))])
     values, lists = link.read(["/a", *(f"/a/{n}" for n in range(50)), "/b"], ["/a", "/b"])
     assert isinstance(values[0], ZnodeValue)
     assert (values[0].data, values[0].stat.num_children) == (None, 50)
@@ -72,33 +72,33 @@ def test_many_znodes_are_read_in_one_request(link: ZnodeClient) -> None:
     stats = link.get_stats([f"/a/{n}" for n in range(60)])
     assert [isinstance(each, Stat) for each in stats] == [True] * 50 + [False] * 10
     acls = link.get_acls(["/a", "/b"])
-    assert getattr(acls[0], "entries", None) == OPEN
+    assert getattr(acls[0], "entries", None) == OPEN_ACL
     assert isinstance(acls[1], ZnodeError)
 
 
 @pytest.mark.smoke
 def test_changes_are_made_all_or_none(link: ZnodeClient) -> None:
-    link.commit([CreateOp("/t", b"1", OPEN)])
+    link.commit([CreateOp("/t", b"1", OPEN_ACL)])
     with pytest.raises(ZnodeError, match="/t: it was changed in the meantime") as refused:
-        link.commit([CreateOp("/t/new", b"", OPEN), SetDataOp("/t", b"2", 5)])
+        link.commit([CreateOp("/t/new", b"", OPEN_ACL), SetDataOp("/t", b"2", 5)])
     assert refused.value.code is ZnodeErrorReason.BAD_VERSION
     first, second, third = link.commit(
-        [SetDataOp("/t", b"2", 0), CheckOp("/t", 1), CreateOp("/t/s-", b"", OPEN, CreateMode.SEQUENTIAL)]
+        [SetDataOp("/t", b"2", 0), CheckOp("/t", 1), CreateOp("/t/s-", b"", OPEN_ACL, CreateMode.SEQUENTIAL)]
     )
     assert first.stat is not None and first.stat.version == 1
     assert (second.stat, third.path) == (None, "/t/s-0000000000")
     with pytest.raises(ZnodeError, match="it has children"):
         link.commit([DeleteOp("/t", 1)])
-    (own,) = link.commit([CreateOp("/t/e", b"", OPEN, CreateMode.EPHEMERAL)])
+    (own,) = link.commit([CreateOp("/t/e", b"", OPEN_ACL, CreateMode.EPHEMERAL)])
     assert own.stat is not None and own.stat.ephemeral_owner == link.session_id
 
 
 @pytest.mark.smoke
 def test_acls_are_those_of_who_is_logged_in(place: str, link: ZnodeClient) -> None:
-    link.commit([CreateOp("/mine", b"secret", OPEN)])
+    link.commit([CreateOp("/mine", b"secret", OPEN_ACL)])
     assert link.set_acl("/mine", [AclEntry(31, "auth", "")], 0).aversion == 1
     with pytest.raises(ZnodeError, match="it was changed in the meantime"):
-        link.set_acl("/mine", OPEN, 0)
+        link.set_acl("/mine", OPEN_ACL, 0)
     stranger = connect(f"{place}/links", ClientCredentials())
     assert not hasattr(stranger, "commit") and not hasattr(stranger, "set_acl")
     (value,), _ = stranger.read(["/mine"])
@@ -110,11 +110,11 @@ def test_acls_are_those_of_who_is_logged_in(place: str, link: ZnodeClient) -> No
 
 @pytest.mark.smoke
 def test_a_watch_tells_of_everything_below_and_of_the_end(place: str, link: ZnodeClient) -> None:
-    link.commit([CreateOp("/w", b"", OPEN)])
+    link.commit([CreateOp("/w", b"", OPEN_ACL)])
     told: list[tuple[WatchEventType, str]] = []
     other = connect(f"{place}/links/w", ClientCredentials())
     other.watch("/", lambda what, path: told.append((what, path)))
-    link.commit([CreateOp("/w/a", b"", OPEN)])
+    link.commit([CreateOp("/w/a", b"", OPEN_ACL)])
     link.commit([SetDataOp("/w/a", b"1", 0)])
     link.commit([DeleteOp("/w/a", 1)])
     wanted = [(WatchEventType.CREATED, "/a"), (WatchEventType.CHANGED, "/a"), (WatchEventType.DELETED, "/a")]
@@ -174,7 +174,9 @@ def test_a_server_that_knows_no_multi_read_is_asked_one_by_one(zookeepers: ZooKe
     old = Old(zookeepers.addresses["zk-0"])
     link = connect(f"{old.address}/links", ClientCredentials(writable=True))
     try:
-        done = link.commit([CreateOp("/old", None, OPEN), *(CreateOp(f"/old/{n}", b"x", OPEN) for n in range(500))])
+        done = link.commit(
+            [CreateOp("/old", None, OPEN_ACL), *(CreateOp(f"/old/{n}", b"x", OPEN_ACL) for n in range(500))]
+        )
         assert [one.stat is not None and one.stat.czxid > 0 for one in done] == [True] * 501
         values, lists = link.read([f"/old/{n}" for n in range(501)], ["/old"])
         assert [isinstance(value, ZnodeValue) for value in values] == [True] * 500 + [False]
@@ -209,7 +211,7 @@ def _until(true: object, shown: object) -> None:
 
 
 def test_threads_that_share_a_link_each_get_their_own_answers(link):
-    link.commit([CreateOp(f"/shared-{size}", b"x" * size, OPEN) for size in (1, 2, 3)])
+    link.commit([CreateOp(f"/shared-{size}", b"x" * size, OPEN_ACL) for size in (1, 2, 3)])
 
     def sizes(size):
         return {stat.data_length for _ in range(30) for stat in link.get_stats([f"/shared-{size}"] * size)}

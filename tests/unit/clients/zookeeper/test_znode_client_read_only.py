@@ -13,10 +13,10 @@ from tests.unit.znodes.editing import AgreeingUser
 from zktui.clients.zookeeper.znode_connect import connect
 from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, CreateOp, ZnodeError, ZnodeErrorReason
 from zktui.demo.kubelet import zk_distribution
-from zktui.znodes.acl import OPEN
-from zktui.znodes.edit.delete import delete
-from zktui.znodes.edit.execute import WriteAccess, execute
-from zktui.znodes.errors import ChangeRefused
+from zktui.znodes.acl import OPEN_ACL
+from zktui.znodes.edit.delete import build_delete_edit
+from zktui.znodes.edit.execute import WriteAccess, execute_edit
+from zktui.znodes.errors import ChangeRefusedError
 
 SETTINGS = "srvr\nlocalSessionsEnabled=true"
 """Without local sessions a server that can't write opens none, whatever `readonlymode.enabled` says."""
@@ -48,10 +48,10 @@ def test_it_is_read_and_not_changed(
         (value,), _ = link.read(["/zookeeper"])
         assert not isinstance(value, ZnodeError)
         with pytest.raises(ZnodeError) as refused:
-            link.commit([CreateOp("/b", b"", OPEN)])
+            link.commit([CreateOp("/b", b"", OPEN_ACL)])
         assert refused.value.code is ZnodeErrorReason.READ_ONLY
-        with pytest.raises(ChangeRefused, match="has no quorum and is read-only"):
-            execute(delete("/b"), link, AgreeingUser(), WriteAccess(lambda: link, tmp_path))
+        with pytest.raises(ChangeRefusedError, match="has no quorum and is read-only"):
+            execute_edit(build_delete_edit("/b"), link, AgreeingUser(), WriteAccess(lambda: link, tmp_path))
         assert not link.is_alive
     finally:
         servers.stop()

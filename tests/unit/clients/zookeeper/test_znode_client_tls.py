@@ -18,8 +18,8 @@ from zktui.clients.zookeeper.protocol.sasl import DigestMd5, SaslError, parse_fi
 from zktui.clients.zookeeper.znode_connect import PodConnector, connect
 from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, CreateOp, TlsFiles
 from zktui.demo.certificates import Authority
-from zktui.znodes.acl import OPEN
-from zktui.znodes.progress import Pace
+from zktui.znodes.acl import OPEN_ACL
+from zktui.znodes.progress import Progress
 from zktui.znodes.walk import walk
 
 
@@ -89,8 +89,8 @@ def mine(tmp_path: Path, authority: Authority) -> TlsFiles:
 @pytest.mark.sample
 def test_a_client_with_a_certificate_reads_many_znodes(front: Front, mine: TlsFiles) -> None:
     link = connect(f"127.0.0.1:{front.port}/links", ClientCredentials(tls=mine, writable=True))
-    link.commit([CreateOp("/tls", None, OPEN), *(CreateOp(f"/tls/{n}", b"x" * 600, OPEN) for n in range(200))])
-    assert len(list(walk(link, "/tls", Pace(1e9), values=True))) == 201
+    link.commit([CreateOp("/tls", None, OPEN_ACL), *(CreateOp(f"/tls/{n}", b"x" * 600, OPEN_ACL) for n in range(200))])
+    assert len(list(walk(link, "/tls", Progress(1e9), values=True))) == 201
     assert len(link.get_acls([f"/tls/{n}" for n in range(200)])) == 200
     link.close()
 

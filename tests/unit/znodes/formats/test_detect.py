@@ -16,9 +16,9 @@ import pytest
 
 from zktui.util.text import sanitize
 from zktui.znodes.formats import detect
-from zktui.znodes.formats.detect import peel
-from zktui.znodes.formats.known_apps import known
-from zktui.znodes.formats.render import Form, document
+from zktui.znodes.formats.detect import decode_value
+from zktui.znodes.formats.known_apps import describe_known_znode
+from zktui.znodes.formats.render import DisplayFormat, render_value
 
 JAVA = (
     b"\xac\xed\x00\x05sr\x00\x07a.b.Foo" + b"\0" * 8 + b"\x02\x00\x02"
@@ -55,16 +55,16 @@ HBASE = b"\xff\x00\x00\x00\x05ab:12PBUF\n\x10\n\x04host\x10\xea}\x18\x91\xa2\xb4
     ],
 )
 def test_layers_are_taken_off_and_told(data: bytes, said: str, first: str) -> None:
-    shown = document(data)
+    shown = render_value(data)
     if data == b"x\x9c cut":
-        assert shown.form is Form.HEX, "a zlib stream that is cut is none, and 0x9c is no letter"
+        assert shown.display_format is DisplayFormat.HEX, "a zlib stream that is cut is none, and 0x9c is no letter"
         return
-    assert (shown.said, shown.rows[0].split("   ")[0]) == (said, first)
+    assert (shown.label, shown.rows[0].split("   ")[0]) == (said, first)
 
 
 def test_xml_of_one_line_has_a_row_for_each_element() -> None:
     text = b"<?xml version='1.0'?><a><b x='1'>t</b><c/><d><e></e></d></a>"
-    assert document(text).rows == [
+    assert render_value(text).rows == [
         "<?xml version='1.0'?>",
         "<a>",
         "  <b x='1'>t</b>",
@@ -77,21 +77,21 @@ def test_xml_of_one_line_has_a_row_for_each_element() -> None:
 
 
 def test_the_fields_of_a_java_object_are_named() -> None:
-    rows = list(document(JAVA).rows)
+    rows = list(render_value(JAVA).rows)
     assert rows[1:4] == ["an object of a.b.Foo", "  int age", "  java.lang.String name"]
     assert any("Alice" in row for row in rows)
 
 
 def test_a_small_value_does_not_fill_the_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(detect, "MOST", 100_000)
+    monkeypatch.setattr(detect, "MAX_DECOMPRESSED_BYTES", 100_000)
     bomb = gzip.compress(gzip.compress(b"0" * (50 << 20)))
     tracemalloc.start()
     try:
-        shown = document(bomb)
+        shown = render_value(bomb)
         assert tracemalloc.get_traced_memory()[1] < 10 << 20
     finally:
         tracemalloc.stop()
-    assert shown.said.startswith("gzip › gzip › text, cut at ")
+    assert shown.label.startswith("gzip › gzip › text, cut at ")
 
 
 @pytest.mark.parametrize("seed", range(10))
@@ -104,7 +104,7 @@ def test_whatever_a_value_is_wrapped_in_comes_off_again(seed: int) -> None:
         for _ in range(chance.randrange(3)):
             name = chance.choice(list(wraps))
             data, names = base64.b64encode(wraps[name](data)), ["base64", name, *names]
-        found = peel(data)
+        found = decode_value(data)
         assert (list(found.layers), found.data) == (names, inner)
 
 
@@ -125,9 +125,9 @@ def test_bytes_that_begin_like_a_known_format_are_shown_whatever_follows(seed: i
     for _ in range(100):
         start = chance.choice(starts)
         data = start[: chance.randrange(1, len(start) + 1)] + chance.randbytes(chance.randrange(40))
-        for row in document(data).rows:
+        for row in render_value(data).rows:
             assert not {unicodedata.category(char) for char in sanitize(row, 8)} & {"Cc", "Cf", "Cs"}, (seed, data)
 
 
 def test_a_topic_whose_partitions_are_not_lists_is_not_described() -> None:
-    assert known("/brokers/topics/orders", '{"partitions": {"0": 1}}') == ""
+    assert describe_known_znode("/brokers/topics/orders", '{"partitions": {"0": 1}}') == ""

@@ -7,9 +7,9 @@ import gzip
 import pytest
 
 from zktui.znodes.formats import render
-from zktui.znodes.formats.detect import kind_of, peel
-from zktui.znodes.formats.known_apps import known, number_of
-from zktui.znodes.formats.render import document, indented, pretty
+from zktui.znodes.formats.detect import decode_value, detect_text_format
+from zktui.znodes.formats.known_apps import describe_known_znode, parse_sequence_number
+from zktui.znodes.formats.render import indent_json, indent_xml, render_value
 
 SIZE = 1 << 20
 
@@ -37,51 +37,51 @@ def repeat(unit: str) -> str:
     ],
 )
 def test_a_long_run_is_detected(prefix: str, unit: str, suffix: str, kind: str) -> None:
-    assert document((prefix + repeat(unit) + suffix).encode()).layers == kind
+    assert render_value((prefix + repeat(unit) + suffix).encode()).layers == kind
 
 
 @pytest.mark.parametrize(("line", "kind"), [(" : x", "yaml"), (": x", "text"), ("\f: x", "text"), ("c d: x", "yaml")])
 def test_a_yaml_key_may_hold_blanks(line: str, kind: str) -> None:
-    assert kind_of(f"a: 1\nb: 2\n{line}") == kind
+    assert detect_text_format(f"a: 1\nb: 2\n{line}") == kind
 
 
 def test_base64_may_end_in_many_line_breaks() -> None:
-    assert peel(("aGVsbG8sIHdvcmxkIQ" + repeat("\n") + " ").encode()).text == "hello, world!"
+    assert decode_value(("aGVsbG8sIHdvcmxkIQ" + repeat("\n") + " ").encode()).text == "hello, world!"
 
 
 def test_xml_with_one_long_row_of_many_parts() -> None:
     """A compressed value can unpack to more than a znode holds."""
     value = gzip.compress(f"<a>{'x' * 2 * SIZE}{repeat('<>')}</a>".encode())
-    rows = document(value).rows
+    rows = render_value(value).rows
     assert rows[0].startswith("<a>xxx") and "".join(rows).endswith("></a>")
 
 
 def test_xml_with_unclosed_tags_is_not_indented() -> None:
-    assert indented("<a>" + repeat("<")) is None
+    assert indent_xml("<a>" + repeat("<")) is None
 
 
 def test_folded_indents_count_towards_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(render, "FOLD", 100)
-    assert pretty("[" * 500 + "1," * 10_000 + "1" + "]" * 500) is None
+    monkeypatch.setattr(render, "WRAP_WIDTH", 100)
+    assert indent_json("[" * 500 + "1," * 10_000 + "1" + "]" * 500) is None
 
 
 @pytest.mark.parametrize("unit", [".", ".-", "_."])
 def test_the_hbase_master_is_found_after_a_long_run(unit: str) -> None:
     value = f"a{repeat(unit)} _master-1.example.com. 16000"
-    assert known("/hbase/master", value) == "The active HBase master, master-1.example.com"
+    assert describe_known_znode("/hbase/master", value) == "The active HBase master, master-1.example.com"
 
 
 @pytest.mark.parametrize(
     "unit", ["/tables", "/tables/t/replicas/r/x", "/hbase", "/brokers/topics", "/live_nodes/_solr"]
 )
 def test_a_long_path_of_no_known_shape(unit: str) -> None:
-    assert known(repeat(unit) + "/a/b", "") == ""
+    assert describe_known_znode(repeat(unit) + "/a/b", "") == ""
 
 
 def test_a_clickhouse_table_is_named_from_the_first_tables_segment() -> None:
-    assert known("/ch/tables/01/tables/t/replicas/r1", "") == "ClickHouse replica r1 of 01/tables/t"
+    assert describe_known_znode("/ch/tables/01/tables/t/replicas/r1", "") == "ClickHouse replica r1 of 01/tables/t"
 
 
 @pytest.mark.parametrize("unit", ["1", "-", "_-1"])
 def test_a_long_name_without_a_sequence_number(unit: str) -> None:
-    assert number_of(repeat(unit) + "x") is None
+    assert parse_sequence_number(repeat(unit) + "x") is None

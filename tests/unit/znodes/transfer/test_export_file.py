@@ -14,14 +14,14 @@ import pytest
 from tests.unit.znodes.editing import apply, undo_last
 from tests.unit.znodes.memory_client import Memory
 from zktui.core.interfaces.znodes import ConnectionLostError
-from zktui.znodes.acl import OPEN, InvalidAcl, parse_acl, parse_entry
+from zktui.znodes.acl import OPEN_ACL, InvalidAclError, parse_acl, parse_entry
 from zktui.znodes.edit.backup import BackupEntry, list_backups, read_entries
-from zktui.znodes.edit.undo import undo
-from zktui.znodes.errors import InvalidExport
-from zktui.znodes.progress import Pace
-from zktui.znodes.transfer.diff import Differs, compare
-from zktui.znodes.transfer.export_file import Export, load_export, save_export
-from zktui.znodes.transfer.export_format import export
+from zktui.znodes.edit.undo import build_undo_edit
+from zktui.znodes.errors import InvalidExportError
+from zktui.znodes.progress import Progress
+from zktui.znodes.transfer.diff import DifferenceKind, diff_trees
+from zktui.znodes.transfer.export_file import ExportStream, load_export, save_export
+from zktui.znodes.transfer.export_format import read_subtree
 
 RELEASED = Path(__file__).parents[1] / "released"
 HEADER, ROOT, END = b'{"format": "zktui/znodes/v1"}\n', b'{"path": "/", "text": "v"}\n', b'{"end": 1}\n'
@@ -85,7 +85,7 @@ def test_harmless_variations_are_accepted(tmp_path, content, through_pipe):
     ids=lambda value: value[:40] if isinstance(value, bytes) else "",
 )
 def test_a_bad_line_is_refused_with_its_number_and_cause(tmp_path, line, message):
-    with pytest.raises(InvalidExport, match=f"^Line 2 .*{message}"):
+    with pytest.raises(InvalidExportError, match=f"^Line 2 .*{message}"):
         load(tmp_path / "export", HEADER + line + b"\n" + END)
 
 
@@ -106,28 +106,28 @@ def test_a_bad_line_is_refused_with_its_number_and_cause(tmp_path, line, message
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_a_bad_file_is_refused(tmp_path, content, message):
-    with pytest.raises(InvalidExport, match=message):
+    with pytest.raises(InvalidExportError, match=message):
         load(tmp_path / "export", content)
 
 
 def test_an_endless_line_is_refused():
-    with pytest.raises(InvalidExport, match="Line 1 is longer than the limit of 64 MiB"):
+    with pytest.raises(InvalidExportError, match="Line 1 is longer than the limit of 64 MiB"):
         load(Path("/dev/zero"))
 
 
 def test_a_large_value_that_looks_like_json_structure_is_accepted(tmp_path):
     memory = Memory().make(a=b'[{"a\\": "\\"}],' * 50_000)
-    assert load(tmp_path / "export", b"".join(Export(memory, "/a", Pace()))) == {"/": memory.nodes["/a"].data}
+    assert load(tmp_path / "export", b"".join(ExportStream(memory, "/a", Progress()))) == {"/": memory.nodes["/a"].data}
 
 
 def test_a_failed_export_leaves_the_previous_file(tmp_path):
     memory, file = Memory().make(a=b"1"), tmp_path / "export.gz"
-    assert not save_export(file, Export(memory, "/", Pace())).replaced
-    assert save_export(file, Export(memory, "/", Pace())).replaced
+    assert not save_export(file, ExportStream(memory, "/", Progress())).replaced
+    assert save_export(file, ExportStream(memory, "/", Progress())).replaced
     before = file.read_bytes()
     memory.close()
     with pytest.raises(ConnectionLostError):
-        save_export(file, Export(memory, "/", Pace()))
+        save_export(file, ExportStream(memory, "/", Progress()))
     assert [(path, path.read_bytes()) for path in tmp_path.iterdir()] == [(file, before)]
 
 
@@ -136,18 +136,18 @@ def test_a_failed_export_leaves_the_previous_file(tmp_path):
 )
 def test_an_incomplete_export_replaces_only_an_incomplete_one(tmp_path, acl):
     memory, file = Memory().make(a=b"1"), tmp_path / "export.jsonl"
-    save_export(file, Export(memory, "/", Pace()))
+    save_export(file, ExportStream(memory, "/", Progress()))
     before = file.read_bytes()
     memory.nodes["/a"].acl = parse_acl(acl)
-    incomplete = save_export(file, Export(memory, "/", Pace())).file
+    incomplete = save_export(file, ExportStream(memory, "/", Progress())).file
     assert (file.read_bytes(), incomplete.name) == (before, "export.incomplete.jsonl")
     assert {"unread", "aclMasked"} & set(json.loads(incomplete.read_text().splitlines()[2]))
-    assert save_export(incomplete, Export(memory, "/", Pace())) == (incomplete, True)
+    assert save_export(incomplete, ExportStream(memory, "/", Progress())) == (incomplete, True)
 
 
 def test_an_export_follows_a_symbolic_link(tmp_path):
     (tmp_path / "latest").symlink_to("monday")
-    save_export(tmp_path / "latest", Export(Memory(), "/", Pace()))
+    save_export(tmp_path / "latest", ExportStream(Memory(), "/", Progress()))
     assert (tmp_path / "latest").is_symlink()
     assert load(tmp_path / "monday") == {"/": b""}
 
@@ -156,17 +156,19 @@ def test_differences_name_what_differs_and_ignore_masked_hashes():
     left, right = Memory().make(a=b"1", b__c=b"2", d=b"3"), Memory().make(a=b"1", b=None, d=b"4", e=b"5")
     right.nodes["/a"].acl = parse_acl(["world:anyone:r"])
     left.nodes["/b"].acl, right.nodes["/b"].acl = parse_acl(["digest:a:x:r"]), parse_acl(["digest:a:hash=:r"])
-    assert [(difference.path, difference.what) for difference in compare(export(left), export(right))] == [
-        ("/a", (Differs.ACL,)),
-        ("/b/c", (Differs.LEFT,)),
-        ("/d", (Differs.DATA,)),
-        ("/e", (Differs.RIGHT,)),
+    assert [
+        (difference.path, difference.kinds) for difference in diff_trees(read_subtree(left), read_subtree(right))
+    ] == [
+        ("/a", (DifferenceKind.ACL,)),
+        ("/b/c", (DifferenceKind.LEFT_ONLY,)),
+        ("/d", (DifferenceKind.DATA,)),
+        ("/e", (DifferenceKind.RIGHT_ONLY,)),
     ]
 
 
 @pytest.mark.parametrize("text", ["a:b", "a:b:x", "world:anyone", ":b:r"])
 def test_invalid_acl_entries_are_refused(text):
-    with pytest.raises(InvalidAcl):
+    with pytest.raises(InvalidAclError):
         parse_entry(text)
 
 
@@ -180,14 +182,14 @@ def test_backups_of_version_0_1_can_be_undone(tmp_path):
     backups = {backup.description: backup for backup in list_backups(tmp_path)}
     assert len(backups) == 10
     assert all(isinstance(entry, BackupEntry) for backup in backups.values() for entry in read_entries(backup))
-    memory = Memory(backups["rm -r /copy"].place).make(sample=SAMPLE["/"])
+    memory = Memory(backups["rm -r /copy"].ensemble_id).make(sample=SAMPLE["/"])
 
-    assert apply(memory, tmp_path, undo(backups["rm -r /copy"])).made == 4
+    assert apply(memory, tmp_path, build_undo_edit(backups["rm -r /copy"])).applied == 4
     assert memory.nodes["/copy/empty"].acl == parse_acl(["world:anyone:r"])
     for _ in ("mv", "acl"):
         assert undo_last(memory, tmp_path) == {}
-    restored = {record.path: (record.data, record.acl) for record in export(memory.reopen(), "/copy")}
-    assert restored == {path: (data, OPEN) for path, data in SAMPLE.items()}
+    restored = {record.path: (record.data, record.acl) for record in read_subtree(memory.reopen(), "/copy")}
+    assert restored == {path: (data, OPEN_ACL) for path, data in SAMPLE.items()}
     for _ in ("cp", "set"):
         assert undo_last(memory, tmp_path) == {}
     assert memory.tree() == Memory().make(sample=b'{"colour":"blue"}').tree()

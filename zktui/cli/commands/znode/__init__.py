@@ -150,15 +150,15 @@ def _way(args: argparse.Namespace) -> tuple[str, ...]:
 
 def work_of(args: argparse.Namespace, settings: Settings) -> Work:
     """What is to be done, with everything wrong in the flags found before anybody is asked."""
-    from zktui.znodes.paths import problem
+    from zktui.znodes.paths import find_path_error
 
     for name in ("path", "target"):
         path = getattr(args, name, None)
-        if path is not None and (why := problem(path, sequential=getattr(args, "sequential", False))):
+        if path is not None and (why := find_path_error(path, sequential=getattr(args, "sequential", False))):
             raise UsageError(f"{path or 'Nothing'} is no path of a znode: {why}.")
     for flag in ("only", "without"):
         for path in getattr(args, flag, ()):
-            if reason := problem(path):
+            if reason := find_path_error(path):
                 raise UsageError(f"--{flag} {path} is not a valid path: {reason}.")
     if not write_flags.is_change(args):
         return _READING[args.operation](args)
@@ -196,22 +196,22 @@ def _find(args: argparse.Namespace) -> Work:
     import time
 
     from zktui.cli.handlers.znode import read
-    from zktui.znodes.search import Wanted
-    from zktui.znodes.stat import Kind
+    from zktui.znodes.search import ZnodeFilter
+    from zktui.znodes.stat import ZnodeKind
 
     try:
         owner = f"0x{int(args.session, 16):x}" if args.session else ""
     except ValueError:
         raise UsageError(f"{args.session} is no session's id.", "It looks like 0x100000a1b2c0001.") from None
     now = time.time()
-    wanted = Wanted(
+    wanted = ZnodeFilter(
         name=args.name,
         value=args.value.encode("utf-8", "surrogateescape"),
-        kind=Kind.EPHEMERAL if args.ephemeral else None,
+        kind=ZnodeKind.EPHEMERAL if args.ephemeral else None,
         owner=owner,
-        least=args.larger,
-        since=None if args.newer is None else now - args.newer,
-        before=None if args.older is None else now - args.older,
+        min_size=args.larger,
+        modified_since=None if args.newer is None else now - args.newer,
+        modified_before=None if args.older is None else now - args.older,
     )
     return lambda desk: read.search(desk, args.path, wanted)
 

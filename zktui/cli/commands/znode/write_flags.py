@@ -96,7 +96,7 @@ def build_work(args: argparse.Namespace) -> Work:
     """Return the work of a changing operation. Raises UsageError for invalid flags."""
     from zktui.cli.handlers.znode import edit as commands
     from zktui.cli.handlers.znode.confirm import Confirmation
-    from zktui.znodes.acl import OPEN
+    from zktui.znodes.acl import OPEN_ACL
     from zktui.znodes.edit.import_tree import ImportOptions
     from zktui.znodes.edit.operations import CreateZnode
 
@@ -107,7 +107,7 @@ def build_work(args: argparse.Namespace) -> Work:
             return lambda desk: commands.run_set(desk, args.path, data, args.if_version, confirmation)
         case "create":
             ttl = int((args.ttl or 0) * 1000)
-            znode = CreateZnode(args.path, _read_value(args), _parse_acl(args.acl) or OPEN, _create_mode(args), ttl)
+            znode = CreateZnode(args.path, _read_value(args), _parse_acl(args.acl) or OPEN_ACL, _create_mode(args), ttl)
             return lambda desk: commands.run_create(desk, znode, confirmation, parents=args.parents)
         case "rm":
             version = args.if_version
@@ -132,11 +132,11 @@ def build_work(args: argparse.Namespace) -> Work:
 
 
 def _parse_acl(texts: Sequence[str]) -> tuple[AclEntry, ...]:
-    from zktui.znodes.acl import InvalidAcl, parse_acl
+    from zktui.znodes.acl import InvalidAclError, parse_acl
 
     try:
         return parse_acl(texts)
-    except InvalidAcl as error:
+    except InvalidAclError as error:
         raise UsageError(str(error)) from None
 
 

@@ -44,9 +44,9 @@ from zktui.util.errors import (
     ZktuiError,
 )
 from zktui.util.text import join_names, sanitize
-from zktui.znodes.errors import ChangeRefused, InvalidExport, StorageError
-from zktui.znodes.progress import Pace, Stopped
-from zktui.znodes.reader import preferred
+from zktui.znodes.errors import ChangeRefusedError, InvalidExportError, StorageError
+from zktui.znodes.progress import Progress, StoppedError
+from zktui.znodes.reader import rank_pods
 
 OpenLink = Callable[[str, ClientCredentials], ZnodeClient]
 """A new session through the member of that name; through any where it is empty. It blocks."""
@@ -102,19 +102,19 @@ class Desk:
         self._links.append(link)
         return link
 
-    def pace(self, rate: float, verb: str = "read") -> Pace:
+    def pace(self, rate: float, verb: str = "read") -> Progress:
         """`--rate` goes before that one. Shows how far it is where somebody looks."""
-        pace = Pace(self.request.rate or rate, self.stop)
-        pace.told = partial(self._tell, pace, verb)
+        pace = Progress(self.request.rate or rate, self.stop)
+        pace.on_progress = partial(self._tell, pace, verb)
         return pace
 
-    def _tell(self, pace: Pace, verb: str) -> None:
+    def _tell(self, pace: Progress, verb: str) -> None:
         self.out.flush()
         now = time.monotonic()
         shown = sys.stderr.isatty() and not terminal.is_plain() and (verb != "read" or not sys.stdout.isatty())
         if shown and now - max(self._shown, self._began + 1.0) >= _PROGRESS:
             self._shown = now
-            terminal.write_stderr(f"\r\x1b[K{pace.read:,} {verb}  {sanitize(pace.at)[:60]}")
+            terminal.write_stderr(f"\r\x1b[K{pace.znode_count:,} {verb}  {sanitize(pace.last_path)[:60]}")
 
     def ask(self, question: str, yes: bool, answer: str) -> bool:
         """Whether a person typed just that answer. `yes` skips the question."""
@@ -132,7 +132,7 @@ class Desk:
         try:
             return (typed.result() or "").strip() == answer
         except CancelledError:
-            raise Stopped from None
+            raise StoppedError from None
         finally:
             self.asking = False
 
@@ -183,9 +183,9 @@ async def attend(open_link: OpenLink, request: Request, work: Work) -> int:
 def _carry_out(desk: Desk, work: Work) -> int:
     try:
         code = work(desk)
-    except Stopped:
+    except StoppedError:
         return EXIT_FAILED if terminal.is_stdout_lost() else EXIT_INTERRUPTED
-    except (BrowserError, ChangeRefused, InvalidExport, StorageError) as error:
+    except (BrowserError, ChangeRefusedError, InvalidExportError, StorageError) as error:
         raise failure(error) from error
     except OSError as error:
         raise ZktuiError(f"{error.filename or 'A file'}: {error.strerror or error}.") from error
@@ -206,16 +206,16 @@ def failure(error: Exception) -> ZktuiError:
         if error.sent:
             return BlockedError(said, "What was sent last may have been done: look before you try again.")
         return ConnectionFailedError(said)
-    if isinstance(error, ChangeRefused):
+    if isinstance(error, ChangeRefusedError):
         return BlockedError(said, f"Nothing was changed. {sanitize(error.hint)}")
-    return ZktuiError(said, "Nothing was changed." if isinstance(error, InvalidExport) else "")
+    return ZktuiError(said, "Nothing was changed." if isinstance(error, InvalidExportError) else "")
 
 
 def code_of(error: Exception | None) -> int:
     """Of an account: EXIT_DONE where there is no error."""
     if error is None:
         return 0
-    if isinstance(error, Stopped):
+    if isinstance(error, StoppedError):
         return EXIT_INTERRUPTED
     if isinstance(error, ZnodeError) and error.code is ZnodeErrorReason.NO_AUTH:
         return EXIT_FORBIDDEN
@@ -255,7 +255,7 @@ def offline(request: Request, work: Work) -> int:
 
 
 def _pods(view: EnsembleView, member: str) -> list[Pod]:
-    pods = preferred(view)
+    pods = rank_pods(view)
     chosen = [pod for pod in pods if member in ("", pod.name)]
     if member and not chosen:
         names = join_names([pod.name for pod in pods])

@@ -20,107 +20,107 @@ from zktui.util.errors import EXIT_OK, BlockedError, UsageError
 from zktui.util.text import format_count, format_time
 from zktui.znodes.acl import format_acl
 from zktui.znodes.edit import basic, copy_move
-from zktui.znodes.edit.actions import Action
+from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.backup import find_last_change, list_backups
-from zktui.znodes.edit.delete import delete
-from zktui.znodes.edit.import_tree import ImportOptions, import_tree
-from zktui.znodes.edit.merge import AclChoice, Verdict
+from zktui.znodes.edit.delete import build_delete_edit
+from zktui.znodes.edit.import_tree import ImportOptions, build_import_edit
+from zktui.znodes.edit.merge import AclChoice, MergeVerdict
 from zktui.znodes.edit.operations import CreateZnode
-from zktui.znodes.edit.plan import Plan
-from zktui.znodes.edit.undo import undo
-from zktui.znodes.edit.writer import Outcome
-from zktui.znodes.formats.render import size
-from zktui.znodes.progress import Pace
+from zktui.znodes.edit.plan import EditPlan
+from zktui.znodes.edit.undo import build_undo_edit
+from zktui.znodes.edit.writer import EditOutcome
+from zktui.znodes.formats.render import format_size
+from zktui.znodes.progress import Progress
 from zktui.znodes.transfer.export_file import load_export
 
 _CONFLICTS_SHOWN = 20
 
 
 def run_set(desk: Desk, path: str, data: bytes | None, version: int | None, confirmation: Confirmation) -> int:
-    def summarize(_: Plan, outcome: Outcome) -> str:
-        if outcome.last is None or outcome.last.stat is None:
+    def summarize(_: EditPlan, outcome: EditOutcome) -> str:
+        if outcome.last_result is None or outcome.last_result.stat is None:
             return f"{path} already has this value"
-        return f"Wrote {path}: version {outcome.last.stat.version}, {size(len(data or b''))}"
+        return f"Wrote {path}: version {outcome.last_result.stat.version}, {format_size(len(data or b''))}"
 
     presentation = Presentation(summarize, json_fields=lambda _: {"path": path})
-    return run_edit(desk, basic.set_data(path, data, version=version), confirmation, presentation)
+    return run_edit(desk, basic.build_set_edit(path, data, version=version), confirmation, presentation)
 
 
 def run_create(desk: Desk, znode: CreateZnode, confirmation: Confirmation, *, parents: bool) -> int:
     """Create a znode. An ephemeral one is held until Ctrl-C, because it ends with the session."""
     held: list[ZnodeClient] = []
     presentation = Presentation(
-        lambda _, outcome: f"Created {outcome.last.path if outcome.last is not None else znode.path}",
+        lambda _, outcome: f"Created {outcome.last_result.path if outcome.last_result is not None else znode.path}",
         json_fields=lambda _: {"path": znode.path},
     )
     hold = held.append if znode.mode.is_ephemeral else None
-    code = run_edit(desk, basic.create(znode, parents=parents), confirmation, presentation, hold=hold)
+    code = run_edit(desk, basic.build_create_edit(znode, parents=parents), confirmation, presentation, hold=hold)
     if not held:
         return code
     desk.out.flush()
     warn("The znode exists until this command ends. Press Ctrl-C to end it.")
-    pace = Pace(stop=desk.stop)
+    pace = Progress(stop=desk.stop)
     while held[0].is_alive:
         desk.stop.wait(0.2)
-        pace.check()
+        pace.raise_if_stopped()
     raise BlockedError(f"The session through {held[0].member_name} was lost, so the server will delete the znode.")
 
 
 def run_remove(desk: Desk, path: str, version: int | None, confirmation: Confirmation, *, recursive: bool) -> int:
     presentation = Presentation(
-        lambda _, outcome: f"Deleted {format_count(outcome.made, 'znode') if recursive else path}",
+        lambda _, outcome: f"Deleted {format_count(outcome.applied, 'znode') if recursive else path}",
         question=f"Type {path} to delete this:" if recursive else "",
         answer=path,
         json_fields=partial(deletion_fields, path),
         json_plan_always=recursive,
     )
-    return run_edit(desk, delete(path, recursive=recursive, version=version), confirmation, presentation)
+    return run_edit(desk, build_delete_edit(path, recursive=recursive, version=version), confirmation, presentation)
 
 
 def run_set_acl(
     desk: Desk, path: str, acl: tuple[AclEntry, ...], confirmation: Confirmation, *, recursive: bool
 ) -> int:
     presentation = Presentation(
-        lambda _, outcome: f"Changed the ACL of {format_count(outcome.made, 'znode')}",
+        lambda _, outcome: f"Changed the ACL of {format_count(outcome.applied, 'znode')}",
         question=f"Type {path} to set {format_acl(acl)}:" if recursive else "",
         answer=path,
         json_fields=lambda _: {"path": path},
     )
-    return run_edit(desk, basic.set_acl(path, acl, recursive=recursive), confirmation, presentation)
+    return run_edit(desk, basic.build_acl_edit(path, acl, recursive=recursive), confirmation, presentation)
 
 
 def run_copy(
     desk: Desk, source: str, target: str, acl: AclChoice, confirmation: Confirmation, *, move: bool, overwrite: bool
 ) -> int:
-    def summarize(plan: Plan, _: Outcome) -> str:
+    def summarize(plan: EditPlan, _: EditOutcome) -> str:
         if move:
-            return f"Moved {format_count(plan.counts[Action.DELETE], 'znode')} to {target}"
-        return f"Copied {format_count(plan.counts[Action.CREATE] + plan.counts[Action.WRITE], 'znode')} to {target}"
+            return f"Moved {format_count(plan.counts[ChangeKind.DELETE], 'znode')} to {target}"
+        return f"Copied {format_count(plan.counts[ChangeKind.CREATE] + plan.counts[ChangeKind.WRITE], 'znode')} to {target}"
 
     presentation = Presentation(summarize, json_fields=lambda _: {"path": source, "target": target})
-    edit = copy_move.copy(source, target, move=move, overwrite=overwrite, acl=acl)
+    edit = copy_move.build_copy_edit(source, target, move=move, overwrite=overwrite, acl=acl)
     return run_edit(desk, edit, confirmation, presentation)
 
 
 def run_import(desk: Desk, path: str, file: str, options: ImportOptions, confirmation: Confirmation) -> int:
-    verdicts = Counter[Verdict]()
+    verdicts = Counter[MergeVerdict]()
 
-    def print_verdict(znode: str, verdict: Verdict) -> None:
+    def print_verdict(znode: str, verdict: MergeVerdict) -> None:
         verdicts[verdict] += 1
         if desk.out.json:
             desk.out.document({"path": znode, "verdict": verdict.value})
-        elif verdict is Verdict.CONFLICT and verdicts[verdict] <= _CONFLICTS_SHOWN:
+        elif verdict is MergeVerdict.CONFLICT and verdicts[verdict] <= _CONFLICTS_SHOWN:
             desk.quiet()
             desk.out.line(f"conflict: {znode}")
 
-    def json_fields(plan: Plan) -> Document | None:
+    def json_fields(plan: EditPlan) -> Document | None:
         # Scripts expect a verdict on every line, so the plan follows only if it adds something that they must see.
         has_notes = plan.has_warnings or plan.counter_steps or plan.denials or plan.temporary_acls
         return deletion_fields(path, plan) if options.delete or (has_notes and confirmation.plan_only) else None
 
     presentation = Presentation(
         lambda _, outcome: (
-            f"Made {format_count(outcome.made, 'change')} below {path}; {verdicts[Verdict.SAME]:,} unchanged"
+            f"Made {format_count(outcome.applied, 'change')} below {path}; {verdicts[MergeVerdict.SAME]:,} unchanged"
         ),
         question=f"Type {path} to import this:",
         answer=path,
@@ -128,7 +128,7 @@ def run_import(desk: Desk, path: str, file: str, options: ImportOptions, confirm
         json_plan_always=True,
     )
     with load_export(file) as records:
-        return run_edit(desk, import_tree(path, records, options, print_verdict), confirmation, presentation)
+        return run_edit(desk, build_import_edit(path, records, options, print_verdict), confirmation, presentation)
 
 
 def run_undo(desk: Desk, backup_id: str, acl: tuple[AclEntry, ...] | None, confirmation: Confirmation) -> int:
@@ -144,12 +144,12 @@ def run_undo(desk: Desk, backup_id: str, acl: tuple[AclEntry, ...] | None, confi
         )
         raise UsageError(f"{missing}.", f"See {desk.command('undo', '--list')}")
     presentation = Presentation(
-        lambda _, outcome: f"Undid {format_count(outcome.made, 'change')}",
+        lambda _, outcome: f"Undid {format_count(outcome.applied, 'change')}",
         question=f"Undo {backup.description} of {format_time(backup.created_at)}? Type yes:",
         answer="yes",
-        json_fields=lambda _: {**outcome_document(Outcome()), "id": backup.id},
+        json_fields=lambda _: {**outcome_document(EditOutcome()), "id": backup.id},
     )
-    return run_edit(desk, undo(backup, acl), confirmation, presentation, reader=reader)
+    return run_edit(desk, build_undo_edit(backup, acl), confirmation, presentation, reader=reader)
 
 
 def list_changes(desk: Desk, backup_id: str = "") -> int:
@@ -157,13 +157,13 @@ def list_changes(desk: Desk, backup_id: str = "") -> int:
     backups = [backup for backup in list_backups(desk.request.state) if backup_id in ("", backup.id)]
     if desk.out.json:
         for backup in backups:
-            fields = {"id": backup.id, "ensemble": backup.place, "undone": backup.undone}
+            fields = {"id": backup.id, "ensemble": backup.ensemble_id, "undone": backup.undone}
             desk.out.document({**fields, "change": backup.description})
     elif backups:
         listing = table(
             backups,
             TextColumn("ID", lambda backup: backup.id),
-            TextColumn("ENSEMBLE", lambda backup: backup.place),
+            TextColumn("ENSEMBLE", lambda backup: backup.ensemble_id),
             TextColumn("", lambda backup: "undone" * backup.undone),
             TextColumn("CHANGE", lambda backup: backup.description),
         )

@@ -10,9 +10,9 @@ from zktui.core.zookeeper.types import Stat
 from zktui.util import terminal
 from zktui.util.text import format_rfc3339, sanitize
 from zktui.znodes.acl import format_entry, is_masked
-from zktui.znodes.progress import Stopped
-from zktui.znodes.stat import session_of
-from zktui.znodes.transfer.export_format import Record, encode_record
+from zktui.znodes.progress import StoppedError
+from zktui.znodes.stat import get_owner_session
+from zktui.znodes.transfer.export_format import ZnodeRecord, encode_record
 
 _CHUNK = 1 << 16
 _OFTEN = 0.1
@@ -63,22 +63,22 @@ class Out:
             else:
                 terminal.write_stdout_bytes(text.encode("utf-8", "replace"))
         if terminal.is_stdout_lost() and not end:
-            raise Stopped
+            raise StoppedError
 
 
-def document(record: Record, path: str, *, data: bool) -> dict[str, object]:
+def document(record: ZnodeRecord, path: str, *, data: bool) -> dict[str, object]:
     """A znode; its keys are stable. With `data` also `text`, or `base64` where it is no UTF-8."""
     known = encode_record(record)
     found: dict[str, object] = {"path": path, **(stat_document(record.stat) if record.stat is not None else {})}
     if data:
         found |= {key: known[key] for key in ("text", "base64") if key in known}
-        found["null"] = record.data is None and not record.problem
+        found["null"] = record.data is None and not record.read_error
     if record.acl is not None:
         found["acl"] = [format_entry(entry) for entry in record.acl]
         if is_masked(record.acl):
             found["aclMasked"] = True
-    if record.problem:
-        found["unread"] = record.problem
+    if record.read_error:
+        found["unread"] = record.read_error
     return found
 
 
@@ -94,7 +94,7 @@ def stat_document(stat: Stat) -> dict[str, object]:
         "pzxid": f"0x{stat.pzxid:x}",
         "childrenVersion": stat.cversion,
         "aclVersion": stat.aversion,
-        "ephemeral": session_of(stat) or None,
+        "ephemeral": get_owner_session(stat) or None,
     }
 
 

@@ -22,11 +22,11 @@ from zktui.util.natsort import sort_lexically
 from zktui.util.text import format_count, format_time, sanitize
 from zktui.znodes.acl import format_entry
 from zktui.znodes.fetch import ZnodeState, fetch_znode, is_readable
-from zktui.znodes.formats.render import UNREADABLE_NOT_WATCHED, size, stat_rows
-from zktui.znodes.paths import name_of
-from zktui.znodes.progress import RATE, Pace
-from zktui.znodes.search import SearchPattern, Wanted, find, grep, usage
-from zktui.znodes.stat import session_of
+from zktui.znodes.formats.render import UNREADABLE_NOT_WATCHED_MESSAGE, build_stat_rows, format_size
+from zktui.znodes.paths import get_basename
+from zktui.znodes.progress import DEFAULT_RATE, Progress
+from zktui.znodes.search import SearchPattern, ZnodeFilter, compute_usage, find_znodes, grep
+from zktui.znodes.stat import get_owner_session
 from zktui.znodes.transfer.export_format import to_record
 from zktui.znodes.walk import walk
 
@@ -37,13 +37,13 @@ def ls(desk: Desk, path: str, *, long: bool = False) -> int:
     """Names of its children; `long`: with what their stats say."""
     link, out = desk.link(), desk.out
     if long or out.json:
-        found = walk(link, path, pace := desk.pace(RATE), depth=1)
+        found = walk(link, path, pace := desk.pace(DEFAULT_RATE), depth=1)
         next(found)
         for each in found:
             if out.json:
                 out.document(document(to_record(each), each.path, data=False))
             else:
-                out.line(f"{_row(each)}  {name_of(each.path)}")
+                out.line(f"{_row(each)}  {get_basename(each.path)}")
         return _complete(pace)
     _, (names,) = link.read((), (path,))
     if isinstance(names, ZnodeError):
@@ -55,28 +55,28 @@ def ls(desk: Desk, path: str, *, long: bool = False) -> int:
 
 def _row(found: ZnodeState) -> str:
     stat = found.stat
-    if found.problem and not stat.czxid:
-        return f"{'?':>10} {'?':>9} {'?':>6}  {found.problem:<20}"
+    if found.read_error and not stat.czxid:
+        return f"{'?':>10} {'?':>9} {'?':>6}  {found.read_error:<20}"
     life = "e" if stat.ephemeral_owner else "-"
     version, changed = f"v{stat.version}", moment(stat.mtime) or "–"
-    return f"{life}{stat.num_children:>9,} {size(stat.data_length):>9} {version:>6}  {changed:<20}"
+    return f"{life}{stat.num_children:>9,} {format_size(stat.data_length):>9} {version:>6}  {changed:<20}"
 
 
 def tree(desk: Desk, path: str, *, depth: int | None = None) -> int:
     base = 0 if path == "/" else path.count("/")
-    pace = desk.pace(RATE)
+    pace = desk.pace(DEFAULT_RATE)
     for found in walk(desk.link(), path, pace, depth=depth):
         if desk.out.json:
             desk.out.document(document(to_record(found), found.path, data=False))
             continue
         level = 0 if found.path == "/" else found.path.count("/") - base
-        name = found.path if level == 0 else name_of(found.path)
+        name = found.path if level == 0 else get_basename(found.path)
         hidden = (
             f"  … {format_count(found.stat.num_children, 'child', 'children')}"
             if level == depth and found.stat.num_children
             else ""
         )
-        desk.out.line(f"{'  ' * level}{name}{hidden}{f'  ({found.problem})' if found.problem else ''}")
+        desk.out.line(f"{'  ' * level}{name}{hidden}{f'  ({found.read_error})' if found.read_error else ''}")
     return _complete(pace)
 
 
@@ -103,7 +103,7 @@ def stat(desk: Desk, path: str) -> int:
     if desk.out.json:
         desk.out.document(document(to_record(znode), path, data=False))
         return EXIT_OK
-    rows = stat_rows(Znode(path, znode.data, znode.stat, tuple(map(format_entry, znode.acl or ()))), time.time())
+    rows = build_stat_rows(Znode(path, znode.data, znode.stat, tuple(map(format_entry, znode.acl or ()))), time.time())
     desk.out.line(path)
     for name, value in rows:
         desk.out.line(f"  {name:<15} {value}")
@@ -112,7 +112,7 @@ def stat(desk: Desk, path: str) -> int:
 
 def show_acl(desk: Desk, path: str, *, recursive: bool) -> int:
     """Print one entry per line. With `recursive`, each line starts with the path."""
-    link, pace = desk.link(), desk.pace(RATE)
+    link, pace = desk.link(), desk.pace(DEFAULT_RATE)
     for znode in walk(link, path, pace, acls=True) if recursive else [fetch_znode(link, path, value=False)]:
         entries = [format_entry(entry) for entry in znode.acl or ()]
         if not desk.out.json:
@@ -133,9 +133,9 @@ def whoami(desk: Desk) -> int:
     return EXIT_OK
 
 
-def search(desk: Desk, path: str, wanted: Wanted) -> int:
-    pace = desk.pace(RATE)
-    for found in find(walk(desk.link(), path, pace, values=bool(wanted.value)), wanted):
+def search(desk: Desk, path: str, wanted: ZnodeFilter) -> int:
+    pace = desk.pace(DEFAULT_RATE)
+    for found in find_znodes(walk(desk.link(), path, pace, values=bool(wanted.value)), wanted):
         if desk.out.json:
             desk.out.document(document(to_record(found), found.path, data=False))
         else:
@@ -145,7 +145,7 @@ def search(desk: Desk, path: str, wanted: Wanted) -> int:
 
 def match(desk: Desk, path: str, pattern: SearchPattern[bytes], *, names: bool = False) -> int:
     """Lines of values; `names`: only which znodes have one. As grep(1): 1 where nothing matches."""
-    pace, any_hit, last = desk.pace(RATE), False, ""
+    pace, any_hit, last = desk.pace(DEFAULT_RATE), False, ""
     for hit in grep(walk(desk.link(), path, pace, values=True), pattern):
         any_hit = True
         if names and hit.path == last:
@@ -163,8 +163,8 @@ def match(desk: Desk, path: str, pattern: SearchPattern[bytes], *, names: bool =
 
 def du(desk: Desk, path: str, *, depth: int = 1, top: int = 20) -> int:
     """The heaviest subtrees first, the whole at the end."""
-    pace = desk.pace(RATE)
-    usages = usage(walk(desk.link(), path, pace), path, depth)
+    pace = desk.pace(DEFAULT_RATE)
+    usages = compute_usage(walk(desk.link(), path, pace), path, depth)
     if desk.out.json:
         for subtree in usages:
             totals = {"znodes": subtree.znodes, "size": subtree.size, "ephemerals": subtree.ephemerals}
@@ -189,11 +189,11 @@ def du(desk: Desk, path: str, *, depth: int = 1, top: int = 20) -> int:
     return _complete(pace)
 
 
-def _complete(pace: Pace) -> int:
+def _complete(pace: Progress) -> int:
     """What could not be read is said, since the answer may lack what is in there."""
-    if not pace.denied:
+    if not pace.denied_count:
         return EXIT_OK
-    what = format_count(pace.denied, "znode")
+    what = format_count(pace.denied_count, "znode")
     warn(f"The ACLs of {what} let you read neither data nor children. Log in with --auth SCHEME:USER.")
     return EXIT_FORBIDDEN
 
@@ -207,7 +207,7 @@ class _Event(Struct, frozen=True):
 def watch(desk: Desk, path: str) -> int:
     """Everything that happens at and below it, until Ctrl-C. A lost session is opened anew, and that is said."""
     link = desk.link()
-    warn(f"Note: {UNREADABLE_NOT_WATCHED}")
+    warn(f"Note: {UNREADABLE_NOT_WATCHED_MESSAGE}")
     if not is_readable(link, path):
         warn(f"The ACL of {sanitize(path)} forbids reading it, so expect no events for it. Log in with --auth.")
     while True:
@@ -222,9 +222,9 @@ def watch(desk: Desk, path: str) -> int:
 
 def _tell_events(desk: Desk, link: ZnodeClient, events: queue.SimpleQueue[_Event]) -> None:
     """Until the session is lost."""
-    pace = desk.pace(RATE)
+    pace = desk.pace(DEFAULT_RATE)
     while True:
-        pace.check()
+        pace.raise_if_stopped()
         desk.out.flush()
         try:
             event = events.get(timeout=_TICK)
@@ -247,18 +247,18 @@ def _tell_event(desk: Desk, event: _Event, now: Stat | None) -> None:
         stat = stat_document(now) if now is not None else {}
         desk.out.document({"time": at, "event": event.what.value, "path": event.path, **stat})
         return
-    figures = f"  v{now.version}, {size(now.data_length)}" if now is not None else ""
-    owner = f", session {session_of(now)}" if now is not None and now.ephemeral_owner else ""
+    figures = f"  v{now.version}, {format_size(now.data_length)}" if now is not None else ""
+    owner = f", session {get_owner_session(now)}" if now is not None and now.ephemeral_owner else ""
     desk.out.line(f"{format_time(event.at)}  {event.what.value:<8} {event.path}{figures}{owner}")
 
 
 def _again(desk: Desk) -> ZnodeClient:
-    pace = desk.pace(RATE)
+    pace = desk.pace(DEFAULT_RATE)
     while True:
         try:
             return desk.link()
         except BrowserError as error:
             warn(f"{sanitize(str(error))}; trying again.")
             for _ in range(10):
-                pace.check()
+                pace.raise_if_stopped()
                 time.sleep(_TICK)

@@ -13,29 +13,33 @@ from zktui.cli.handlers.znode.output import document
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK
 from zktui.util.text import format_count, sanitize
 from zktui.znodes.acl import format_entry
-from zktui.znodes.formats.render import size
-from zktui.znodes.progress import RATE
-from zktui.znodes.transfer.diff import Difference, Differs, compare, side_of
-from zktui.znodes.transfer.export_file import Export, load_export, save_export
-from zktui.znodes.transfer.export_format import Record, export
+from zktui.znodes.formats.render import format_size
+from zktui.znodes.progress import DEFAULT_RATE
+from zktui.znodes.transfer.diff import Difference, DifferenceKind, diff_trees, parse_side
+from zktui.znodes.transfer.export_file import ExportStream, load_export, save_export
+from zktui.znodes.transfer.export_format import ZnodeRecord, read_subtree
 
 
 def export_tree(desk: Desk, path: str, file: str, *, acls: bool = True, without: tuple[str, ...] = ()) -> int:
     """Write an export to `file`, or to standard output if that is empty."""
-    link, pace = desk.link(), desk.pace(RATE, "exported" if file else "read")
-    lines = Export(link, path, pace, acls=acls, without=without)
+    link, pace = desk.link(), desk.pace(DEFAULT_RATE, "exported" if file else "read")
+    lines = ExportStream(link, path, pace, acls=acls, excluded=without)
     if file:
         saved = save_export(Path(file), lines)
         desk.quiet()
         replaced = ", which replaced the previous file" if saved.replaced else ""
-        warn(sanitize(f"Exported {format_count(lines.count, 'znode')} ({size(pace.size)}) to {saved.file}{replaced}."))
+        warn(
+            sanitize(
+                f"Exported {format_count(lines.count, 'znode')} ({format_size(pace.byte_count)}) to {saved.file}{replaced}."
+            )
+        )
         if saved.file != Path(file):
             warn(f"{sanitize(file)} was not replaced: it holds a complete export, and this one is incomplete.")
     else:
         for line in lines:
             desk.out.line(line.decode().removesuffix("\n"))
-    if lines.unread:
-        warn(f"ACLs forbid reading {format_count(lines.unread, 'znode')}. The export marks them as unread.")
+    if lines.unreadable:
+        warn(f"ACLs forbid reading {format_count(lines.unreadable, 'znode')}. The export marks them as unread.")
     if lines.masked:
         warn(
             f"The ACL of {format_count(lines.masked, 'znode')} is masked without the admin permission and cannot be imported."
@@ -49,8 +53,8 @@ def diff(desk: Desk, left: str, right: str, *, acls: bool = True, unified: bool 
     """As diff(1): 0 where both are the same, 1 where they differ. Each side is `/path`, `MEMBER:/path` or a file."""
     with _side(desk, left, acls) as lefts, _side(desk, right, acls) as rights:
         differ = unread = False
-        for each in compare(lefts, rights):
-            unread = unread or Differs.UNREAD in each.what
+        for each in diff_trees(lefts, rights):
+            unread = unread or DifferenceKind.UNREADABLE in each.kinds
             differ = True
             _tell(desk, each, unified=unified)
         if unread:
@@ -60,12 +64,12 @@ def diff(desk: Desk, left: str, right: str, *, acls: bool = True, unified: bool 
 
 
 @contextmanager
-def _side(desk: Desk, text: str, acls: bool) -> Generator[Iterable[Record]]:
-    if (side := side_of(text)) is not None:
+def _side(desk: Desk, text: str, acls: bool) -> Generator[Iterable[ZnodeRecord]]:
+    if (side := parse_side(text)) is not None:
         link = desk.link(side[0])
         if not link.is_read_only:
             link.sync()
-        yield export(link, side[1], desk.pace(RATE), acls=acls)
+        yield read_subtree(link, side[1], desk.pace(DEFAULT_RATE), acls=acls)
         return
     with load_export(text.removeprefix("file:")) as records:
         yield records
@@ -75,11 +79,11 @@ def _tell(desk: Desk, found: Difference, *, unified: bool) -> None:
     sides = (("left", found.left), ("right", found.right))
     if desk.out.json:
         values = {name: document(each, each.path, data=True) for name, each in sides if each is not None}
-        desk.out.document({"path": found.path, "differs": [what.value for what in found.what], **values})
+        desk.out.document({"path": found.path, "differs": [what.value for what in found.kinds], **values})
         return
-    sign = {Differs.LEFT: "-", Differs.RIGHT: "+"}.get(found.what[0], "~")
+    sign = {DifferenceKind.LEFT_ONLY: "-", DifferenceKind.RIGHT_ONLY: "+"}.get(found.kinds[0], "~")
     desk.out.line(f"{sign} {found.path}{_detail(found)}")
-    if unified and Differs.DATA in found.what:
+    if unified and DifferenceKind.DATA in found.kinds:
         one, other = (_lines(each) for _, each in sides)
         for line in difflib.unified_diff(one, other, "left", "right", lineterm=""):
             desk.out.line(f"    {line}")
@@ -89,21 +93,21 @@ def _detail(found: Difference) -> str:
     if found.left is None or found.right is None:
         return ""
     said = [
-        f"{what.value} ({', '.join(_facet(each, what) for each in (found.left, found.right))})" for what in found.what
+        f"{what.value} ({', '.join(_facet(each, what) for each in (found.left, found.right))})" for what in found.kinds
     ]
     return f"  {'; '.join(said)}"
 
 
-def _facet(record: Record, what: Differs) -> str:
-    if what is Differs.ACL:
+def _facet(record: ZnodeRecord, what: DifferenceKind) -> str:
+    if what is DifferenceKind.ACL:
         return " ".join(map(format_entry, record.acl or ()))
-    if what is Differs.OWNER:
+    if what is DifferenceKind.OWNER:
         return record.owner or "persistent"
-    if what is Differs.UNREAD:
-        return record.problem or "read"
-    return "null" if record.data is None else size(len(record.data))
+    if what is DifferenceKind.UNREADABLE:
+        return record.read_error or "read"
+    return "null" if record.data is None else format_size(len(record.data))
 
 
-def _lines(record: Record | None) -> list[str]:
+def _lines(record: ZnodeRecord | None) -> list[str]:
     data = (record.data if record is not None else None) or b""
     return data.decode("utf-8", "backslashreplace").split("\n")

@@ -35,7 +35,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import EnsembleConfig, MemberReport, ServerMode
 from zktui.util.concurrency import run_in_daemon_thread
-from zktui.znodes.tree_client import LinkTrees
+from zktui.znodes.tree_client import AnonymousConnector
 
 pytestmark = pytest.mark.cluster
 
@@ -51,7 +51,7 @@ class Live:
         self.dialer = LoopbackDialer(servers.addresses)
         self.members = PodMemberClient(self.dialer, RealClock())
         self.pods = [make_pod(name) for name in servers.hosts]
-        self.trees = LinkTrees(lambda: PodConnector(self.dialer, self.dialer, ""))
+        self.trees = AnonymousConnector(lambda: PodConnector(self.dialer, self.dialer, ""))
 
     def pod(self, name: str) -> Pod:
         return next(pod for pod in self.pods if pod.name == name)
