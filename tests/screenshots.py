@@ -140,9 +140,9 @@ async def session(
             await shots.see(*first)
             await take(shots, connection)
             if leaves:
-                await opened.maintenance.leave()
+                await opened.maintenance.detach()
             engine = opened.maintenance.engine
-            assert leaves or engine is None or engine.run.status.ended, "a run was left unfinished"
+            assert leaves or engine is None or engine.run.status.has_ended, "a run was left unfinished"
 
 
 async def browse(shots: Photographer, _: ClusterConnection) -> None:

@@ -24,7 +24,7 @@ from zktui.core.interfaces import (
 if TYPE_CHECKING:
     from zktui.core.interfaces.znodes import ZnodeConnector
     from zktui.maintenance.engine.runner import Engine
-    from zktui.maintenance.service import Desk
+    from zktui.maintenance.service import MaintenanceService
     from zktui.operations.checks.service import Inspects
     from zktui.operations.drills.service import Drills
     from zktui.operations.rollout.service import Workloads
@@ -45,7 +45,7 @@ class Session:
     members: MemberClient
     logs: LogSource
     browser_connector: BrowserConnector
-    make_maintenance: Callable[[], Desk]
+    make_maintenance: Callable[[], MaintenanceService]
     make_inspector: Callable[[], Inspects]
     objects: DynamicClient | None = None
     """The client for objects of any kind, or None if there is no API server (frozen views)."""
@@ -62,7 +62,7 @@ class Session:
     """Runs commands in pods. None if there is no API server."""
 
     @cached_property
-    def maintenance(self) -> Desk:
+    def maintenance(self) -> MaintenanceService:
         """The service that plans, starts and resumes runs."""
         return self.make_maintenance()
 

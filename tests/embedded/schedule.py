@@ -17,9 +17,8 @@ from tests.embedded.audit import EVICTIONS, LEASES, NODES, journals
 from tests.embedded.cluster import Clock, Place, eventually, until
 from tests.embedded.faults import ANY_CHANGE, OF_EVICTIONS, Weather
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import CannotBegin
+from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import (
-    Command,
     CommandKind,
     GateName,
     Hold,
@@ -28,8 +27,9 @@ from zktui.maintenance.model.run import (
     Options,
     PodStep,
     Run,
+    RunCommand,
     RunStatus,
-    Unfinished,
+    UnfinishedRun,
 )
 from zktui.maintenance.model.run import Plan as Reviewed
 from zktui.session import Session
@@ -190,7 +190,7 @@ class Schedule:
         gate = self.rng.choice(list(GateName)) if kind is CommandKind.OVERRIDE else None
         if gate is GateName.QUORUM:
             self.audit.excused.add(typed)
-        engine.command(Command(kind, gate, typed))
+        engine.command(RunCommand(kind, gate, typed))
         paused = engine.run.status is not RunStatus.RUNNING or engine.run.pausing
         assert kind is not CommandKind.PAUSE or paused, "a pause was not acknowledged at once"
 
@@ -222,7 +222,7 @@ class Schedule:
         plan = await self._reviewed(session, nodes, options, patient=number == 0)
         if plan is None:
             return Run("", await session.maintenance.review(nodes, options), status=RunStatus.READY)
-        engine = session.maintenance.begin(plan)
+        engine = session.maintenance.start(plan)
         self.audit.takes(engine.run.id, nodes)
         self._engines.append(engine)
         self.note(f"operator {number}: {engine.run.id} takes {nodes}, {options.hold.kind}")
@@ -236,9 +236,9 @@ class Schedule:
         while True:
             plan = await session.maintenance.review(nodes, options)
             codes = frozenset(finding.code for finding in plan.unacknowledged)
-            if plan.go and not codes:
+            if plan.can_start and not codes:
                 return plan
-            if not plan.go and (not patient or time.monotonic() > end):
+            if not plan.can_start and (not patient or time.monotonic() > end):
                 assert not patient, f"the review of a calm cluster says stop: {plan.stops}"
                 self.note(f"stop: {plan.stops[0].text}")
                 return None
@@ -256,12 +256,12 @@ class Schedule:
             if (left < 0 or idle) and not aborted:
                 aborted = time.monotonic()
                 self.note(f"{run.id} is aborted: {run.message}")
-                engine.command(Command(CommandKind.ABORT))
-                assert engine.run.aborting or engine.run.status.ended, "an abort was not acknowledged at once"
+                engine.command(RunCommand(CommandKind.ABORT))
+                assert engine.run.aborting or engine.run.status.has_ended, "an abort was not acknowledged at once"
             elif run.status is RunStatus.PAUSED and self.rng.random() < 0.3:
-                engine.command(Command(CommandKind.RESUME))
+                engine.command(RunCommand(CommandKind.RESUME))
             elif run.node is not None and run.node.step is NodeStep.HOLD and self.rng.random() < 0.3:
-                engine.command(Command(CommandKind.UNCORDON))
+                engine.command(RunCommand(CommandKind.UNCORDON))
             late = aborted and time.monotonic() > aborted + LAST_WORDS
             assert not late, f"{run.id} does not end: {run.message}"
         run = task.result()
@@ -350,11 +350,11 @@ class Schedule:
         """On the same machine, where its journal proves that its process is gone."""
         self.wild_until = time.monotonic() + WILD
         desk = self.place.sessions[0].maintenance
-        found: list[Unfinished] = []
+        found: list[UnfinishedRun] = []
 
         async def free() -> bool:
-            found[:] = [each for each in await desk.unfinished() if each.run_id == run]
-            return any(each.free and not each.refused for each in found) or self._nothing_left(run)
+            found[:] = [each for each in await desk.list_unfinished() if each.run_id == run]
+            return any(each.free and not each.blocking_reason for each in found) or self._nothing_left(run)
 
         await eventually("it to be free", free)
         if not found:
@@ -364,8 +364,8 @@ class Schedule:
 
         async def taken() -> bool:
             try:
-                await take(which, which.word)
-            except CannotBegin as refused:
+                await take(which, which.confirmation)
+            except RunStartError as refused:
                 self.note(f"not yet: {refused}")
                 return self._nothing_left(run)
             return True

@@ -7,13 +7,12 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.demo.__main__ import State
 from zktui.logs.parser import LogLevel
-from zktui.maintenance.model.eviction_result import Outcome
+from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.options import HoldKind
-from zktui.maintenance.model.plan import ActionKind, GateName, PlanAct, Standing
-from zktui.maintenance.model.plan import Level as FindingLevel
-from zktui.maintenance.model.plan import Verdict as EvictionVerdict
+from zktui.maintenance.model.plan import ActionKind, FindingLevel, GateName, GateStatus, PlanStepKind
+from zktui.maintenance.model.plan import DrainAction as EvictionVerdict
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
-from zktui.maintenance.state.lease import Work
+from zktui.maintenance.state.lease import OperationKind
 from zktui.operations.checks.model import Result
 from zktui.operations.rollout.apply import Verdict as ApplyVerdict
 from zktui.operations.rollout.rolling_update import Status
@@ -26,17 +25,17 @@ ENUMS = {
     "check result": Result,
     "demo state": State,
     "deploy outcome": ApplyVerdict,
-    "eviction outcome": Outcome,
+    "eviction outcome": EvictionOutcome,
     "finding level": FindingLevel,
     "gate name": GateName,
-    "gate standing": Standing,
+    "gate standing": GateStatus,
     "hold": HoldKind,
-    "lease purpose": Work,
+    "lease purpose": OperationKind,
     "log level": LogLevel,
     "member role": ServerMode,
     "node step": NodeStep,
     "operator command": CommandKind,
-    "plan action": PlanAct,
+    "plan action": PlanStepKind,
     "pod step": PodStep,
     "pod verdict": EvictionVerdict,
     "quorum health": QuorumHealth,

@@ -22,13 +22,13 @@ from zktui.cli.handlers.plan import document as build_plan_document
 from zktui.cli.handlers.runs import RunsRequest, runs
 from zktui.clients.kube.api.event_recorder import _build_event
 from zktui.core.discovery.membership import merge_owner_groups
-from zktui.maintenance.model.errors import CannotBegin
+from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Level
+from zktui.maintenance.model.plan import FindingLevel
 from zktui.maintenance.state.journal import to_json
-from zktui.maintenance.state.journal_header import options_data
-from zktui.maintenance.state.lease_payload import from_record, to_record
-from zktui.maintenance.state.stored_ensemble import crews_to_json
+from zktui.maintenance.state.journal_header import options_to_json
+from zktui.maintenance.state.lease_payload import decode_record, encode_record
+from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 
 ALL_OPTIONS = """
     --grace-period 5 --timeout 9 --delete-emptydir-data --ignore-daemonsets --force --pod-selector a=b
@@ -52,10 +52,10 @@ def describe_events(label, events):
 def test_options_from_flags_to_lease_and_journal():
     """The stored names of the options are derived from field names."""
     options = options_of(request_of(parse_command(f"maintain node-1 {ALL_OPTIONS}")), 1)
-    record = to_record(state(options))
-    stored = {"lease": json.loads(record)["options"], "journal": options_data(options)}
+    record = encode_record(state(options))
+    stored = {"lease": json.loads(record)["options"], "journal": options_to_json(options)}
     assert all(len(values) == len(options.__struct_fields__) for values in stored.values()), "add it to ALL_OPTIONS"
-    assert from_record(record).options == options
+    assert decode_record(record).options == options
     assert_golden(
         "options", [f"{label}: {key} = {json.dumps(stored[label][key])}" for label in stored for key in stored[label]]
     )
@@ -64,8 +64,8 @@ def test_options_from_flags_to_lease_and_journal():
 async def test_maintenance(tmp_path, capsys):
     bench = laid(tmp_path)
     plan = await bench.finish(bench.desk.review(ALL, QUICK))
-    lines = describe_documents("plan", [build_plan_document(plan), build_plan_document(review(Level.STOP))])
-    engine = bench.desk.begin(plan, "new kernel")
+    lines = describe_documents("plan", [build_plan_document(plan), build_plan_document(review(FindingLevel.STOP))])
+    engine = bench.desk.start(plan, "new kernel")
     bench.witnesses[0].felt = PROBE_SUMMARY
     await bench.finish(_Attendant(engine, jsonl=True).attend())
     *events, result = parse_documents(capsys.readouterr().out)
@@ -87,8 +87,8 @@ def test_journal_lines_of_runs_with_faults():
     lines = describe_events("journal", [event for event in events if event.kind != "plan"])
     lines = {line for line in lines if ".options." not in line}  # Other tests pin plans and options, without chance.
     (deployments,) = merge_owner_groups(crews(ZOOS, LINES, LINES, LINES))
-    lines |= describe_documents("lease record", [{"crews": crews_to_json(deployments.ensemble)}])
-    lines |= describe_documents("lease record", [json.loads(to_record(state(Options())))])
+    lines |= describe_documents("lease record", [{"crews": owner_groups_to_json(deployments.ensemble)}])
+    lines |= describe_documents("lease record", [json.loads(encode_record(state(Options())))])
     assert_golden("journal", lines)
 
 
@@ -112,7 +112,7 @@ async def test_process_drill(tmp_path):
         drill = await bench.finish(bench.drills.review_process(bench.world.ensemble(), leader))
         bench.world.crash(bench.world.named(follower), downtime)
         bench.world.advance(bench.clock.now())
-        with contextlib.suppress(CannotBegin):
+        with contextlib.suppress(RunStartError):
             await bench.finish(bench.drills.process(drill, leader, events.append))
     assert_golden("drill-process", describe_events("journal", events))
 

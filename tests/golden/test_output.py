@@ -36,7 +36,7 @@ from zktui.core.interfaces.znodes import AclEntry, CreateMode, WatchEventType
 from zktui.core.kube.objects import Node
 from zktui.core.log_buffer import LogLine
 from zktui.logs.incident.from_logs import SIGNATURES
-from zktui.maintenance.state.out_of_service import OutOfService
+from zktui.maintenance.state.out_of_service import OutOfServiceNode
 from zktui.operations.rollout.apply import Conflict, Outcome, Verdict, as_json
 from zktui.util.errors import ZktuiError
 
@@ -60,7 +60,7 @@ async def test_status(world, tmp_path, describe_output):
 
 def test_where():
     drill, node = read_unfinished_drill(), Node("node-2", "n2")
-    tainted = OutOfService("node-3", "n3", "ann", False)
+    tainted = OutOfServiceNode("node-3", "n3", "ann", False)
     overview = Overview(PLACE, (RUN,), (IN_PROD,), (drill,), (), (node,), (tainted,), (LEASE,))
     assert_golden("where", describe_documents("where", [build_where_document(overview)]))
 

@@ -23,12 +23,16 @@ from zktui.config.loader import read_config
 from zktui.core.kube.objects import Node
 from zktui.logs.incident.from_events import convert_kube_events
 from zktui.maintenance.model.run import STATE_ANNOTATION
-from zktui.maintenance.state.journal import read, to_json
-from zktui.maintenance.state.journal_header import place_in
-from zktui.maintenance.state.journal_header import to_json as encode_place
-from zktui.maintenance.state.lease import Work, work_of
-from zktui.maintenance.state.lease_payload import _options, from_record
-from zktui.maintenance.state.node_annotations import on_cordon, on_uncordon, run_of
+from zktui.maintenance.state.journal import read_journal, to_json
+from zktui.maintenance.state.journal_header import context_to_json as encode_place
+from zktui.maintenance.state.journal_header import parse_context
+from zktui.maintenance.state.lease import OperationKind, parse_operation_kind
+from zktui.maintenance.state.lease_payload import _encode_options, decode_record
+from zktui.maintenance.state.node_annotations import (
+    build_cordon_annotations,
+    build_uncordon_annotations,
+    get_cordon_run_id,
+)
 from zktui.operations.drills.storage_recovery import cleared, unfinished, write
 from zktui.operations.rollout.partition import is_held, released
 from zktui.tui.screens.theme_choice import first_theme
@@ -67,7 +71,7 @@ def restrict(actual, stored):
 
 def assert_record_is_read(stored):
     """Check a Lease record against the attributes that it is read into."""
-    record = from_record(json.dumps(stored))
+    record = decode_record(json.dumps(stored))
 
     def encode_pod(pod):
         return {
@@ -94,14 +98,14 @@ def assert_record_is_read(stored):
     actual = {
         "v": 1,
         "run": record.run_id,
-        "who": record.who,
+        "who": record.holder,
         "started": record.started,
         "status": record.status,
         "at": record.current,
         "ensembles": list(map(list, record.ensembles)),
         "nodes": list(map(encode_node, record.nodes)),
-        "options": _options(record.options),
-        "sent": sorted(record.sent),
+        "options": _encode_options(record.options),
+        "sent": sorted(record.evicted),
         "doing": list(record.intent or ()),
         "note": record.note,
         "part": record.part,
@@ -112,13 +116,13 @@ def assert_record_is_read(stored):
 
 @for_each_file(JOURNALS, 10)
 def test_journal(file):
-    events = read(file)
+    events = read_journal(file)
     assert list(map(to_json, events)) == load(file)
     for event in events:
         if "state" in event.data:
             assert_record_is_read(event.data["state"])
         if "place" in event.data:
-            assert encode_place(place_in(event.data)) == event.data["place"]
+            assert encode_place(parse_context(event.data)) == event.data["place"]
 
 
 @pytest.mark.parametrize(
@@ -156,14 +160,19 @@ def test_lease(file):
     lease = LEASES.convert(get_decoder(LEASES.wire_type).decode(file.read_bytes()))
     assert encode_lease(lease) == stored
     assert_record_is_read(json.loads(lease.annotations[STATE_ANNOTATION]))
-    assert work_of(lease.holder) is {"lease-drill": Work.DRILL, "lease-rollout": Work.ROLLOUT}.get(file.stem)
+    assert parse_operation_kind(lease.holder) is {
+        "lease-drill": OperationKind.DRILL,
+        "lease-rollout": OperationKind.ROLLOUT,
+    }.get(file.stem)
 
 
 def test_cordoned_node():
     node = NODES.convert(get_decoder(NODES.wire_type).decode((RELEASE / "cluster/node-cordoned.json").read_bytes()))
-    assert run_of(node) == "20261225-224025-eac9"
-    assert on_uncordon(node) == dict.fromkeys(node.annotations)
-    assert on_cordon(Node(node.name, node.uid), run_of(node), keep=True) == node.annotations
+    assert get_cordon_run_id(node) == "20261225-224025-eac9"
+    assert build_uncordon_annotations(node) == dict.fromkeys(node.annotations)
+    assert (
+        build_cordon_annotations(Node(node.name, node.uid), get_cordon_run_id(node), keep_node=True) == node.annotations
+    )
 
 
 def test_statefulset_in_a_rollout():

@@ -12,8 +12,8 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import Api
 from tests.scenarios.cluster import Stage, eventually, kubectl_program
-from zktui.maintenance.model.run import KEPT_ANNOTATION, LEASE_NAME, RUN_ANNOTATION
-from zktui.maintenance.state.node_annotations import KEEP
+from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
+from zktui.maintenance.state.node_annotations import AUTOSCALER_ANNOTATIONS
 
 MANIFEST = Path(__file__).parents[2] / "manifests" / "zookeeper.yaml"
 PODS = "/api/v1/namespaces/default/pods"
@@ -61,7 +61,11 @@ def put_back(stage: Stage) -> list[str]:
     try:
         for node in api.get("/api/v1/nodes")["items"]:
             name, notes = node["metadata"]["name"], node["metadata"].get("annotations", {})
-            ours = {key: None for key in (RUN_ANNOTATION, KEPT_ANNOTATION, *KEEP) if key in notes}
+            ours = {
+                key: None
+                for key in (RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION, *AUTOSCALER_ANNOTATIONS)
+                if key in notes
+            }
             if node["spec"].get("unschedulable"):
                 left.append(f"{name} is cordoned")
             elif not ours:

@@ -18,7 +18,7 @@ from tests.ui.maintenance import run_states as states
 from tests.ui.maintenance.test_wizard import FakeDesk
 from tests.ui.pilots import painted, screen_text
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.service import Desk
+from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import RunScreen
 
@@ -46,7 +46,7 @@ async def test_wizard(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[i
     world.ensemble()
     desk = FakeDesk()
     desk.engine = states.engine(states.STATES[state]())
-    app = ZktuiApp(world.session(tmp_path, desk=cast(Desk, desk)))
+    app = ZktuiApp(world.session(tmp_path, desk=cast(MaintenanceService, desk)))
     async with app.run_test(size=size) as pilot:
         app.push_screen(RunScreen(app.session, desk.engine))
         while not isinstance(app.screen, RunScreen):

@@ -28,7 +28,7 @@ from zktui.core.zookeeper.types import (
     ZnodeChildren,
     Zxid,
 )
-from zktui.maintenance.service import Desk
+from zktui.maintenance.service import MaintenanceService
 from zktui.operations.checks.model import Chapter, Report
 from zktui.session import Session
 from zktui.util.natsort import sort_naturally
@@ -200,11 +200,11 @@ class World:
             )
         self.store.apply((PollResult(self.key, tuple(reports), self.clock.now()),))
 
-    def session(self, state: Path, *, read_only: bool = False, desk: Desk | None = None) -> Session:
+    def session(self, state: Path, *, read_only: bool = False, desk: MaintenanceService | None = None) -> Session:
         """A Session over this world. `state` is a folder for journals (tmp_path)."""
         cluster, members = FakeCluster(self), FakeMembers(self)
         place = ClusterContext("prod-eu1", "prod-eu1", "https://127.0.0.1:6443", "ann", self.namespace)
-        made = desk or Desk(
+        made = desk or MaintenanceService(
             cluster,
             members,
             self.clock,

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from zktui.clients.zookeeper.client_probe import SessionProbe
     from zktui.clients.zookeeper.znode_connect import PodConnector
     from zktui.core.interfaces.znodes import ClientCredentials, ZnodeClient
-    from zktui.maintenance.service import Desk
+    from zktui.maintenance.service import MaintenanceService
     from zktui.operations.checks.service import Inspector
     from zktui.operations.drills.service import Drills
 
@@ -183,7 +183,7 @@ async def _see_out(session: Session, *, unattended: bool) -> int:
     But where it is to be left unattended.
     """
     engine = session.engine
-    if engine is None or engine.run.status.ended:
+    if engine is None or engine.run.status.has_ended:
         return 0
     from zktui.cli.handlers.maintain import attend, leave
 
@@ -260,10 +260,10 @@ async def open_session(
 
         return SessionProbe(asked.probe_dialer, clock, writes=writes, limits=asked.limits)
 
-    def desk() -> Desk:
-        from zktui.maintenance.service import Desk
+    def desk() -> MaintenanceService:
+        from zktui.maintenance.service import MaintenanceService
 
-        return Desk(
+        return MaintenanceService(
             connection.cluster,
             members,
             clock,
@@ -272,8 +272,8 @@ async def open_session(
             holder=holder(),
             read_only=settings.read_only,
             read_only_reason=settings.read_only_reason,
-            witness=probe,
-            announcer=connection.event_recorder,
+            probe_factory=probe,
+            event_recorder=connection.event_recorder,
             store_changes=store.subscribe,
             executor=connection.executor,
             logs=connection.logs,

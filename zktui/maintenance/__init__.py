@@ -1,1 +1,1 @@
-"""The maintenance engine. It depends on `core` and msgspec only, never on the UI or an adapter."""
+"""Node maintenance. This package depends only on `core` and msgspec, never on the UI or a client."""

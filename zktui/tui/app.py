@@ -21,7 +21,7 @@ from textual.worker import Worker, WorkerFailed, get_current_worker  # pyright: 
 from zktui.config.settings import Settings
 from zktui.core.cache.view import ClusterView
 from zktui.core.interfaces import FaultInjector
-from zktui.maintenance.model.run import Command, CommandKind
+from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.session import Session
 from zktui.tui.ensemble.bell import Alarm
 from zktui.tui.operations.task import Doing, Works
@@ -215,7 +215,7 @@ class ZktuiApp(Keyboard):
                 self.exit()
 
         engine = self.session.engine
-        if self.works.under_way is not None or (engine is not None and not engine.run.status.ended):
+        if self.works.under_way is not None or (engine is not None and not engine.run.status.has_ended):
             self.notify("A change is in progress here. Finish it first, or open a second zktui.", severity="warning")
         else:
             self.push_screen(ContextsScreen(self.session), chosen)
@@ -240,13 +240,13 @@ class ZktuiApp(Keyboard):
             self._leave_work(self.works.under_way)
             return
         engine = self.session.engine
-        if engine is None or engine.run.status.ended:
+        if engine is None or engine.run.status.has_ended:
             self.exit()
             return
 
         def leave(how: Leaving | None) -> None:
             if how == "abort":
-                engine.command(Command(CommandKind.ABORT))
+                engine.command(RunCommand(CommandKind.ABORT))
             self.leaves_unattended = how == "unattended"
             if how is not None:
                 self.exit()

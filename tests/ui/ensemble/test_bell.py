@@ -61,20 +61,20 @@ def test_it_rings_again_the_next_time() -> None:
 
 
 def test_what_the_run_takes_away_is_planned() -> None:
-    listener = Listener(states.away(PodStep.GONE))
+    listener = Listener(states.away(PodStep.DELETED))
     assert listener.hear(2) == 0
     assert listener.hear(2, 600) == 0
 
 
 def test_a_second_member_that_is_lost_rings_though_one_is_away() -> None:
-    listener = Listener(states.away(PodStep.WAITS))
+    listener = Listener(states.away(PodStep.UNSCHEDULABLE))
     listener.hear(2)
     assert listener.hear(1, 60, QuorumHealth.NO_QUORUM) == 0
     assert listener.hear(1, PATIENCE, QuorumHealth.NO_QUORUM) == 1
 
 
 def test_the_election_that_an_eviction_brings_about_does_not_ring() -> None:
-    run = states.away(PodStep.LEAVING, evicted_at=NOW)
+    run = states.away(PodStep.TERMINATING, evicted_at=NOW)
     listener = Listener(run)
     assert listener.hear(0, 0.5, QuorumHealth.NO_QUORUM) == 0
     assert listener.hear(0, ELECTION - 1, QuorumHealth.NO_QUORUM) == 0
@@ -85,7 +85,7 @@ def test_the_election_that_an_eviction_brings_about_does_not_ring() -> None:
 
 
 def test_five_voters_can_spare_one_more_than_is_away() -> None:
-    listener = Listener(states.away(PodStep.GONE), voters=5)
+    listener = Listener(states.away(PodStep.DELETED), voters=5)
     listener.hear(4)
     assert listener.hear(4, 600) == 0
     listener.hear(3)
@@ -100,7 +100,7 @@ def test_unknown_counts_as_lost() -> None:
 
 
 def test_an_observer_that_is_away_is_not_one_of_the_voters() -> None:
-    run = states.away(PodStep.GONE)
+    run = states.away(PodStep.DELETED)
     nodes = list(run.plan.nodes)
     nodes[1] = replace(nodes[1], members=(replace(nodes[1].members[0], voter=False),))
     run = replace(run, plan=replace(run.plan, nodes=tuple(nodes)))

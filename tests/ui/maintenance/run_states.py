@@ -13,33 +13,33 @@ from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.maintenance.model.run import (
-    POWERED_OFF,
+    POWERED_OFF_CONFIRMATION,
     Action,
     ActionKind,
     BudgetSample,
-    Command,
-    Event,
+    DrainAction,
     Finding,
+    FindingLevel,
     Gate,
     GateName,
-    Landing,
-    Level,
+    GateStatus,
+    JournalEvent,
     NodePlan,
     NodeRun,
     NodeStep,
     Options,
+    Placement,
     Plan,
-    PlanAct,
     PlannedMember,
     PlanStep,
+    PlanStepKind,
+    PodDrainVerdict,
     PodRun,
     PodStep,
-    PodVerdict,
     Run,
+    RunCommand,
     RunStatus,
-    Standing,
-    Unfinished,
-    Verdict,
+    UnfinishedRun,
 )
 from zktui.maintenance.state.journal import MemoryJournal
 
@@ -59,10 +59,10 @@ class StillEngine:
         self.members = members
         self.journal = MemoryJournal()
         self.probe: ProbeSummary | None = None
-        self.commands: list[Command] = []
+        self.commands: list[RunCommand] = []
         self._readers: set[asyncio.Event] = set()
 
-    def command(self, command: Command) -> None:
+    def command(self, command: RunCommand) -> None:
         self.commands.append(command)
 
     def become(self, run: Run) -> None:
@@ -82,21 +82,21 @@ class StillEngine:
 
 def member(number: int, mode: ServerMode = ServerMode.FOLLOWER, lands: tuple[str, ...] = ("node-4",)) -> PlannedMember:
     known = (9 + 11 * number, 3 * number or None, number or None)
-    return PlannedMember(KEY, ZK[number], mode, True, Landing(lands), 1, (), *known)
+    return PlannedMember(KEY, ZK[number], mode, True, Placement(lands), 1, (), *known)
 
 
 def plan(options: Options | None = None, findings: tuple[Finding, ...] = ()) -> Plan:
     """Four nodes: the empty one first, the leader's last."""
     others = (
-        PodVerdict(APP[0], Verdict.EVICT),
-        PodVerdict(APP[1], Verdict.EVICT),
-        PodVerdict(PodKey("kube-system", "proxy-x1", "uid-proxy"), Verdict.STAY),
+        PodDrainVerdict(APP[0], DrainAction.EVICT),
+        PodDrainVerdict(APP[1], DrainAction.EVICT),
+        PodDrainVerdict(PodKey("kube-system", "proxy-x1", "uid-proxy"), DrainAction.SKIP),
     )
     return Plan(
         (KEY,),
         (
             NodePlan("node-4", "uid-node-4", False, (), ()),
-            NodePlan("node-3", "uid-node-3", False, (member(2),), others, ahead=("node-1",)),
+            NodePlan("node-3", "uid-node-3", False, (member(2),), others, cordon_ahead=("node-1",)),
             NodePlan("node-1", "uid-node-1", False, (member(0, lands=("node-3",)),), ()),
             NodePlan("node-2", "uid-node-2", False, (member(1, ServerMode.LEADER, ("node-1",)),), ()),
         ),
@@ -119,69 +119,69 @@ def plan(options: Options | None = None, findings: tuple[Finding, ...] = ()) -> 
 def steps() -> tuple[PlanStep, ...]:
     """The run of `plan` on paper: node-1 is cordoned ahead, so that zk-2 does not land there."""
     made = [
-        PlanStep("node-4", PlanAct.CORDON),
-        PlanStep("node-4", PlanAct.HOLD),
-        PlanStep("node-4", PlanAct.UNCORDON),
-        PlanStep("node-1", PlanAct.CORDON_AHEAD),
-        PlanStep("node-3", PlanAct.CORDON),
-        PlanStep("node-3", PlanAct.EVICT, "web-0", "shop"),
-        PlanStep("node-3", PlanAct.EVICT, "web-1", "shop", allowed_before=0, allowed_after=0, waits=True),
+        PlanStep("node-4", PlanStepKind.CORDON),
+        PlanStep("node-4", PlanStepKind.HOLD),
+        PlanStep("node-4", PlanStepKind.UNCORDON),
+        PlanStep("node-1", PlanStepKind.CORDON_AHEAD),
+        PlanStep("node-3", PlanStepKind.CORDON),
+        PlanStep("node-3", PlanStepKind.EVICT, "web-0", "shop"),
+        PlanStep("node-3", PlanStepKind.EVICT, "web-1", "shop", allowed_before=0, allowed_after=0, waits_for_pdb=True),
     ]
     for node, number, lands in (("node-3", 2, "node-4"), ("node-1", 0, "node-3"), ("node-2", 1, "node-1")):
-        moves = PlanStep(node, PlanAct.EVICT, f"zk-{number}", "default", True, KEY, 1, 0, 2, 2)
-        made += [PlanStep(node, PlanAct.CORDON)] * (node == "node-2")
+        moves = PlanStep(node, PlanStepKind.EVICT, f"zk-{number}", "default", True, KEY, 1, 0, 2, 2)
+        made += [PlanStep(node, PlanStepKind.CORDON)] * (node == "node-2")
         made += [
             moves,
-            replace(moves, node=lands, act=PlanAct.RETURN, allowed_before=0, allowed_after=1, serving=3),
-            PlanStep(node, PlanAct.HOLD),
-            PlanStep(node, PlanAct.UNCORDON),
+            replace(moves, node=lands, kind=PlanStepKind.REJOIN, allowed_before=0, allowed_after=1, serving=3),
+            PlanStep(node, PlanStepKind.HOLD),
+            PlanStep(node, PlanStepKind.UNCORDON),
         ]
     return tuple(made)
 
 
 NO_BUDGET = Finding(
-    Level.WARN,
+    FindingLevel.WARN,
     "No budget covers zk: the server says yes to every eviction",
     "kubectl create poddisruptionbudget zk --selector app=zk --max-unavailable 1",
     "no-budget",
-    acknowledge=True,
+    needs_acknowledgment=True,
     action=Action(ActionKind.CREATE_BUDGET, "default/zk", "create a budget for zk: maxUnavailable 1"),
 )
 
 
-def review(level: Level | None = None) -> Plan:
+def review(level: FindingLevel | None = None) -> Plan:
     """A plan to review: clean, with warnings, to be acknowledged (INFO), or with something that stops it."""
     if level is None:
         return plan()
     warn = Finding(
-        Level.WARN,
+        FindingLevel.WARN,
         "zk-hs lists Ready pods only: a member that comes back is resolved late.",
         "publishNotReadyAddresses: true on the Service zk-hs",
         "not-ready-addresses",
     )
-    if level is Level.WARN:
+    if level is FindingLevel.WARN:
         return plan(findings=(warn,))
-    if level is Level.INFO:
+    if level is FindingLevel.INFO:
         return plan(findings=(NO_BUDGET,))
-    stop = Finding(Level.STOP, "web-0 uses emptyDir volumes (cache).", "--delete-emptydir-data", "emptydir")
+    stop = Finding(FindingLevel.STOP, "web-0 uses emptyDir volumes (cache).", "--delete-emptydir-data", "emptydir")
     base = plan(findings=(warn,))
     nodes = list(base.nodes)
-    refused = PodVerdict(APP[0], Verdict.REFUSE, (stop,))
+    refused = PodDrainVerdict(APP[0], DrainAction.REFUSE, (stop,))
     nodes[1] = replace(nodes[1], others=(refused, *nodes[1].others[1:]))
     nodes[3] = replace(nodes[3], members=(member(1, ServerMode.LEADER, ()),))
-    waits = Landing((), (("node-1", "anti-affinity: zk-0 is there"), ("node-4", "cordoned by this plan")))
-    nodes[3] = replace(nodes[3], members=(replace(nodes[3].members[0], landing=waits),))
+    waits = Placement((), (("node-1", "anti-affinity: zk-0 is there"), ("node-4", "cordoned by this plan")))
+    nodes[3] = replace(nodes[3], members=(replace(nodes[3].members[0], placement=waits),))
     return replace(base, nodes=tuple(nodes))
 
 
-def gate(name: GateName, standing: Standing = Standing.OK, evidence: str = "", **more: object) -> Gate:
+def gate(name: GateName, standing: GateStatus = GateStatus.OK, evidence: str = "", **more: object) -> Gate:
     told = (
         evidence
         or {
             GateName.BUDGET: "zk-pdb allows 1, status current",
             GateName.QUORUM: "2 of 3 voters remain, a majority is 2",
-            GateName.RETURN: "no rollout, zk-0 and zk-1 are ready, revision is current",
-            GateName.LANDING: "node-4 can take it",
+            GateName.RECOVERY: "no rollout, zk-0 and zk-1 are ready, revision is current",
+            GateName.PLACEMENT: "node-4 can take it",
             GateName.SETTLED: "no member has moved yet",
             GateName.ALONE: "lease held, no other disruption on node-3",
         }[name]
@@ -195,12 +195,12 @@ def gates(*changed: Gate) -> tuple[Gate, ...]:
     return tuple(by_name.get(name) or gate(name) for name in GateName)
 
 
-TOOK = ((NodeStep.CLAIM, 0.1), (NodeStep.CORDON, 0.2))
+TOOK = ((NodeStep.ACQUIRE, 0.1), (NodeStep.CORDON, 0.2))
 DONE_4 = NodeRun(
     "node-4",
     "uid-node-4",
     NodeStep.VERIFIED,
-    took=((NodeStep.CLAIM, 0.3), (NodeStep.CORDON, 0.2), (NodeStep.HOLD, 31.0)),
+    durations=((NodeStep.ACQUIRE, 0.3), (NodeStep.CORDON, 0.2), (NodeStep.HOLD, 31.0)),
 )
 
 
@@ -208,7 +208,7 @@ def at_node_3(step: NodeStep, pods: tuple[PodRun, ...] | None = None, *, cordone
     """The run at its second node; `more` are fields of the Run."""
     standing = pods if pods is not None else (*others_gone(), zk2(PodStep.GATE, gates=gates()))
     took = {
-        NodeStep.CLAIM: (),
+        NodeStep.ACQUIRE: (),
         NodeStep.CORDON: TOOK[:1],
         NodeStep.DRAIN: TOOK,
         NodeStep.DRAINED: (*TOOK, (NodeStep.DRAIN, 9.3)),
@@ -236,7 +236,7 @@ def zk2(step: PodStep, **more: object) -> PodRun:
 
 def others_gone() -> tuple[PodRun, ...]:
     proxy = PodKey("kube-system", "proxy-x1", "uid-proxy")
-    return (*(PodRun(pod, False, PodStep.GONE) for pod in APP), PodRun(proxy, False, PodStep.STAYS))
+    return (*(PodRun(pod, False, PodStep.DELETED) for pod in APP), PodRun(proxy, False, PodStep.IGNORED))
 
 
 def blocked(name: GateName) -> Run:
@@ -252,12 +252,12 @@ def blocked(name: GateName) -> Run:
             "zk-0 serves again",
             Action(ActionKind.OVERRIDE, "zk-2", "let zk-2 go without a majority"),
         ),
-        GateName.RETURN: (
+        GateName.RECOVERY: (
             "a rolling update of zk is under way (1 of 3 updated); it deletes pods without asking any budget",
             "the rollout ends: kubectl rollout status statefulset/zk",
             Action(ActionKind.ABORT, "", "stop this run"),
         ),
-        GateName.LANDING: (
+        GateName.PLACEMENT: (
             "no node can take zk-2: node-4 is cordoned by ann; zk-0 and zk-1 are on node-1 and node-2",
             "uncordon node-4",
             Action(ActionKind.UNCORDON, "node-4", "uncordon node-4 so that zk-2 can land there"),
@@ -274,7 +274,7 @@ def blocked(name: GateName) -> Run:
         ),
     }
     evidence, unblock, action = words[name]
-    closed = gate(name, Standing.BLOCKED, evidence, unblock=unblock, action=action, since=NOW - 47)
+    closed = gate(name, GateStatus.BLOCKED, evidence, remedy=unblock, action=action, closed_since=NOW - 47)
     return at_the_gates(closed)
 
 
@@ -286,7 +286,7 @@ def at_the_gates(closed: Gate) -> Run:
 def blocked_by_ourselves() -> Run:
     """No node can take the member, for this run has cordoned one ahead."""
     offer = Action(ActionKind.UNCORDON, "node-1", "uncordon node-1 so that zk-2 can land there")
-    closed = gate(GateName.LANDING, Standing.BLOCKED, "no node can take zk-2", action=offer, since=NOW - 5)
+    closed = gate(GateName.PLACEMENT, GateStatus.BLOCKED, "no node can take zk-2", action=offer, closed_since=NOW - 5)
     run = at_node_3(NodeStep.DRAIN, (*others_gone(), zk2(PodStep.GATE, gates=gates(closed))))
     nodes = list(run.nodes)
     nodes[2] = replace(nodes[2], cordoned_by_us=True)
@@ -295,61 +295,69 @@ def blocked_by_ourselves() -> Run:
 
 def final() -> Run:
     """Blocked by what no typed word opens."""
-    closed = gate(GateName.RETURN, Standing.BLOCKED, "its data is in an emptyDir, and zk-0 does not serve", final=True)
+    closed = gate(
+        GateName.RECOVERY, GateStatus.BLOCKED, "its data is in an emptyDir, and zk-0 does not serve", final=True
+    )
     return at_node_3(NodeStep.DRAIN, (*others_gone(), zk2(PodStep.GATE, gates=gates(closed))))
 
 
-OUT_OF_SERVICE = Action(ActionKind.OUT_OF_SERVICE, "node-3", "taint node-3 as out of service", POWERED_OFF)
+OUT_OF_SERVICE = Action(ActionKind.OUT_OF_SERVICE, "node-3", "taint node-3 as out of service", POWERED_OFF_CONFIRMATION)
 
 
 def gone_for_good() -> Run:
     """Blocked by a dead node: what zktui offers to do takes a typed word."""
     why = "zk-2 terminates for 75 s on node-3, which is NotReady for 3 min"
     unblock = "node-3 answers again, or is powered off"
-    closed = gate(GateName.RETURN, Standing.BLOCKED, why, unblock=unblock, action=OUT_OF_SERVICE, since=NOW - 15)
-    return away(PodStep.LEAVING, gates=(closed,))
+    closed = gate(
+        GateName.RECOVERY, GateStatus.BLOCKED, why, remedy=unblock, action=OUT_OF_SERVICE, closed_since=NOW - 15
+    )
+    return away(PodStep.TERMINATING, gates=(closed,))
 
 
 def stuck() -> Run:
     """Evicted, and it does not terminate."""
     why = "zk-2 terminates for 75 s, and had 30 s: is its node alive?"
-    closed = gate(GateName.RETURN, Standing.BLOCKED, why, unblock="kubectl describe pod zk-2", since=NOW - 15)
-    return away(PodStep.LEAVING, gates=(closed,))
+    closed = gate(GateName.RECOVERY, GateStatus.BLOCKED, why, remedy="kubectl describe pod zk-2", closed_since=NOW - 15)
+    return away(PodStep.TERMINATING, gates=(closed,))
 
 
 def waiting() -> Run:
     settled = gate(
         GateName.SETTLED,
-        Standing.WAITING,
+        GateStatus.WAITING,
         "zk-0 rejoined 4 s ago and must serve for 10 s",
         progress=(4.2, 10.0),
-        since=NOW - 4.2,
+        closed_since=NOW - 4.2,
     )
     return at_node_3(NodeStep.DRAIN, (*others_gone(), zk2(PodStep.GATE, gates=gates(settled))))
 
 
 def away(step: PodStep, **more: object) -> Run:
     fields: dict[str, object] = {"evicted_at": NOW - 8.0}
-    if step in (PodStep.GONE, PodStep.PLACED, PodStep.WAITS):
+    if step in (PodStep.DELETED, PodStep.SCHEDULED, PodStep.UNSCHEDULABLE):
         fields["gone_at"] = NOW - 5.5
-    if step is PodStep.PLACED:
+    if step is PodStep.SCHEDULED:
         fields |= {"successor": PodKey("default", "zk-2", "uid-new"), "successor_node": "node-4"}
-    return at_node_3(NodeStep.DRAIN, (*others_gone(), zk2(step, **(fields | more))), exposed_since=NOW - 7.0, spare=0)
+    return at_node_3(NodeStep.DRAIN, (*others_gone(), zk2(step, **(fields | more))), degraded_since=NOW - 7.0, spare=0)
 
 
 def back() -> PodRun:
     new = PodKey("default", "zk-2", "uid-new")
-    times = {"evicted_at": NOW - 60.0, "gone_at": NOW - 57.0, "rejoined_at": NOW - 45.0}
+    times = {"evicted_at": NOW - 60.0, "deleted_at": NOW - 57.0, "rejoined_at": NOW - 45.0}
     return zk2(PodStep.REJOINED, successor=new, successor_node="node-4", **times)
 
 
 def hold(*, waits: bool = False) -> Run:
-    pod = zk2(PodStep.WAITS, evicted_at=NOW - 60.0, gone_at=NOW - 57.0, note="nowhere to land") if waits else back()
+    pod = (
+        zk2(PodStep.UNSCHEDULABLE, evicted_at=NOW - 60.0, deleted_at=NOW - 57.0, note="nowhere to land")
+        if waits
+        else back()
+    )
     run = at_node_3(NodeStep.HOLD, (*others_gone(), pod))
     note = "cordoned and empty, it is a candidate for removal by an autoscaler"
     run = replace(run, note="swapping the disk, ann, back at 15:00")
     if waits:
-        run = replace(run, exposed_since=NOW - 59.0, spare=0)
+        run = replace(run, degraded_since=NOW - 59.0, spare=0)
     return replace(run, nodes=(run.nodes[0], replace(run.nodes[1], note=note), *run.nodes[2:]))
 
 
@@ -379,31 +387,33 @@ def ended(status: RunStatus) -> Run:
             status=status,
             ended_at=NOW,
             message="Aborted. Still cordoned: node-3. To undo it: kubectl uncordon node-3",
-            why="Aborted",
+            reason="Aborted",
         )
-    pod = zk2(PodStep.PLACED, evicted_at=NOW - 300, gone_at=NOW - 290, note="looks for a leader since 4 min 20 s")
+    pod = zk2(PodStep.SCHEDULED, evicted_at=NOW - 300, deleted_at=NOW - 290, note="looks for a leader since 4 min 20 s")
     why = "zk-2 did not come back within 5 min"
-    return at_node_3(NodeStep.STOPPED, (*others_gone(), pod), status=status, ended_at=NOW, message=f"{why}.", why=why)
+    return at_node_3(
+        NodeStep.STOPPED, (*others_gone(), pod), status=status, ended_at=NOW, message=f"{why}.", reason=why
+    )
 
 
 STATES: dict[str, Callable[[], Run]] = {
-    "claim": lambda: at_node_3(NodeStep.CLAIM, cordoned=False),
+    "claim": lambda: at_node_3(NodeStep.ACQUIRE, cordoned=False),
     "cordon": lambda: at_node_3(NodeStep.CORDON, (), in_flight="PATCH node-3: unschedulable"),
     "gates": lambda: at_node_3(NodeStep.DRAIN),
     "waiting": waiting,
     "evict": lambda: at_node_3(
-        NodeStep.DRAIN, (*others_gone(), zk2(PodStep.EVICT, tries=1)), in_flight="POST eviction of zk-2 (uid-zk-2)"
+        NodeStep.DRAIN, (*others_gone(), zk2(PodStep.EVICT, attempts=1)), in_flight="POST eviction of zk-2 (uid-zk-2)"
     ),
-    "leaving": lambda: away(PodStep.LEAVING),
+    "leaving": lambda: away(PodStep.TERMINATING),
     "stuck": stuck,
     "dead-node": gone_for_good,
-    "gone": lambda: away(PodStep.GONE),
-    "placed": lambda: away(PodStep.PLACED, note="Ready, looks for a leader"),
+    "gone": lambda: away(PodStep.DELETED),
+    "placed": lambda: away(PodStep.SCHEDULED, note="Ready, looks for a leader"),
     "drained": lambda: at_node_3(NodeStep.DRAINED, (*others_gone(), back())),
     "hold": hold,
     "hold-waits": lambda: hold(waits=True),
     "uncordon": lambda: at_node_3(NodeStep.UNCORDON, (*others_gone(), back())),
-    "rejoin": lambda: at_node_3(NodeStep.REJOIN, away(PodStep.PLACED).nodes[1].pods, cordoned=False),
+    "rejoin": lambda: at_node_3(NodeStep.REJOIN, away(PodStep.SCHEDULED).nodes[1].pods, cordoned=False),
     **{f"blocked-{name.value}": (lambda name=name: blocked(name)) for name in GateName},
     "blocked-final": final,
     "blocked-ahead": blocked_by_ourselves,
@@ -440,14 +450,14 @@ def engine(run: Run) -> StillEngine:
         ("budget", "zk-pdb allows 0 (2 healthy, 2 needed)"),
     )
     for number, (kind, text) in enumerate(told):
-        made.journal.append(Event(0, WALL - 180 + 20 * number, kind, text))
+        made.journal.append(JournalEvent(0, WALL - 180 + 20 * number, kind, text))
     return made
 
 
-def unfinished(**changes: object) -> Unfinished:
+def unfinished(**changes: object) -> UnfinishedRun:
     """A run that was killed at its second node, on this machine: it may be taken up without a word."""
-    run = away(PodStep.WAITS)
-    base = Unfinished(
+    run = away(PodStep.UNSCHEDULABLE)
+    base = UnfinishedRun(
         run.id,
         "default",
         "ann@desk/4242",
@@ -462,21 +472,26 @@ def unfinished(**changes: object) -> Unfinished:
         Options(),
         free=True,
         wait=0.0,
-        word="",
+        confirmation="",
         next_step="zk-2 is awaited, then node-3 is yours again",
-        by_hand=("kubectl uncordon node-3", "kubectl wait --for=condition=Ready pod/zk-2 -n default --timeout=10m"),
-        here=True,
+        manual_commands=(
+            "kubectl uncordon node-3",
+            "kubectl wait --for=condition=Ready pod/zk-2 -n default --timeout=10m",
+        ),
+        has_local_journal=True,
     )
     return replace(base, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
 
 
-UNFINISHED: dict[str, Callable[[], Unfinished]] = {
+UNFINISHED: dict[str, Callable[[], UnfinishedRun]] = {
     "mine": unfinished,
-    "held": lambda: unfinished(holder="bob@bastion/77", renewed=WALL - 6, free=False, wait=9.0, here=False, word="w"),
-    "at-work": lambda: unfinished(renewed=WALL - 3, free=False, wait=None, word="w"),
-    "expired": lambda: unfinished(holder="bob@bastion/77", word="20260921-141008-k7", here=False),
-    "released": lambda: unfinished(
-        holder="", status=RunStatus.FAILED, away=(), message="zk-2 did not come back", note=""
+    "held": lambda: unfinished(
+        holder="bob@bastion/77", renewed=WALL - 6, free=False, wait=9.0, has_local_journal=False, confirmation="w"
     ),
-    "refused": lambda: unfinished(refused="its record was written by a newer zktui", nodes=(), next_step=""),
+    "at-work": lambda: unfinished(renewed=WALL - 3, free=False, wait=None, confirmation="w"),
+    "expired": lambda: unfinished(holder="bob@bastion/77", confirmation="20260921-141008-k7", has_local_journal=False),
+    "released": lambda: unfinished(
+        holder="", status=RunStatus.FAILED, members_down=(), message="zk-2 did not come back", note=""
+    ),
+    "refused": lambda: unfinished(blocking_reason="its record was written by a newer zktui", nodes=(), next_step=""),
 }

@@ -130,7 +130,7 @@ async def test_the_leaders_node_from_the_choice_to_done(tmp_path: Path) -> None:
         def steps() -> set[PodStep]:
             return {pod.step for each in engine.run.nodes for pod in each.pods if pod.member}
 
-        await clock.until(lambda: PodStep.PLACED in steps())
+        await clock.until(lambda: PodStep.SCHEDULED in steps())
         await wizard.painted()
         assert wizard.word in ("WAITING", "NO QUORUM")
         assert f"{leader.name} is on its way" in str(wizard.app.screen.query_one("#now").border_title)
@@ -139,7 +139,7 @@ async def test_the_leaders_node_from_the_choice_to_done(tmp_path: Path) -> None:
         assert wizard.word == "YOURS"
         assert world.nodes[node].unschedulable
         await wizard.press("u")
-        await clock.until(lambda: engine.run.status.ended)
+        await clock.until(lambda: engine.run.status.has_ended)
         await wizard.painted()
         assert (engine.run.status, wizard.word) == (RunStatus.DONE, "DONE")
         assert not world.nodes[node].unschedulable
@@ -174,7 +174,7 @@ async def test_paused_resumed_and_aborted_by_keys(tmp_path: Path) -> None:
         await wizard.press("a")
         await wizard.on(Confirm)
         await wizard.press("y")
-        await clock.until(lambda: engine.run.status.ended)
+        await clock.until(lambda: engine.run.status.has_ended)
         await wizard.on(RunScreen)
         await wizard.painted()
         assert wizard.word == "ABORTED"
@@ -190,7 +190,7 @@ async def test_a_silent_member_holds_the_run_until_it_serves_again(tmp_path: Pat
         world.freeze(silent, math.inf)
         await wizard.begin()
         engine = wizard.engine
-        await clock.until(lambda: any(not gate.open for gate in engine.run.gates))
+        await clock.until(lambda: any(not gate.is_open for gate in engine.run.gates))
         later = clock.now() + 30
         await clock.until(lambda: clock.now() > later)
         await wizard.painted()

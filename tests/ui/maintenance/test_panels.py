@@ -15,21 +15,21 @@ from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, WeightedQuorum
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import (
-    POWERED_OFF,
+    POWERED_OFF_CONFIRMATION,
     BudgetSample,
-    Event,
     Finding,
+    FindingLevel,
     GateName,
+    GateStatus,
     Hold,
     HoldKind,
-    Level,
+    JournalEvent,
     NodeStep,
     Options,
-    PlanAct,
     PlanStep,
+    PlanStepKind,
     PodStep,
     RunStatus,
-    Standing,
 )
 from zktui.tui.maintenance import options, plan_view
 from zktui.tui.maintenance.panels import gates, journal, pdb, safety, status_banner, steps, summary
@@ -177,7 +177,7 @@ def test_a_node_that_is_over_keeps_its_members_when_the_run_is_taken_up() -> Non
 def test_a_run_that_was_taken_up_claims_no_times_that_it_does_not_know(state: str) -> None:
     run = states.STATES[state]()
     nodes = tuple(
-        replace(each, pods=tuple(replace(pod, evicted_at=None, gone_at=None) for pod in each.pods))
+        replace(each, pods=tuple(replace(pod, evicted_at=None, deleted_at=None) for pod in each.pods))
         for each in run.nodes
     )
     taken = replace(run, nodes=nodes)
@@ -214,7 +214,7 @@ def test_a_quorum_that_is_not_known_is_no_figure() -> None:
 
 
 def test_the_figures_fit_into_one_line_of_the_smallest_terminal() -> None:
-    run = replace(states.STATES["placed"](), exposed_since=NOW - 754)
+    run = replace(states.STATES["placed"](), degraded_since=NOW - 754)
     felt = ProbeSummary(5760, 3, 10.12, {}, (ProbeSession("default", "zk-0", "zk-0", 9, 0, 0.1, 0, 9, 1),))
     line = " · ".join(spoken(figures.figures(run, of(2), sample(0, 0), felt, NOW, short=True)))
     assert "exposed 12:34" in line
@@ -242,7 +242,7 @@ def test_the_end_names_what_is_still_cordoned() -> None:
 @pytest.mark.parametrize("name", GateName)
 def test_a_blocked_gate_comes_first_with_its_reason_its_age_and_its_key(name: GateName) -> None:
     run = states.blocked(name)
-    gate = run.blocked[0]
+    gate = run.blocked_gates[0]
     title, lines = gates.middle(run, NOW)
     first, *rest = said(lines).splitlines()
     assert title.startswith("Why zk-2 may not go")
@@ -251,7 +251,7 @@ def test_a_blocked_gate_comes_first_with_its_reason_its_age_and_its_key(name: Ga
     assert gate.action is not None
     told = "\n".join(rest)
     assert "closed for 47 s" in told
-    assert gate.unblock in told
+    assert gate.remedy in told
     assert f"press {gates.KEYS[gate.action.kind]} " in told
     assert gate.action.text in told
     others = [other.value for other in GateName if other is not name]
@@ -263,8 +263,8 @@ def test_what_zktui_can_do_itself_is_offered_on_its_own_key() -> None:
     assert "press f  taint node-3 as out of service" in said(gates.middle(run, NOW)[1])
     offer = gates.offered(run)
     assert offer is not None
-    assert offer.typed == POWERED_OFF
-    assert gates.offered(states.blocked(GateName.LANDING)) is None
+    assert offer.confirmation == POWERED_OFF_CONFIRMATION
+    assert gates.offered(states.blocked(GateName.PLACEMENT)) is None
 
 
 @pytest.mark.parametrize("state", ["gates", "hold", "blocked-quorum", "paused", "placed"])
@@ -285,7 +285,7 @@ def test_a_member_that_does_not_leave_is_told_as_such() -> None:
 
 def test_a_pause_that_the_run_made_says_why() -> None:
     why = "someone uncordoned node-3 while it was drained: resume to cordon it again"
-    run = replace(states.STATES["paused"](), message=f"Paused: {why}", why=why)
+    run = replace(states.STATES["paused"](), message=f"Paused: {why}", reason=why)
     told = safety.answer(run, HEALTHY, NOW)
     assert told.word == "PAUSED"
     assert told.sentence.startswith("Someone uncordoned node-3")
@@ -293,12 +293,16 @@ def test_a_pause_that_the_run_made_says_why() -> None:
 
 
 def test_what_only_keeps_the_lease_is_not_shown() -> None:
-    assert journal.rows([Event(1, WALL, "renew", "renew the lease")]) == []
+    assert journal.rows([JournalEvent(1, WALL, "renew", "renew the lease")]) == []
 
 
 def test_a_waiting_gate_says_how_long_it_waits_and_what_would_open_it() -> None:
     waits = states.gate(
-        GateName.BUDGET, Standing.WAITING, "zk-pdb allows 0", unblock="more of its pods become Ready", since=NOW - 12
+        GateName.BUDGET,
+        GateStatus.WAITING,
+        "zk-pdb allows 0",
+        remedy="more of its pods become Ready",
+        closed_since=NOW - 12,
     )
     told = said(gates.middle(states.at_the_gates(waits), NOW)[1])
     assert "zk-pdb allows 0 · waiting for 12 s" in told
@@ -311,7 +315,7 @@ def test_while_paused_an_uncordon_is_no_key_but_what_follows_a_resume() -> None:
     told = said(gates.middle(held, NOW)[1])
     assert "resume, then u" in told
     assert "press u" not in told
-    blocked = replace(states.blocked(GateName.LANDING), status=RunStatus.PAUSED, message="Paused")
+    blocked = replace(states.blocked(GateName.PLACEMENT), status=RunStatus.PAUSED, message="Paused")
     told = said(gates.middle(blocked, NOW)[1])
     assert "resume, then u  uncordon node-4" in told
     assert "press u" not in told
@@ -478,15 +482,21 @@ def test_the_summary_tells_times_and_how_to_finish_by_hand() -> None:
 
 @pytest.mark.parametrize(
     ("level", "light", "word"),
-    [(None, Light.SAFE, "READY"), (Level.WARN, Light.WAITING, "READY"), (Level.STOP, Light.BLOCKED, "STOP")],
+    [
+        (None, Light.SAFE, "READY"),
+        (FindingLevel.WARN, Light.WAITING, "READY"),
+        (FindingLevel.STOP, Light.BLOCKED, "STOP"),
+    ],
 )
-def test_a_review_in_one_word(level: Level | None, light: Light, word: str) -> None:
+def test_a_review_in_one_word(level: FindingLevel | None, light: Light, word: str) -> None:
     told = plan_view.answer(states.review(level))
     assert (told.light, told.word) == (light, word)
 
 
 def test_a_run_that_would_stand_before_its_first_gate_is_not_ready() -> None:
-    closed = Finding(Level.WARN, "The run would wait before evicting zk-1: 2 of 3 voters serve", "", "gate-closed")
+    closed = Finding(
+        FindingLevel.WARN, "The run would wait before evicting zk-1: 2 of 3 voters serve", "", "gate-closed"
+    )
     told = plan_view.answer(replace(states.review(None), findings=(closed,)))
     assert (told.light, told.word) == (Light.WAITING, "NOT NOW")
     assert "2 of 3 voters serve" in told.sentence
@@ -494,7 +504,7 @@ def test_a_run_that_would_stand_before_its_first_gate_is_not_ready() -> None:
 
 @pytest.mark.parametrize("narrow", [False, True])
 def test_a_review_shows_order_reasons_findings_and_what_would_unblock(narrow: bool) -> None:
-    text = said(plan_view.rows(states.review(Level.STOP), narrow))
+    text = said(plan_view.rows(states.review(FindingLevel.STOP), narrow))
     order = [text.index(f"{number}  node-{node}") for number, node in enumerate((4, 3, 1, 2), 1)]
     assert order == sorted(order)
     assert "one election instead of two" in text
@@ -527,8 +537,8 @@ def test_a_review_counts_each_step_on_paper() -> None:
 
 
 def test_other_pods_are_counted_on_paper_and_those_that_wait_are_not() -> None:
-    waits = PlanStep("node-3", PlanAct.EVICT, "web-9", "shop", allowed_before=0, waits=True)
-    many = [PlanStep("node-3", PlanAct.EVICT, f"web-{n}", "shop") for n in range(3)]
+    waits = PlanStep("node-3", PlanStepKind.EVICT, "web-9", "shop", allowed_before=0, waits_for_pdb=True)
+    many = [PlanStep("node-3", PlanStepKind.EVICT, f"web-{n}", "shop") for n in range(3)]
     lines = said(plan_view.simulated([*many, waits, many[0]])).splitlines()[1:]
     assert len(lines) == 3
     assert "3 other pods" in lines[0]
@@ -541,11 +551,11 @@ def test_a_review_says_who_feels_it_and_whether_a_session_may_end() -> None:
     assert "zk-2  31 connections, 6 watches, 2 ephemeral znodes" in text
     assert "zk-0  9 connections" in text
     assert "about 4.0 s; a session may time out after 6.0 s." in text
-    tight = said(plan_view.rows(replace(states.review(), gap=6.0), narrow=False))
+    tight = said(plan_view.rows(replace(states.review(), expected_gap=6.0), narrow=False))
     assert " · A client is without its member for about 6.0 s; a session may time out after 6.0 s: one with" in tight
     silent = replace(states.member(0), connections=None, watches=None, ephemerals=None)
     base = states.review()
-    short = replace(base, nodes=(replace(base.nodes[1], members=(silent,)),), gap=8.0)
+    short = replace(base, nodes=(replace(base.nodes[1], members=(silent,)),), expected_gap=8.0)
     text = said(plan_view.rows(short, narrow=False))
     assert "zk-0  not reported" in text
     assert "some may expire, and their ephemeral znodes go too" in text
@@ -622,7 +632,7 @@ def test_each_option_goes_through_its_values_and_says_each(choice: options.Choic
 
 
 def test_what_has_to_be_acknowledged_is_said_first() -> None:
-    base = states.review(Level.INFO)
+    base = states.review(FindingLevel.INFO)
     told = plan_view.answer(base)
     assert (told.light, told.word) == (Light.WAITING, "READ THIS")
     assert told.sentence.startswith("No budget covers zk")
@@ -633,7 +643,7 @@ def test_what_has_to_be_acknowledged_is_said_first() -> None:
 
 
 def test_a_journal_line_from_outside_stays_text() -> None:
-    lines = journal.rows([Event(1, WALL, "reply", "429 [/red]\x1b[2J", "node-3")])
+    lines = journal.rows([JournalEvent(1, WALL, "reply", "429 [/red]\x1b[2J", "node-3")])
     assert said(lines).endswith("429 [/red]␛[2J")
 
 

@@ -16,10 +16,10 @@ from tests.ui.maintenance import run_states as states
 from tests.ui.maintenance.driver import SMALL, WIDE, Wizard
 from tests.ui.maintenance.test_wizard import FakeDesk
 from tests.ui.pilots import main_screen, painted, screen_text, until
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.read_errors import Unread
-from zktui.maintenance.model.run import Unfinished
-from zktui.maintenance.service import Desk
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.read_errors import ReadFailure
+from zktui.maintenance.model.run import UnfinishedRun
+from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import unfinished
 from zktui.tui.maintenance.panels.safety import Light
@@ -38,14 +38,14 @@ class Found(Wizard):
 
 @asynccontextmanager
 async def started(
-    folder: Path, *left: Unfinished, size: tuple[int, int] = WIDE, read_only: bool = False
+    folder: Path, *left: UnfinishedRun, size: tuple[int, int] = WIDE, read_only: bool = False
 ) -> AsyncGenerator[Found]:
     """The program started while these runs are not over."""
     world = World()
     world.ensemble()
     desk = FakeDesk(read_only=read_only)
     desk.left = left
-    app = ZktuiApp(world.session(folder, desk=cast(Desk, desk)))
+    app = ZktuiApp(world.session(folder, desk=cast(MaintenanceService, desk)))
     async with app.run_test(size=size) as pilot:
         await painted(pilot)
         wizard = Found(pilot, app)
@@ -74,7 +74,7 @@ async def test_at_start_it_is_shown_though_the_screen_comes_up_while_it_is_looke
     """What is looked for then anew takes the place of the first look."""
 
     class Slow(FakeDesk):
-        async def unfinished(self) -> tuple[Unfinished, ...]:
+        async def list_unfinished(self) -> tuple[UnfinishedRun, ...]:
             self.looks += 1
             await self.answer.wait()
             return self.left
@@ -83,7 +83,7 @@ async def test_at_start_it_is_shown_though_the_screen_comes_up_while_it_is_looke
     world.ensemble()
     desk.left = (states.unfinished(),)
     desk.answer.clear()
-    app = ZktuiApp(world.session(tmp_path, desk=cast(Desk, desk)))
+    app = ZktuiApp(world.session(tmp_path, desk=cast(MaintenanceService, desk)))
     async with app.run_test(size=WIDE) as pilot:
         await until(pilot, lambda: desk.looks > 0)
         before = desk.looks
@@ -95,11 +95,13 @@ async def test_at_start_it_is_shown_though_the_screen_comes_up_while_it_is_looke
 
 async def test_what_can_t_be_read_is_not_called_over(tmp_path: Path) -> None:
     async with started(tmp_path, states.unfinished()) as wizard:
-        wizard.desk.unread = (Unread("the lease default/zktui-maintenance", "leases is forbidden", denied=True),)
+        wizard.desk.read_failures = (
+            ReadFailure("the lease default/zktui-maintenance", "leases is forbidden", denied=True),
+        )
         wizard.desk.left = ()
         await wizard.until(lambda: wizard.word == "NOT KNOWN")
         assert "leases is forbidden" in screen_text(wizard.pilot)
-        wizard.desk.unread = ()
+        wizard.desk.read_failures = ()
         await wizard.until(lambda: wizard.word == "ALL OVER")
 
 
@@ -159,9 +161,9 @@ async def test_anothers_takes_its_typed_word(tmp_path: Path) -> None:
         await wizard.press("y", "enter")
         assert isinstance(wizard.app.screen, Confirm)
         assert "bob@bastion/77 may still be working on it" in " ".join(screen_text(wizard.pilot).split())
-        await wizard.press("backspace", *("minus" if char == "-" else char for char in one.word), "enter")
+        await wizard.press("backspace", *("minus" if char == "-" else char for char in one.confirmation), "enter")
         await wizard.on(RunScreen)
-        assert wizard.desk.taken == [("resume", one.run_id, one.word)]
+        assert wizard.desk.taken == [("resume", one.run_id, one.confirmation)]
 
 
 async def test_abort_ends_it_and_shows_what_stays_cordoned(tmp_path: Path) -> None:
@@ -206,7 +208,7 @@ async def test_one_that_cannot_be_resumed_can_be_ended(tmp_path: Path) -> None:
 
 async def test_a_refusal_is_told_and_nothing_is_lost(tmp_path: Path) -> None:
     async with started(tmp_path, states.unfinished()) as wizard:
-        wizard.desk.refused = CannotBegin("Somebody took it a moment ago.", "Look again: zktui where")
+        wizard.desk.refused = RunStartError("Somebody took it a moment ago.", "Look again: zktui where")
         await wizard.press("r")
         await wizard.on(Confirm)
         await wizard.press("y")
@@ -268,13 +270,15 @@ def test_one_word_for_every_standing(state: str, light: Light, word: str) -> Non
     assert (told.light, told.word) == (light, word)
     assert told.sentence
     text = said(unfinished.rows(one, WALL))
-    assert ("resume: " in text) == (one.free and not one.refused)
+    assert ("resume: " in text) == (one.free and not one.blocking_reason)
     assert ("abort: " in text) == one.free
     assert "esc" in text
 
 
 def test_what_is_not_known_is_not_made_up() -> None:
-    bare = states.unfinished(started=0.0, renewed=0.0, nodes=(), away=(), cordoned=(), note="", by_hand=())
+    bare = states.unfinished(
+        started=0.0, renewed=0.0, nodes=(), members_down=(), cordoned=(), note="", manual_commands=()
+    )
     text = said(unfinished.rows(bare, WALL + NOW))
     assert "begun     not known" in text
     assert "renewed" not in text

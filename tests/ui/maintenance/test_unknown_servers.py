@@ -11,7 +11,7 @@ from tests.ui.maintenance import run_states as states
 from tests.ui.maintenance.test_wizard import FakeDesk, opened
 from tests.ui.pilots import screen_text
 from zktui.core.kube.objects import PodKey
-from zktui.maintenance.model.run import Finding, Level, Options, Plan, PodVerdict, Verdict
+from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, Plan, PodDrainVerdict
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.widgets.confirm import Confirm
 
@@ -21,13 +21,15 @@ SERVERS = tuple(PodKey("podset", f"my-zk-{number}", f"uid-my-zk-{number}") for n
 class AskingDesk(FakeDesk):
     """Two such servers on the first node, each judged by what was accepted."""
 
-    def _judged(self, pod: PodKey, options: Options) -> PodVerdict:
+    def _judged(self, pod: PodKey, options: Options) -> PodDrainVerdict:
         code = f"unknown-zookeeper:{pod.namespace}/{pod.name}"
         text = "looks like a ZooKeeper server; once evicted it never comes back"
         if code in options.acknowledged:
-            return PodVerdict(pod, Verdict.EVICT, (Finding(Level.WARN, text, code=code, acknowledge=True),))
-        stop = Finding(Level.STOP, text, f"--acknowledge {code}", code, acknowledge=True)
-        return PodVerdict(pod, Verdict.REFUSE, (stop,))
+            return PodDrainVerdict(
+                pod, DrainAction.EVICT, (Finding(FindingLevel.WARN, text, code=code, needs_acknowledgment=True),)
+            )
+        stop = Finding(FindingLevel.STOP, text, f"--acknowledge {code}", code, needs_acknowledgment=True)
+        return PodDrainVerdict(pod, DrainAction.REFUSE, (stop,))
 
     async def review(self, nodes: Sequence[str], options: Options) -> Plan:
         await super().review(nodes, options)

@@ -23,25 +23,25 @@ from tests.ui.maintenance.driver import SMALL, WIDE, Wizard
 from tests.ui.pilots import screen_text
 from zktui.core.deltas import SourceKind
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.errors import CannotBegin, NoNodes, RunUnderWay
-from zktui.maintenance.model.read_errors import Unread
+from zktui.maintenance.model.errors import NoNodesError, RunInProgressError, RunStartError
+from zktui.maintenance.model.read_errors import ReadFailure
 from zktui.maintenance.model.run import (
-    POWERED_OFF,
+    POWERED_OFF_CONFIRMATION,
     Action,
-    Command,
     CommandKind,
-    Event,
+    FindingLevel,
     GateName,
     Hold,
     HoldKind,
-    Level,
+    JournalEvent,
     NodeStep,
     Options,
     Plan,
+    RunCommand,
     RunStatus,
-    Unfinished,
+    UnfinishedRun,
 )
-from zktui.maintenance.service import Desk
+from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import open_wizard
 from zktui.tui.maintenance.dialogs import NoteScreen
@@ -68,50 +68,50 @@ class FakeDesk:
         self.read_only = read_only
         self.engine: states.StillEngine | None = None
         self.reviews: list[tuple[tuple[str, ...], Options]] = []
-        self.refusal: RunUnderWay | None = None
+        self.refusal: RunInProgressError | None = None
         self.answer = asyncio.Event()
         self.answer.set()
-        self.unread: tuple[Unread, ...] = ()
-        self.left: tuple[Unfinished, ...] = ()
+        self.read_failures: tuple[ReadFailure, ...] = ()
+        self.left: tuple[UnfinishedRun, ...] = ()
         """What nobody drives."""
         self.looks = 0
         self.taken: list[tuple[str, str, str]] = []
         """What was asked for, of which run, and the word that was typed."""
-        self.refused: CannotBegin | None = None
+        self.refused: RunStartError | None = None
         self.notes: list[str] = []
         """With what each run was begun."""
         self.acts: list[tuple[Action, str]] = []
         """What was to be done, and the word that was typed."""
-        self.needed: tuple[str, ...] | NoNodes = ("node-1", "node-2", "node-3")
+        self.needed: tuple[str, ...] | NoNodesError = ("node-1", "node-2", "node-3")
         """Which nodes carry the ensemble, as a reading says, once `answer` is set."""
 
-    async def nodes_for(
+    async def select_nodes(
         self, selector: str = "", *, ensemble_nodes: bool = False, ensemble: EnsembleKey | None = None
     ) -> tuple[str, ...]:
         assert (selector, ensemble_nodes) == ("", True)
         await self.answer.wait()
-        if isinstance(self.needed, NoNodes):
+        if isinstance(self.needed, NoNodesError):
             raise self.needed
         return self.needed
 
-    async def unfinished(self) -> tuple[Unfinished, ...]:
+    async def list_unfinished(self) -> tuple[UnfinishedRun, ...]:
         self.looks += 1
         return self.left
 
-    async def act(self, action: Action, typed: str = "") -> str:
-        self.acts.append((action, typed))
+    async def remediate(self, action: Action, confirmation: str = "") -> str:
+        self.acts.append((action, confirmation))
         if self.refused is not None:
             raise self.refused
         self.plan = states.review()
         return "Done: a budget for zk."
 
-    async def resume(self, which: Unfinished, typed: str = "") -> states.StillEngine:
-        return self._take("resume", which, typed)
+    async def resume(self, run: UnfinishedRun, confirmation: str = "") -> states.StillEngine:
+        return self._take("resume", run, confirmation)
 
-    async def abandon(self, which: Unfinished, typed: str = "") -> states.StillEngine:
-        return self._take("abandon", which, typed)
+    async def abandon(self, run: UnfinishedRun, confirmation: str = "") -> states.StillEngine:
+        return self._take("abandon", run, confirmation)
 
-    def _take(self, how: str, which: Unfinished, typed: str) -> states.StillEngine:
+    def _take(self, how: str, which: UnfinishedRun, typed: str) -> states.StillEngine:
         self.taken.append((how, which.run_id, typed))
         if self.refused is not None:
             raise self.refused
@@ -123,7 +123,7 @@ class FakeDesk:
         await self.answer.wait()
         return self.plan
 
-    def begin(self, plan: Plan, note: str = "") -> states.StillEngine:
+    def start(self, plan: Plan, note: str = "") -> states.StillEngine:
         assert (plan.nodes, plan.unacknowledged) == (self.plan.nodes, ())
         if self.refusal is not None:
             raise self.refusal
@@ -156,10 +156,10 @@ async def opened(
     desk = desk or FakeDesk()
     if run:
         desk.engine = states.engine(states.STATES[run]())
-    app = ZktuiApp(world.session(state, desk=cast(Desk, desk)))
+    app = ZktuiApp(world.session(state, desk=cast(MaintenanceService, desk)))
     async with app.run_test(size=size) as pilot:
         wizard = Frozen(pilot, app, desk, world)
-        if run and desk.engine and desk.engine.run.status.ended:
+        if run and desk.engine and desk.engine.run.status.has_ended:
             app.push_screen(RunScreen(app.session, desk.engine))
         else:
             open_wizard(app, app.session, world.key)
@@ -296,7 +296,7 @@ async def test_e_also_marks_an_empty_node_that_has_to_take_a_member(tmp_path: Pa
 
 async def test_what_e_could_not_read_is_said_before_a_review(tmp_path: Path) -> None:
     desk = FakeDesk()
-    desk.needed = NoNodes("The pods of default/zk can't be read: forbidden.")
+    desk.needed = NoNodesError("The pods of default/zk can't be read: forbidden.")
     desk.answer.clear()
     async with opened(tmp_path, desk) as wizard:
         await wizard.until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
@@ -378,7 +378,7 @@ async def test_letters_of_a_selector_are_no_keys(tmp_path: Path) -> None:
 
 
 async def test_what_needs_it_is_acknowledged_before_a_run_can_begin(tmp_path: Path) -> None:
-    async with opened(tmp_path, FakeDesk(states.review(Level.INFO))) as wizard:
+    async with opened(tmp_path, FakeDesk(states.review(FindingLevel.INFO))) as wizard:
         await wizard.press("enter")
         await wizard.on(ReviewScreen)
         await wizard.until(lambda: wizard.word == "READ THIS")
@@ -404,7 +404,7 @@ async def test_what_needs_it_is_acknowledged_before_a_run_can_begin(tmp_path: Pa
 
 
 async def test_what_a_finding_offers_is_done_and_everything_read_again(tmp_path: Path) -> None:
-    async with opened(tmp_path, FakeDesk(states.review(Level.INFO))) as wizard:
+    async with opened(tmp_path, FakeDesk(states.review(FindingLevel.INFO))) as wizard:
         await wizard.press("enter")
         await wizard.on(ReviewScreen)
         await wizard.until(lambda: wizard.word == "READ THIS")
@@ -426,8 +426,8 @@ async def test_what_a_finding_offers_is_done_and_everything_read_again(tmp_path:
 
 
 async def test_what_was_not_done_is_said_and_everything_read_again(tmp_path: Path) -> None:
-    desk = FakeDesk(states.review(Level.INFO))
-    desk.refused = CannotBegin("Not done: a budget covers it by now.")
+    desk = FakeDesk(states.review(FindingLevel.INFO))
+    desk.refused = RunStartError("Not done: a budget covers it by now.")
     async with opened(tmp_path, desk) as wizard:
         await wizard.press("enter")
         await wizard.on(ReviewScreen)
@@ -496,7 +496,7 @@ async def test_while_it_reads_nothing_can_be_started(tmp_path: Path) -> None:
 
 
 async def test_a_review_that_says_stop_cannot_be_started(tmp_path: Path) -> None:
-    async with opened(tmp_path, FakeDesk(states.review(Level.STOP))) as wizard:
+    async with opened(tmp_path, FakeDesk(states.review(FindingLevel.STOP))) as wizard:
         await wizard.press("enter")
         await wizard.on(ReviewScreen)
         await wizard.until(lambda: wizard.word == "STOP")
@@ -550,7 +550,7 @@ async def test_what_can_not_be_brought_back_takes_a_typed_word(tmp_path: Path) -
 
 async def test_a_run_that_cannot_begin_says_why(tmp_path: Path) -> None:
     desk = FakeDesk()
-    desk.refusal = RunUnderWay("Another run is under way.", "Wait for it.")
+    desk.refusal = RunInProgressError("Another run is under way.", "Wait for it.")
     async with opened(tmp_path, desk) as wizard:
         await wizard.press("enter")
         await wizard.on(ReviewScreen)
@@ -647,7 +647,7 @@ async def test_a_change_of_the_run_is_painted(tmp_path: Path) -> None:
         screen = cast(RunScreen, wizard.app.screen)
         await wizard.until(lambda: wizard.word == "WORKING")
         blocked = states.blocked(GateName.QUORUM)
-        wizard.engine.journal.append(Event(0, 0.0, "gate", "quorum is blocked"))
+        wizard.engine.journal.append(JournalEvent(0, 0.0, "gate", "quorum is blocked"))
         wizard.engine.become(blocked)
         await wizard.until(lambda: screen.painted is blocked)
         assert wizard.word == "BLOCKED"
@@ -659,29 +659,33 @@ async def test_a_change_of_the_run_is_painted(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("state", "keys", "command"),
     [
-        ("gates", ["space"], Command(CommandKind.PAUSE)),
-        ("paused", ["space"], Command(CommandKind.RESUME)),
-        ("pausing", ["space"], Command(CommandKind.RESUME)),
-        ("hold", ["u"], Command(CommandKind.UNCORDON, node="node-3")),
-        ("blocked-landing", ["u", *"node-4", "enter"], Command(CommandKind.UNCORDON, typed="node-4", node="node-4")),
-        ("blocked-ahead", ["u", "y"], Command(CommandKind.UNCORDON, typed="node-1", node="node-1")),
-        ("gates", ["a", "y"], Command(CommandKind.ABORT)),
-        ("blocked-quorum", ["o", *"zk-2", "enter"], Command(CommandKind.OVERRIDE, GateName.QUORUM, "zk-2")),
-        ("waiting", ["o", *"zk-2", "enter"], Command(CommandKind.OVERRIDE, GateName.SETTLED, "zk-2")),
-        ("gates", ["s", "y"], Command(CommandKind.SKIP)),
-        ("blocked-budget", ["s", "y"], Command(CommandKind.SKIP)),
-        ("paused", ["s", "y"], Command(CommandKind.SKIP)),
-        ("gates", ["n", *"disk", "enter"], Command(CommandKind.NOTE, text="disk")),
-        ("aborting", ["n", *"why", "enter"], Command(CommandKind.NOTE, text="why")),
-        ("hold", ["n", "ctrl+u", "enter"], Command(CommandKind.NOTE, text="")),
+        ("gates", ["space"], RunCommand(CommandKind.PAUSE)),
+        ("paused", ["space"], RunCommand(CommandKind.RESUME)),
+        ("pausing", ["space"], RunCommand(CommandKind.RESUME)),
+        ("hold", ["u"], RunCommand(CommandKind.UNCORDON, node="node-3")),
+        (
+            "blocked-landing",
+            ["u", *"node-4", "enter"],
+            RunCommand(CommandKind.UNCORDON, confirmation="node-4", node="node-4"),
+        ),
+        ("blocked-ahead", ["u", "y"], RunCommand(CommandKind.UNCORDON, confirmation="node-1", node="node-1")),
+        ("gates", ["a", "y"], RunCommand(CommandKind.ABORT)),
+        ("blocked-quorum", ["o", *"zk-2", "enter"], RunCommand(CommandKind.OVERRIDE, GateName.QUORUM, "zk-2")),
+        ("waiting", ["o", *"zk-2", "enter"], RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "zk-2")),
+        ("gates", ["s", "y"], RunCommand(CommandKind.SKIP)),
+        ("blocked-budget", ["s", "y"], RunCommand(CommandKind.SKIP)),
+        ("paused", ["s", "y"], RunCommand(CommandKind.SKIP)),
+        ("gates", ["n", *"disk", "enter"], RunCommand(CommandKind.NOTE, text="disk")),
+        ("aborting", ["n", *"why", "enter"], RunCommand(CommandKind.NOTE, text="why")),
+        ("hold", ["n", "ctrl+u", "enter"], RunCommand(CommandKind.NOTE, text="")),
         (
             "dead-node",
             ["f", *"powered", "space", *"off", "enter"],
-            Command(CommandKind.ACT, typed=POWERED_OFF, action=states.OUT_OF_SERVICE),
+            RunCommand(CommandKind.REMEDIATE, confirmation=POWERED_OFF_CONFIRMATION, action=states.OUT_OF_SERVICE),
         ),
     ],
 )
-async def test_keys_command_the_run(tmp_path: Path, state: str, keys: list[str], command: Command) -> None:
+async def test_keys_command_the_run(tmp_path: Path, state: str, keys: list[str], command: RunCommand) -> None:
     async with opened(tmp_path, run=state) as wizard:
         for key in keys:
             await wizard.press("minus" if key == "-" else key)
@@ -739,7 +743,7 @@ async def test_an_override_asks_about_the_gate_that_was_on_screen(tmp_path: Path
         wizard.engine.become(states.blocked(GateName.BUDGET))
         await wizard.press(*"zk", "minus", "2", "enter")
         await wizard.on(RunScreen)
-        assert wizard.engine.commands == [Command(CommandKind.OVERRIDE, GateName.QUORUM, "zk-2")]
+        assert wizard.engine.commands == [RunCommand(CommandKind.OVERRIDE, GateName.QUORUM, "zk-2")]
 
 
 async def test_an_override_says_what_may_follow_of_that_gate(tmp_path: Path) -> None:
@@ -766,7 +770,7 @@ async def test_a_node_that_is_not_back_is_uncordoned_only_by_its_typed_name(tmp_
         assert wizard.engine.commands == []
         await wizard.press(*"node", "minus", "3", "enter")
         await wizard.on(RunScreen)
-        assert wizard.engine.commands == [Command(CommandKind.UNCORDON, typed="node-3", node="node-3")]
+        assert wizard.engine.commands == [RunCommand(CommandKind.UNCORDON, confirmation="node-3", node="node-3")]
 
 
 async def test_the_footer_follows_what_can_be_done(tmp_path: Path) -> None:

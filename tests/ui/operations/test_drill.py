@@ -16,8 +16,8 @@ from tests.ui.pilots import app_of, main_screen, painted, screen_text, until
 from tests.unit.core.builders import statefulset
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import Event, Gate, GateName, Standing
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import Gate, GateName, GateStatus, JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview, Tell
 from zktui.operations.drills.service import Drills
 from zktui.operations.drills.storage_recovery import Undo
@@ -30,8 +30,8 @@ from zktui.tui.operations.task_screen import WorkScreen
 from zktui.tui.widgets.confirm import Confirm
 
 ENSEMBLE = Ensemble(statefulset(), "zookeeper")
-OPEN = Gate(GateName.QUORUM, Standing.OK, "2 of 3 serve without zk-0, majority is 2", 0.0)
-SHUT = Gate(GateName.BUDGET, Standing.BLOCKED, "zk-pdb allows 0", 0.0)
+OPEN = Gate(GateName.QUORUM, GateStatus.OK, "2 of 3 serve without zk-0, majority is 2", 0.0)
+SHUT = Gate(GateName.BUDGET, GateStatus.BLOCKED, "zk-pdb allows 0", 0.0)
 SERVER = Process("zookeeper", 7, 1, "java QuorumPeerMain")
 OUTCOME = ProcessOutcome("zk-0", True, Path("/state/drills/p.jsonl"))
 
@@ -57,8 +57,8 @@ class FakeDrills:
     ) -> ProcessOutcome:
         self.typed.append(typed)
         if self.refused:
-            raise CannotBegin("ann@desk holds the lease.", "zktui where")
-        tell(Event(1, WALL, "restarted", "zk-0 was started again", data={"seconds": 2.04}))
+            raise RunStartError("ann@desk holds the lease.", "zktui where")
+        tell(JournalEvent(1, WALL, "restarted", "zk-0 was started again", data={"seconds": 2.04}))
         return self.outcome
 
     async def review_storage(
@@ -86,8 +86,8 @@ class FakeDrills:
     async def finish(self, which: Undo, tell: Tell) -> StorageOutcome:
         self.typed.append(which.name)
         if self.refused:
-            raise CannotBegin("The drill is under way on this machine.", "Wait for its end.")
-        tell(Event(1, WALL, "applied", "zk is there again", data={"seconds": 0.5}))
+            raise RunStartError("The drill is under way on this machine.", "Wait for its end.")
+        tell(JournalEvent(1, WALL, "applied", "zk is there again", data={"seconds": 0.5}))
         return self.found
 
 

@@ -16,10 +16,17 @@ from tests.ui.pilots import painted, screen_text, until
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.model.run import Event, JsonValue
-from zktui.maintenance.report.archive import BROKEN, RUNNING, PastRun
-from zktui.maintenance.report.model import UNATTENDED, BudgetPoint, Move, NodePart, Report, Said
-from zktui.maintenance.report.outages import BELOW, Election, Outage, QuorumSeen
+from zktui.maintenance.model.run import JournalEvent, JsonValue
+from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, PastRun
+from zktui.maintenance.report.model import (
+    STATUS_UNATTENDED,
+    BudgetPoint,
+    EvictionRecord,
+    JournalMessage,
+    NodeTimeline,
+    RunReport,
+)
+from zktui.maintenance.report.outages import BELOW_MAJORITY, Election, Outage, QuorumPeriod
 from zktui.maintenance.state.journal import FileJournal
 from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.view import LogView
@@ -39,7 +46,7 @@ def utc(monkeypatch: pytest.MonkeyPatch) -> Generator[None]:
     time.tzset()
 
 
-REPORT = Report(
+REPORT = RunReport(
     "20260921-141320-a1",
     "ann@desk/42 (20260921-141320-a1)",
     "done",
@@ -48,23 +55,26 @@ REPORT = Report(
     WALL + 153,
     notes=("swapping disks, ann",),
     plan={"nodes": ["node-3", "node-2"], "evictions": 2, "elections": 1, "reasons": ["zk-1 leads, so it goes last"]},
-    nodes=(NodePart("node-3", WALL + 1, WALL + 20, WALL + 21, WALL + 30, WALL + 31), NodePart("node-2", WALL + 40)),
-    moves=(
-        Move("default", "zk-2", "node-3", True, "u2", WALL + 5, WALL + 8, "node-4", WALL + 24, ("201",)),
-        Move("shop", "web-0", "node-3", False, "w0", WALL + 3, WALL + 4),
-        Move("default", "zk-1", "node-2", True, "u1", WALL + 45, WALL + 48),
+    nodes=(
+        NodeTimeline("node-3", WALL + 1, WALL + 20, WALL + 21, WALL + 30, WALL + 31),
+        NodeTimeline("node-2", WALL + 40),
     ),
-    answers=(Said(WALL + 5, "reply", "evict zk-2: granted [/red]\x1b[2J"),),
-    words=(Said(WALL + 90, "pause", "the operator pauses the run"),),
-    budget=(BudgetPoint(WALL, "zk-pdb", 1, 3, 2, 3), BudgetPoint(WALL + 6, "zk-pdb", 0, 2, 2, 3)),
+    moves=(
+        EvictionRecord("default", "zk-2", "node-3", True, "u2", WALL + 5, WALL + 8, "node-4", WALL + 24, ("201",)),
+        EvictionRecord("shop", "web-0", "node-3", False, "w0", WALL + 3, WALL + 4),
+        EvictionRecord("default", "zk-1", "node-2", True, "u1", WALL + 45, WALL + 48),
+    ),
+    replies=(JournalMessage(WALL + 5, "reply", "evict zk-2: granted [/red]\x1b[2J"),),
+    messages=(JournalMessage(WALL + 90, "pause", "the operator pauses the run"),),
+    budget_points=(BudgetPoint(WALL, "zk-pdb", 1, 3, 2, 3), BudgetPoint(WALL + 6, "zk-pdb", 0, 2, 2, 3)),
     quorums=(
-        QuorumSeen(WALL, "default/zk", "quorum", 3, 3, "zk-1", 12, (0.0, 0.1), None, 1),
-        QuorumSeen(WALL + 46, "default/zk", "no quorum", 1, 3, "", None, (0.0, 0.1), None, 1),
-        QuorumSeen(WALL + 47, "default/zk", "unknown", 0, 3, "", None, (0.0, 0.1), None, 1),
-        QuorumSeen(WALL + 48, "default/zk", "quorum", 2, 3, "zk-2", 13, (0.0, 0.1), None, 1),
+        QuorumPeriod(WALL, "default/zk", "quorum", 3, 3, "zk-1", 12, (0.0, 0.1), None, 1),
+        QuorumPeriod(WALL + 46, "default/zk", "no quorum", 1, 3, "", None, (0.0, 0.1), None, 1),
+        QuorumPeriod(WALL + 47, "default/zk", "unknown", 0, 3, "", None, (0.0, 0.1), None, 1),
+        QuorumPeriod(WALL + 48, "default/zk", "quorum", 2, 3, "zk-2", 13, (0.0, 0.1), None, 1),
     ),
     elections=(Election(WALL + 48, "default/zk", "zk-2", "zk-1", 13),),
-    outages=(Outage(WALL + 46, "default/zk", BELOW, 0.4, 1.2),),
+    outages=(Outage(WALL + 46, "default/zk", BELOW_MAJORITY, 0.4, 1.2),),
     probe=ProbeSummary(
         900,
         4,
@@ -73,26 +83,28 @@ REPORT = Report(
         (ProbeSession("default", "zk-1", "zk-2", 900, 4, 3.7, 0, 300, 0),),
         (ProbeGap(WALL + 46, 3.7, "zk-1", "zk-1", "zk-2", "connection lost"),),
     ),
-    readings=306,
-    widest=0.8,
+    poll_count=306,
+    max_poll_interval=0.8,
 )
 DONE = PastRun(REPORT.run_id, (Path("/state/runs/20260921-141320-a1.jsonl"),), "done", REPORT)
 LEFT = replace(
     DONE,
     id="20260920-080000-b2",
-    status=UNATTENDED,
+    status=STATUS_UNATTENDED,
     report=replace(
         REPORT,
-        status=UNATTENDED,
+        status=STATUS_UNATTENDED,
         message="The program ended before the run did.",
         cordoned=("node-3",),
         parts=2,
         outages=(),
         probe=None,
-        ended=WALL + 7,
+        ended_at=WALL + 7,
     ),
 )
-TORN = PastRun("20260919-070000-c3", (Path("/state/runs/c3.jsonl"),), BROKEN, None, "c3.jsonl is corrupted in line 1.")
+TORN = PastRun(
+    "20260919-070000-c3", (Path("/state/runs/c3.jsonl"),), STATUS_BROKEN, None, "c3.jsonl is corrupted in line 1."
+)
 
 
 def said(rows: list[Row]) -> str:
@@ -166,8 +178,8 @@ async def test_runs_are_read_from_the_state_folder_and_read_again_when_asked(tmp
         assert grid.region.area
         journal = FileJournal(tmp_path / "runs" / "20260921-141320-a1.jsonl")
         plan: dict[str, JsonValue] = {"run": "20260921-141320-a1", "who": "ann@desk", "nodes": ["node-3"]}
-        journal.append(Event(0, WALL, "plan", "node-3", data=plan))
-        journal.append(Event(0, WALL + 9, "done", "Done: every node of the plan", data={"cordoned": []}))
+        journal.append(JournalEvent(0, WALL, "plan", "node-3", data=plan))
+        journal.append(JournalEvent(0, WALL + 9, "done", "Done: every node of the plan", data={"cordoned": []}))
         journal.close()
         await pilot.press("r")
         await until(pilot, lambda: len(grid.rows) == 1)
@@ -185,9 +197,9 @@ async def test_from_a_run_to_the_logs_of_its_time_and_back(tmp_path: Path) -> No
         world.logs.past[f"uid-{name}"] = lines
     journal = FileJournal(tmp_path / "runs" / "20260921-141320-a1.jsonl")
     plan: dict[str, JsonValue] = {"run": "20260921-141320-a1", "who": "ann@desk", "nodes": ["node-3"]}
-    journal.append(Event(0, WALL, "plan", "node-3", data=plan))
-    journal.append(Event(0, WALL + 15, "evict", "evicting zk-2"))
-    journal.append(Event(0, WALL + 29, "done", "Done: every node of the plan", data={"cordoned": []}))
+    journal.append(JournalEvent(0, WALL, "plan", "node-3", data=plan))
+    journal.append(JournalEvent(0, WALL + 15, "evict", "evicting zk-2"))
+    journal.append(JournalEvent(0, WALL + 29, "done", "Done: every node of the plan", data={"cordoned": []}))
     journal.close()
     async with ZktuiApp(world.session(tmp_path)).run_test(size=WIDE) as pilot:
         await painted(pilot)
@@ -250,18 +262,18 @@ def test_what_is_not_known_of_a_run_is_not_made_up() -> None:
     assert "Left cordoned by this run, as far as its journal goes:" in text
     assert "Not measured" in text
     assert "writes lost" not in text
-    bare = Report("", "", "failed", "no plan was written", WALL, WALL)
+    bare = RunReport("", "", "failed", "no plan was written", WALL, WALL)
     text = said(pastrun.rows(replace(DONE, report=bare)))
     assert "by an unknown user" in text
     assert "members moved             0" in text
 
 
 def test_an_outage_that_was_not_over_says_so() -> None:
-    lasting = replace(REPORT, outages=(Outage(WALL, "default/zk", BELOW, 4.0, None, over=False),))
+    lasting = replace(REPORT, outages=(Outage(WALL, "default/zk", BELOW_MAJORITY, 4.0, None, has_ended=False),))
     assert "4.0 s at least, not over when the journal ended" in said(pastrun.rows(replace(DONE, report=lasting)))
 
 
-@pytest.mark.parametrize("status", ["done", "failed", "aborted", UNATTENDED, RUNNING, BROKEN])
+@pytest.mark.parametrize("status", ["done", "failed", "aborted", STATUS_UNATTENDED, STATUS_RUNNING, STATUS_BROKEN])
 def test_every_status_has_a_sign_beside_its_colour(status: str) -> None:
     shown = pastrun.row_of(replace(DONE, status=status)).cells[1].text
     assert shown.endswith(status)

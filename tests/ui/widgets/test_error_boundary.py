@@ -21,7 +21,7 @@ from zktui import tui
 from zktui.core.cache.store import Store
 from zktui.core.deltas import SourceKind
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.service import Desk
+from zktui.maintenance.service import MaintenanceService
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.checks.pane import ChecksPane
@@ -250,7 +250,7 @@ async def test_a_key_that_fails_is_told_in_its_pane_and_the_pane_takes_the_next_
 WIZARD: dict[str, tuple[type[object], str, Callable[[Session, World], Screen[Any]]]] = {
     "the choice of nodes": (ChooseScreen, "_paint", lambda session, world: ChooseScreen(session, world.key)),
     "a run": (RunScreen, "_head", lambda session, _: RunScreen(session, cast(Any, session.maintenance.engine))),
-    "unfinished runs": (Desk, "unfinished", lambda session, _: UnfinishedScreen(session, ())),
+    "unfinished runs": (MaintenanceService, "unfinished", lambda session, _: UnfinishedScreen(session, ())),
     "past runs": (RunsScreen, "_show", lambda session, _: RunsScreen(session)),
 }
 

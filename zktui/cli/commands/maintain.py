@@ -11,7 +11,7 @@ from zktui.util.errors import UsageError
 if TYPE_CHECKING:
     from zktui.cli.handlers.maintain import Request
     from zktui.config.settings import Settings
-    from zktui.maintenance.model.options import Option, Options
+    from zktui.maintenance.model.options import Options, OptionSpec
 
 RANK = 70
 HELP = "drain nodes one after another, and wait until each member is back"
@@ -19,7 +19,7 @@ EXAMPLES = ("node-3 --plan", "node-3 node-4 --note 'kernel update'", "--ensemble
 
 
 def add_flags(target: Parser) -> None:
-    from zktui.maintenance.model.options import BY_FIELD, OPTIONS
+    from zktui.maintenance.model.options import OPTION_SPECS, OPTION_SPECS_BY_FIELD
 
     add_place(target)
     target.add_argument("nodes", nargs="*", metavar="NODE", help="nodes to drain; zktui chooses the order")
@@ -39,11 +39,11 @@ def add_flags(target: Parser) -> None:
     target.add_argument(
         "--note", default="", metavar="TEXT", help="the reason, shown to everyone who looks at this run"
     )
-    _add(target, BY_FIELD["hold"])
+    _add(target, OPTION_SPECS_BY_FIELD["hold"])
     drain = target.add_argument_group("as in kubectl drain")
     ours = target.add_argument_group("only in zktui")
-    for option in OPTIONS[1:]:
-        _add(drain if option.kubectl else ours, option)
+    for option in OPTION_SPECS[1:]:
+        _add(drain if option.from_kubectl else ours, option)
     drain.add_argument(
         "--dry-run", choices=("none", "server", "client"), default="none", help="server and client: the same as --plan"
     )
@@ -55,20 +55,25 @@ def add_flags(target: Parser) -> None:
     )
 
 
-def _add(target: argparse._ActionsContainer, option: Option) -> None:  # pyright: ignore[reportPrivateUsage]
-    from zktui.maintenance.model.options import Kind, Options
+def _add(target: argparse._ActionsContainer, option: OptionSpec) -> None:  # pyright: ignore[reportPrivateUsage]
+    from zktui.maintenance.model.options import OptionKind, Options
 
-    if option.kind is Kind.SWITCH:
-        action = "store_false" if option.on else "store_true"
+    if option.kind is OptionKind.SWITCH:
+        action = "store_false" if option.is_on_by_default else "store_true"
         target.add_argument(option.flag, dest=option.field, action=action, help=option.help)
         return
-    read = {Kind.SECONDS: int, Kind.DURATION: duration, Kind.VOTERS: not_negative, Kind.HOLD: hold}
+    read = {
+        OptionKind.SECONDS: int,
+        OptionKind.DURATION: duration,
+        OptionKind.VOTERS: not_negative,
+        OptionKind.HOLD: hold,
+    }
     special: dict[str, Any] = {"grace_period": -1, "hold": None, "acknowledged": []}
     default = special.get(option.field, getattr(Options(), option.field))
     target.add_argument(
         option.flag,
         dest=option.field,
-        action="append" if option.kind is Kind.CODES else "store",
+        action="append" if option.kind is OptionKind.CODES else "store",
         type=read.get(option.kind, str),
         default=default,
         metavar=option.metavar,
@@ -114,10 +119,10 @@ def request_of(given: argparse.Namespace) -> Request:
 
 def _options(given: argparse.Namespace) -> Options:
     """All but `hold`, which is asked for where it was not given."""
-    from zktui.maintenance.model.options import OPTIONS, Kind, Options
+    from zktui.maintenance.model.options import OPTION_SPECS, OptionKind, Options
 
     told: dict[str, Any] = {
-        option.field: getattr(given, option.field) for option in OPTIONS if option.kind is not Kind.HOLD
+        option.field: getattr(given, option.field) for option in OPTION_SPECS if option.kind is not OptionKind.HOLD
     }
     # Anyone who answers no question accepts an election that was not in the plan.
     codes: frozenset[str] = frozenset((*given.acknowledged, *(["elections"] if given.yes else [])))

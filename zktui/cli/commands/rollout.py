@@ -74,7 +74,7 @@ def add_name(target: Parser) -> None:
 
 
 def add_changing(target: Parser) -> None:
-    from zktui.maintenance.model.options import BY_FIELD
+    from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
 
     target.add_argument("-y", "--yes", action="store_true", help="do not ask before beginning; no gate is skipped")
     target.add_argument(
@@ -89,16 +89,16 @@ def add_changing(target: Parser) -> None:
         metavar="DURATION",
         help="how long a member must be back before the next (default: syncLimit)",
     )
-    spare = BY_FIELD["spare"]
+    spare = OPTION_SPECS_BY_FIELD["spare"]
     target.add_argument(spare.flag, type=not_negative, metavar=spare.metavar, help=spare.help)
     add_acknowledge(target)
     add_output(target)
 
 
 def add_acknowledge(target: Parser) -> None:
-    from zktui.maintenance.model.options import BY_FIELD
+    from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
 
-    option = BY_FIELD["acknowledged"]
+    option = OPTION_SPECS_BY_FIELD["acknowledged"]
     target.add_argument(
         option.flag, dest=option.field, action="append", default=[], metavar=option.metavar, help=option.help
     )

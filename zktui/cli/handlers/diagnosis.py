@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.deltas import SourceKind
-from zktui.maintenance.model.read_errors import never_listed
+from zktui.maintenance.model.read_errors import find_list_failure
 from zktui.session import Session
 
 
@@ -19,7 +19,7 @@ def _is_healthy(view: EnsembleView) -> bool:
 
 async def add_causes(session: Session, view: ClusterView) -> ClusterView:
     """Return the view with the causes in members' notes and in `creation_failures`. Healthy members cost no request."""
-    if never_listed(view, SourceKind.PODS) is not None or all(map(_is_healthy, view.ensembles)):
+    if find_list_failure(view, SourceKind.PODS) is not None or all(map(_is_healthy, view.ensembles)):
         return view
     from zktui.core.diagnosis.absences import CauseFinder, add_notes, find_absences  # noqa: PLC0415 - keeps `status` fast
 

@@ -12,8 +12,8 @@ from zktui.cli.handlers.output import say, say_json, warn
 from zktui.cli.handlers.rollout_common import check_findings
 from zktui.cli.handlers.select_ensemble import chosen
 from zktui.cli.handlers.where import left_words
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import Event, Standing
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import GateStatus, JournalEvent
 from zktui.maintenance.state.journal import to_json
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.service import Drills
@@ -22,7 +22,7 @@ from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, BlockedError, UsageError, ZktuiError
 from zktui.util.text import format_time, sanitize
 
-MARKS = {Standing.OK: "✓", Standing.WAITING: "…", Standing.BLOCKED: "✗"}
+MARKS = {GateStatus.OK: "✓", GateStatus.WAITING: "…", GateStatus.BLOCKED: "✗"}
 
 Output = Literal["text", "jsonl"]
 T = TypeVar("T")
@@ -88,20 +88,20 @@ async def told(work: Callable[[], Awaitable[T]]) -> T:
     with interrupts(heard):
         try:
             return await work()
-        except CannotBegin as refused:
+        except RunStartError as refused:
             raise BlockedError(sanitize(refused.message), sanitize(refused.hint)) from refused
 
 
-def teller(output: Output) -> Callable[[Event], None]:
+def teller(output: Output) -> Callable[[JournalEvent], None]:
     """Prints each event as it happens."""
 
-    def tell(event: Event) -> None:
+    def tell(event: JournalEvent) -> None:
         if output == "jsonl":
             say_json(to_json(event))
             return
         seconds = event.data.get("seconds")
         after = f"   +{seconds:.1f} s" if isinstance(seconds, int | float) else ""
-        say(f"{format_time(event.wall)}  {sanitize(event.text)}{after}")
+        say(f"{format_time(event.timestamp)}  {sanitize(event.text)}{after}")
 
     return tell
 
@@ -112,7 +112,7 @@ def review_words(reviewed: ProcessReview) -> str:
     lines = [f"{sanitize(who)}: end the server of {sanitize(reviewed.member)} ({role})"]
     if reviewed.process is not None:
         lines.append(f"  process {reviewed.process.pid}, {sanitize(reviewed.process.program)}, by SIGTERM")
-    lines += [f"  {MARKS[g.standing]} {g.name}: {sanitize(g.evidence)}" for g in reviewed.gates]
+    lines += [f"  {MARKS[g.status]} {g.name}: {sanitize(g.evidence)}" for g in reviewed.gates]
     return "\n".join([*lines, *(f"  ✗ {sanitize(why)}" for why in reviewed.refusals)])
 
 
@@ -120,7 +120,7 @@ def _closed(reviewed: ProcessReview) -> str:
     if reviewed.refusals:
         return f"{sanitize(reviewed.refusals[0])}."
     gate = reviewed.blocked[0]
-    needs = f"; it takes: {sanitize(gate.unblock)}" if gate.unblock else ""
+    needs = f"; it takes: {sanitize(gate.remedy)}" if gate.remedy else ""
     return f"The {gate.name} gate is closed: {sanitize(gate.evidence)}{needs}."
 
 

@@ -17,21 +17,21 @@ from zktui.cli.handlers.run_prompts import prompt_operator
 from zktui.cli.handlers.status import nothing_found, settle
 from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import CannotBegin
+from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import (
-    Command,
     CommandKind,
-    Event,
     Hold,
     HoldKind,
+    JournalEvent,
     Options,
     Plan,
     Run,
+    RunCommand,
     RunStatus,
 )
-from zktui.maintenance.model.unknown_servers import word_of
-from zktui.maintenance.service import Desk
-from zktui.maintenance.snapshot.drain_filters import NEVER_GOES
+from zktui.maintenance.model.unknown_servers import get_confirmation
+from zktui.maintenance.service import MaintenanceService
+from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.maintenance.state.journal import to_json
 from zktui.session import Session
 from zktui.util.errors import (
@@ -74,7 +74,7 @@ async def maintain(session: Session, request: Request) -> int:
     nodes = await _nodes(session, request)
     plan = await session.maintenance.review(nodes, options_of(request, len(nodes)))
     _print_plan(plan, request)
-    if request.plan_only or not plan.go:
+    if request.plan_only or not plan.can_start:
         return go_or_no_go(plan)
     if plan.unacknowledged:
         asked = plan.unacknowledged[0]
@@ -83,8 +83,8 @@ async def maintain(session: Session, request: Request) -> int:
         warn("Nothing was changed.")
         return EXIT_FAILED
     try:
-        engine = session.maintenance.begin(plan, request.note)
-    except CannotBegin as refused:
+        engine = session.maintenance.start(plan, request.note)
+    except RunStartError as refused:
         raise BlockedError(refused.message, refused.hint) from refused
     return await _Attendant(engine, jsonl=request.output != "text").attend()
 
@@ -100,10 +100,10 @@ async def attend(engine: Engine) -> int:
     return await _Attendant(engine, jsonl=False, printed=len(engine.journal.events)).attend()
 
 
-async def leave(desk: Desk, run: Run) -> int:
+async def leave(desk: MaintenanceService, run: Run) -> int:
     """Leave a run that somebody else began as it stands: nobody drives it from now on."""
     warn("Waiting for the request already sent.")
-    await desk.leave()
+    await desk.detach()
     look, onward = command_hints.format_zktui("where"), command_hints.format_zktui("resume")
     warn(f"The run is unattended. {_leftovers(run)}\nTo see its progress: {look}. To continue: {onward}")
     return EXIT_INTERRUPTED
@@ -111,7 +111,7 @@ async def leave(desk: Desk, run: Run) -> int:
 
 def go_or_no_go(plan: Plan) -> int:
     """0 go; 4 when all that says stop is a missing permission; 3 for every other no-go."""
-    if plan.go:
+    if plan.can_start:
         return EXIT_BLOCKED if plan.closed_gate or plan.unacknowledged else EXIT_OK
     return EXIT_FORBIDDEN if all(stop.code == "permission" for stop in plan.stops) else EXIT_BLOCKED
 
@@ -121,8 +121,8 @@ async def _nodes(session: Session, request: Request) -> tuple[str, ...]:
     if not (request.selector or request.ensemble_nodes):
         return request.nodes
     try:
-        found = await session.maintenance.nodes_for(request.selector, ensemble_nodes=request.ensemble_nodes)
-    except CannotBegin as refused:
+        found = await session.maintenance.select_nodes(request.selector, ensemble_nodes=request.ensemble_nodes)
+    except RunStartError as refused:
         raise BlockedError(refused.message, refused.hint) from refused
     return tuple(dict.fromkeys((*request.nodes, *found)))
 
@@ -141,7 +141,7 @@ def options_of(request: Request, nodes: int) -> Options:
             "There is no terminal to ask whether to begin, or when to uncordon.",
             "Give --yes, and with it --hold SECONDS or --hold leave.",
         )
-    accepted = {NEVER_GOES} if request.yes else set[str]()
+    accepted = {BUDGET_NEVER_CODE} if request.yes else set[str]()
     return replace(request.options, hold=hold, acknowledged=request.options.acknowledged | accepted)
 
 
@@ -160,7 +160,7 @@ def _print_plan(plan: Plan, request: Request) -> None:
 async def _confirmed(plan: Plan) -> bool:
     names = ", ".join(sanitize(node.name) for node in plan.nodes)
     for other in (other for node in plan.nodes for other in node.others):
-        for finding in (finding for finding in other.findings if word_of(finding.code)):
+        for finding in (finding for finding in other.findings if get_confirmation(finding.code)):
             say(f"\n{sanitize(f'{other.pod.namespace}/{other.pod.name} {finding.text}')}.")
     say(f"\nDrain {names}? Type yes to begin: ")
     return (await read_line() or "").strip().lower() == "yes"
@@ -188,7 +188,7 @@ class _Attendant:
                 task.cancel()
         self._print_new()
         run = self._engine.run
-        if not run.status.ended:
+        if not run.status.has_ended:
             warn(f"Left before the run had ended. {_leftovers(run)}")
             return EXIT_INTERRUPTED
         return self._finish(run)
@@ -236,7 +236,7 @@ class _Attendant:
         self._interrupts += 1
         if self._interrupts == 1:
             warn(f"\n{number.name}: stopping after what is in flight. Once more leaves at once.")
-            self._engine.command(Command(CommandKind.ABORT))
+            self._engine.command(RunCommand(CommandKind.ABORT))
         else:
             self._gone.set()
 
@@ -247,7 +247,7 @@ def exit_code(run: Run, *, interrupted: bool = False) -> int:
         return EXIT_OK
     if interrupted:
         return EXIT_INTERRUPTED
-    if run.awaiting_node or any(not gate.open for gate in run.gates):
+    if run.awaiting_node or any(not gate.is_open for gate in run.gates):
         return EXIT_BLOCKED
     return EXIT_FAILED
 
@@ -259,6 +259,6 @@ def _leftovers(run: Run) -> str:
     return f"Still cordoned by this run: {sanitize(' '.join(run.cordoned))}. When you are done: {undo}"
 
 
-def line(event: Event) -> str:
+def line(event: JournalEvent) -> str:
     """One line of the journal for people, in local time."""
-    return f"{format_time(event.wall)}  {sanitize(event.text)}"
+    return f"{format_time(event.timestamp)}  {sanitize(event.text)}"

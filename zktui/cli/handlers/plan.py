@@ -7,28 +7,28 @@ from collections.abc import Callable, Sequence
 from zktui.cli.handlers.output import TextColumn, table
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.run import (
+    DrainAction,
     Finding,
+    FindingLevel,
     Gate,
     JsonValue,
-    Level,
     NodePlan,
     Plan,
     PlannedMember,
     PlanStep,
-    PodVerdict,
-    Verdict,
+    PodDrainVerdict,
 )
 from zktui.util.text import format_count, sanitize
 
-MARKS = {Level.INFO: "·", Level.WARN: "!", Level.STOP: "✗"}
+MARKS = {FindingLevel.INFO: "·", FindingLevel.WARN: "!", FindingLevel.STOP: "✗"}
 Document = dict[str, JsonValue]
 
 
 def text(plan: Plan) -> str:
     """The whole review: order, members, landings, findings, and go or no-go."""
     lines = [_headline(plan)]
-    lines += [f"  · {sanitize(reason)}" for reason in plan.reasons]
-    lines += [f"  · {sanitize(told)}" for told in (plan.saves, _gap(plan)) if told]
+    lines += [f"  · {sanitize(reason)}" for reason in plan.order_reasons]
+    lines += [f"  · {sanitize(told)}" for told in (plan.savings, _gap(plan)) if told]
     for number, node in enumerate(plan.nodes, 1):
         lines += ["", *_node(number, node, no_budget(plan), _namer(plan))]
     if plan.findings:
@@ -38,7 +38,7 @@ def text(plan: Plan) -> str:
 
 def verdict(plan: Plan) -> str:
     """Go or no-go, in one line."""
-    if not plan.go:
+    if not plan.can_start:
         return f"no-go: {format_count(len(plan.stops), 'stop')}"
     if plan.unacknowledged:
         codes = " ".join(f"--acknowledge {finding.code}" for finding in plan.unacknowledged)
@@ -57,14 +57,14 @@ def _gap(plan: Plan) -> str:
     if plan.session_timeout is None:
         return ""
     return (
-        f"a client of a moved member is away for about {plan.gap:g} s; "
+        f"a client of a moved member is away for about {plan.expected_gap:g} s; "
         f"the shortest session timeout known is {plan.session_timeout:g} s"
     )
 
 
 def no_budget(plan: Plan) -> str:
     """What the absence of a budget means in this plan: there is none, or it could not be read."""
-    return "no budget" if plan.budgets_known else "not known"
+    return "no budget" if plan.has_known_budgets else "not known"
 
 
 def _namer(plan: Plan) -> Callable[[PodKey], str]:
@@ -80,9 +80,9 @@ def _node(number: int, node: NodePlan, budgetless: str, name: Callable[[PodKey],
         lines += ["   " + line for line in _format_members(node.members, budgetless, name).splitlines()]
     else:
         none = "no member of the ensemble runs here"
-        lines.append(f"   {none if node.pods_known else 'whether a member runs here is not known'}")
-    going = [other for other in node.others if other.verdict is Verdict.EVICT]
-    staying = [other for other in node.others if other.verdict is Verdict.STAY]
+        lines.append(f"   {none if node.has_known_pods else 'whether a member runs here is not known'}")
+    going = [other for other in node.others if other.action is DrainAction.EVICT]
+    staying = [other for other in node.others if other.action is DrainAction.SKIP]
     if going or staying:
         lines.append(f"   others: {len(going)} to evict, {len(staying)} stay")
     lines += [_finding(finding, "   ") for finding in node.findings]
@@ -110,13 +110,13 @@ def _format_count(number: int | None, missing: str) -> str:
 
 
 def _format_placement(member: PlannedMember) -> str:
-    if member.landing.waits:
-        return "nowhere: it waits for the uncordon" if member.landing.known else "not known"
-    return ", ".join(member.landing.nodes)
+    if member.placement.needs_uncordon:
+        return "nowhere: it waits for the uncordon" if member.placement.is_known else "not known"
+    return ", ".join(member.placement.nodes)
 
 
 def _finding(finding: Finding, indent: str, subject: str = "") -> str:
-    unblock = f" → {finding.unblock}" if finding.unblock else ""
+    unblock = f" → {finding.remedy}" if finding.remedy else ""
     return f"{indent}{MARKS[finding.level]} {sanitize(subject + finding.text + unblock)}"
 
 
@@ -125,14 +125,14 @@ def document(plan: Plan) -> Document:
     return {
         "apiVersion": "zktui/v1",
         "kind": "Plan",
-        "go": plan.go and plan.closed_gate is None and not plan.unacknowledged,
+        "go": plan.can_start and plan.closed_gate is None and not plan.unacknowledged,
         "evictions": plan.evictions,
         "elections": plan.elections,
-        "reasons": list(plan.reasons),
-        "saves": plan.saves or None,
-        "clientGapSeconds": plan.gap,
+        "reasons": list(plan.order_reasons),
+        "saves": plan.savings or None,
+        "clientGapSeconds": plan.expected_gap,
         "shortestSessionTimeoutSeconds": plan.session_timeout,
-        "cordonedAhead": list(plan.ahead),
+        "cordonedAhead": list(plan.cordon_ahead),
         "unacknowledged": [finding.code for finding in plan.unacknowledged],
         "steps": [_step_document(step) for step in plan.steps],
         "findings": [_finding_document(f) for f in plan.findings],
@@ -145,9 +145,9 @@ def _node_document(node: NodePlan) -> Document:
         "name": node.name,
         "uid": node.uid,
         "unschedulable": node.was_cordoned,
-        "cordonsAhead": list(node.ahead),
+        "cordonsAhead": list(node.cordon_ahead),
         "members": None
-        if not node.members and not node.pods_known
+        if not node.members and not node.has_known_pods
         else [
             {
                 "namespace": member.pod.namespace,
@@ -156,9 +156,9 @@ def _node_document(node: NodePlan) -> Document:
                 "role": member.mode.value,
                 "voter": member.voter,
                 "disruptionsAllowed": member.allowed_before,
-                "landing": list(member.landing.nodes) if member.landing.known else None,
-                "waitsForUncordon": member.landing.waits if member.landing.known else None,
-                "notOn": [{"node": name, "message": why} for name, why in member.landing.why],
+                "landing": list(member.placement.nodes) if member.placement.is_known else None,
+                "waitsForUncordon": member.placement.needs_uncordon if member.placement.is_known else None,
+                "notOn": [{"node": name, "message": why} for name, why in member.placement.rejections],
                 "connections": member.connections,
                 "watches": member.watches,
                 "ephemerals": member.ephemerals,
@@ -174,7 +174,7 @@ def _node_document(node: NodePlan) -> Document:
 
 def _step_document(step: PlanStep) -> Document:
     return {
-        "action": step.act.value,
+        "action": step.kind.value,
         "node": step.node,
         "namespace": step.namespace or None,
         "pod": step.pod or None,
@@ -183,25 +183,25 @@ def _step_document(step: PlanStep) -> Document:
         "allowedAfter": step.allowed_after,
         "servingVoters": step.serving,
         "majority": step.majority,
-        "waits": step.waits,
+        "waits": step.waits_for_pdb,
     }
 
 
 def _gate_document(gate: Gate) -> Document:
     return {
         "name": gate.name.value,
-        "standing": gate.standing.value,
+        "standing": gate.status.value,
         "evidence": gate.evidence,
-        "unblock": gate.unblock or None,
+        "unblock": gate.remedy or None,
     }
 
 
-def _verdict_document(other: PodVerdict) -> Document:
+def _verdict_document(other: PodDrainVerdict) -> Document:
     return {
         "namespace": other.pod.namespace,
         "pod": other.pod.name,
         "uid": other.pod.uid,
-        "verdict": other.verdict.value,
+        "verdict": other.action.value,
         "findings": [_finding_document(f) for f in other.findings],
     }
 
@@ -211,6 +211,6 @@ def _finding_document(finding: Finding) -> Document:
         "level": finding.level.value,
         "code": finding.code or None,
         "message": finding.text,
-        "unblock": finding.unblock or None,
-        "acknowledge": finding.acknowledge,
+        "unblock": finding.remedy or None,
+        "acknowledge": finding.needs_acknowledgment,
     }

@@ -13,9 +13,9 @@ from zktui.cli.handlers.output import say, warn
 from zktui.cli.handlers.unfinished import Overview, overview
 from zktui.cli.handlers.where import describe, headline, standing
 from zktui.core import command_hints
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import Hold, HoldKind, RunStatus, Unfinished
-from zktui.maintenance.service import Desk
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import Hold, HoldKind, RunStatus, UnfinishedRun
+from zktui.maintenance.service import MaintenanceService
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, BlockedError, NotPermittedError, UsageError
 from zktui.util.text import sanitize
@@ -58,7 +58,7 @@ async def take_up(session: Session, taking: Taking) -> int:
             engine = await session.maintenance.abandon(which, typed)
         else:
             engine = await session.maintenance.resume(which, typed, hold=taking.hold)
-    except CannotBegin as refused:
+    except RunStartError as refused:
         raise BlockedError(refused.message, refused.hint) from refused
     code = await watch(engine, jsonl=taking.output != "text")
     ended = taking.ending and engine.run.status is RunStatus.ABORTED
@@ -70,11 +70,11 @@ def _not_here(found: Overview, taking: Taking) -> None:
     see it says nothing, since not everything could be read."""
     context = sanitize(found.place.context)
     told = [each for each in found.remembered if taking.run in ("", each.run_id)]
-    away = next((each for each in told if not each.here), None)
+    away = next((each for each in told if not each.in_this_cluster), None)
     if away is not None:
-        where = f"context {away.place.context}" if away.place is not None else "another cluster"
+        where = f"context {away.context.context}" if away.context is not None else "another cluster"
         verb = "abort" if taking.ending else "resume"
-        line = away.reach.format_zktui(verb, away.run_id, namespace=away.namespace)
+        line = away.connection_flags.format_zktui(verb, away.run_id, namespace=away.namespace)
         raise BlockedError(
             f"No such run is unfinished in context {context}; {away.run_id} is of {where}.", f"There: {line}"
         )
@@ -85,7 +85,7 @@ def _not_here(found: Overview, taking: Taking) -> None:
         raise error(sanitize(f"{what}: {why}."), "Ask for a role that allows it.")
 
 
-def chosen(found: tuple[Unfinished, ...], taking: Taking) -> Unfinished | None:
+def chosen(found: tuple[UnfinishedRun, ...], taking: Taking) -> UnfinishedRun | None:
     """The run that is meant; None when there is none. Raises UsageError when that is not clear."""
     if taking.run:
         named = next((each for each in found if each.run_id == taking.run), None)
@@ -98,14 +98,14 @@ def chosen(found: tuple[Unfinished, ...], taking: Taking) -> Unfinished | None:
     return found[0] if found else None
 
 
-def _refuse(which: Unfinished, taking: Taking) -> None:
+def _refuse(which: UnfinishedRun, taking: Taking) -> None:
     verb = "abort" if taking.ending else "resume"
-    if which.refused and not taking.ending:
-        raise BlockedError(which.refused, f"How to finish it by hand: {command_hints.format_zktui('where')}")
+    if which.blocking_reason and not taking.ending:
+        raise BlockedError(which.blocking_reason, f"How to finish it by hand: {command_hints.format_zktui('where')}")
     if which.wait is None:
         raise BlockedError(f"Run {which.run_id} is under way: {which.holder} is alive on this machine.", "Go there.")
-    if which.word and not taking.typed and not interactive():
-        line = command_hints.format_zktui(verb, "--take-over", which.word, namespace=which.namespace)
+    if which.confirmation and not taking.typed and not interactive():
+        line = command_hints.format_zktui(verb, "--take-over", which.confirmation, namespace=which.namespace)
         hint = f"If it is no longer active: {line}"
         raise BlockedError(f"Run {which.run_id} is {which.holder}'s: {headline(which)}.", hint)
     if not taking.yes and not taking.typed and not interactive():
@@ -116,23 +116,23 @@ def _refuse(which: Unfinished, taking: Taking) -> None:
         raise UsageError("This run asks before it uncordons a node, and there is no terminal.", hint)
 
 
-async def _typed(which: Unfinished) -> str:
+async def _typed(which: UnfinishedRun) -> str:
     """The word that another's run takes, from the terminal; a wrong one is refused where the run is taken."""
-    if not which.word:
+    if not which.confirmation:
         return ""
-    say(f"\nIt is {sanitize(which.holder)}'s. If they no longer work on it, type {sanitize(which.word)}: ")
+    say(f"\nIt is {sanitize(which.holder)}'s. If they no longer work on it, type {sanitize(which.confirmation)}: ")
     return (await read_line() or "").strip()
 
 
-async def _confirmed(which: Unfinished, taking: Taking) -> bool:
-    if which.word:
+async def _confirmed(which: UnfinishedRun, taking: Taking) -> bool:
+    if which.confirmation:
         return False  # what was typed was empty
     verb = "End" if taking.ending else "Go on with"
     say(f"\n{verb} run {sanitize(which.run_id)}? Type yes: ")
     return (await read_line() or "").strip().lower() == "yes"
 
 
-async def _free(desk: Desk, which: Unfinished) -> Unfinished:
+async def _free(desk: MaintenanceService, which: UnfinishedRun) -> UnfinishedRun:
     """Watch the lease until it is seen to be expired. Raises Blocked when somebody renews it."""
     told = unread = False
     while not which.free:
@@ -141,13 +141,13 @@ async def _free(desk: Desk, which: Unfinished) -> Unfinished:
             warn(f"Watching its lease for {wait}, to make sure that it is not renewed.")
             told = True
         await asyncio.sleep(LOOK_EVERY)
-        newest = next((each for each in await desk.unfinished() if each.run_id == which.run_id), None)
-        if newest is None and desk.unread:
-            if any(each.denied for each in desk.unread):
-                text = f"Whether run {which.run_id} is under way is not known: {desk.unread[0]}."
+        newest = next((each for each in await desk.list_unfinished() if each.run_id == which.run_id), None)
+        if newest is None and desk.read_failures:
+            if any(each.denied for each in desk.read_failures):
+                text = f"Whether run {which.run_id} is under way is not known: {desk.read_failures[0]}."
                 raise NotPermittedError(sanitize(text), "Nothing was changed. Ask for a role that allows it.")
             if not unread:
-                warn(sanitize(f"Can't be read now, and is tried again: {desk.unread[0]}"))
+                warn(sanitize(f"Can't be read now, and is tried again: {desk.read_failures[0]}"))
                 unread = True
             continue
         if newest is None:

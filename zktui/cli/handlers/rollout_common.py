@@ -18,7 +18,7 @@ from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.blockers import require_acknowledged
-from zktui.maintenance.model.errors import CannotBegin, LeaseDenied, Unacknowledged
+from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.run import Finding, JsonValue
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Code, Obstacle, Waivers
 from zktui.operations.rollout.preconditions import unread as unread_obstacle
@@ -125,10 +125,10 @@ def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str]) ->
     """Print the warnings and the acknowledged stops. Raises Blocked for a stop that was not acknowledged."""
     try:
         require_acknowledged(findings, acknowledged)
-    except Unacknowledged as stop:
+    except UnacknowledgedFindingError as stop:
         raise BlockedError(f"{sanitize(stop.message)} Nothing was changed.", sanitize(stop.hint)) from stop
     for finding in findings:
-        warn(sanitize(f"{'Acknowledged' if finding.acknowledge else 'Warning'}: {finding.text.rstrip('.')}."))
+        warn(sanitize(f"{'Acknowledged' if finding.needs_acknowledgment else 'Warning'}: {finding.text.rstrip('.')}."))
 
 
 async def pass_gate(obstacles: Sequence[Obstacle], name: str, override: str, *, quiet: bool = False) -> str:
@@ -185,8 +185,8 @@ async def followed(work: Callable[[Callable[[], bool]], Awaitable[T]]) -> T:
         try:
             # Never cancelled: a change that is on its way must be awaited and told.
             return await asyncio.ensure_future(work(lambda: bool(stops)))
-        except CannotBegin as refused:
-            error = NotPermittedError if isinstance(refused, LeaseDenied) else BlockedError
+        except RunStartError as refused:
+            error = NotPermittedError if isinstance(refused, LeaseDeniedError) else BlockedError
             raise error(sanitize(refused.message), sanitize(refused.hint)) from refused
 
 

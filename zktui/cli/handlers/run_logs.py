@@ -6,8 +6,8 @@ from pathlib import Path
 
 from zktui.core.log_buffer import LogLine
 from zktui.logs.markers import make_step_marker
-from zktui.maintenance.report.archive import RUNNING, find_runs
-from zktui.maintenance.report.log_markers import steps_in
+from zktui.maintenance.report.archive import STATUS_RUNNING, find_runs
+from zktui.maintenance.report.log_markers import load_markers
 from zktui.util.errors import UsageError, ZktuiError
 from zktui.util.text import sanitize
 
@@ -27,5 +27,5 @@ def time_of_run(state: Path, name: str) -> tuple[float, float | None, tuple[LogL
     run = exact[0]
     if run.report is None:
         raise ZktuiError(f"{sanitize(run.id)}: {sanitize(run.problem)}")
-    markers = tuple(make_step_marker(run.id, event.text, event.wall) for event in steps_in(run.paths))
-    return run.report.began, None if run.status == RUNNING else run.report.ended, markers
+    markers = tuple(make_step_marker(run.id, event.text, event.timestamp) for event in load_markers(run.paths))
+    return run.report.started_at, None if run.status == STATUS_RUNNING else run.report.ended_at, markers

@@ -10,7 +10,7 @@ from zktui.cli.handlers.console import interactive, read_line
 from zktui.cli.handlers.output import say, warn
 from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.run import Command, CommandKind, NodeStep, Run, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, Run, RunCommand, RunStatus
 from zktui.util.text import sanitize
 
 
@@ -18,7 +18,7 @@ class Prompt(Struct, frozen=True):
     """A question, and the command that its answer sends. If `answer` is empty, any line is accepted."""
 
     text: str
-    command: Command
+    command: RunCommand
     answer: str = ""
 
 
@@ -26,15 +26,15 @@ def find_prompt(run: Run) -> Prompt | None:
     """Return the question that the run's state calls for, if any."""
     if run.status is RunStatus.PAUSED:
         text = "The run is paused. Type resume to continue, or press Ctrl-C to abort: "
-        return Prompt(text, Command(CommandKind.RESUME), "resume")
-    if run.node is None or run.status.ended:
+        return Prompt(text, RunCommand(CommandKind.RESUME), "resume")
+    if run.node is None or run.status.has_ended:
         return None
     name = run.node.name
     if run.node.step is NodeStep.HOLD:
-        return Prompt(f"{name} is drained and yours. Press Enter to uncordon it: ", Command(CommandKind.UNCORDON))
+        return Prompt(f"{name} is drained and yours. Press Enter to uncordon it: ", RunCommand(CommandKind.UNCORDON))
     if run.awaiting_node:
         text = f"To uncordon {name} without waiting for it, type its name: "
-        return Prompt(text, Command(CommandKind.UNCORDON, typed=name, node=name), name)
+        return Prompt(text, RunCommand(CommandKind.UNCORDON, confirmation=name, node=name), name)
     return None
 
 

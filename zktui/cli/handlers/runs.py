@@ -14,8 +14,8 @@ from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.archive import PastRun, find_runs, list_runs
 from zktui.maintenance.report.as_json import to_document, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
-from zktui.maintenance.report.model import Report
-from zktui.maintenance.state.journal_header import place_in
+from zktui.maintenance.report.model import RunReport
+from zktui.maintenance.state.journal_header import parse_context
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, UsageError
 from zktui.util.text import format_age, format_datetime, sanitize
 
@@ -63,10 +63,12 @@ def _format_runs(past_runs: Sequence[PastRun]) -> str:
     return table(
         past_runs,
         TextColumn("RUN", lambda run: run.id),
-        TextColumn("BEGAN", _require_report(lambda report: format_datetime(report.began))),
-        TextColumn("TOOK", _require_report(lambda report: format_age(report.ended - report.began)), align_right=True),
+        TextColumn("BEGAN", _require_report(lambda report: format_datetime(report.started_at))),
+        TextColumn(
+            "TOOK", _require_report(lambda report: format_age(report.ended_at - report.started_at)), align_right=True
+        ),
         TextColumn("STATUS", lambda run: run.status),
-        TextColumn("MOVED", _require_report(lambda report: str(len(report.evicted))), align_right=True),
+        TextColumn("MOVED", _require_report(lambda report: str(len(report.member_moves))), align_right=True),
         TextColumn("ELECTIONS", _require_report(lambda report: str(len(report.elections))), align_right=True),
         TextColumn("CORDONED", _require_report(lambda report: ",".join(report.cordoned) or "none")),
         TextColumn("NODES", _require_report(lambda report: ",".join(get_strings(report.plan, "nodes")))),
@@ -74,29 +76,29 @@ def _format_runs(past_runs: Sequence[PastRun]) -> str:
     )
 
 
-def _require_report(format_cell: Callable[[Report], str]) -> Callable[[PastRun], str]:
+def _require_report(format_cell: Callable[[RunReport], str]) -> Callable[[PastRun], str]:
     """Wrap `format_cell` so that a run whose report cannot be read has an empty cell."""
     return lambda run: "" if run.report is None else format_cell(run.report)
 
 
-def _format_context(report: Report) -> str:
-    place = place_in(report.plan)
+def _format_context(report: RunReport) -> str:
+    place = parse_context(report.plan)
     return "?" if place is None else place.context
 
 
 def _row(run: PastRun) -> dict[str, JsonValue]:
     told = run.report
-    place = place_in(told.plan) if told else None
+    place = parse_context(told.plan) if told else None
     return {
         "run": run.id,
         "context": place.context if place else None,
         "server": place.server if place else None,
         "status": run.status,
-        "who": told.who if told else None,
-        "began": told.began if told else None,
-        "ended": told.ended if told else None,
+        "who": told.user if told else None,
+        "began": told.started_at if told else None,
+        "ended": told.ended_at if told else None,
         "nodes": [*get_strings(told.plan, "nodes")] if told else [],
-        "membersMoved": len(told.evicted) if told else None,
+        "membersMoved": len(told.member_moves) if told else None,
         "electionsSeen": len(told.elections) if told else None,
         "cordoned": [*told.cordoned] if told else [],
         "message": told.message if told else None,

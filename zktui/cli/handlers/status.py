@@ -16,7 +16,7 @@ from zktui.core.kube.objects import DisruptionBudget, Node
 from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive, resolve_voter_view
 from zktui.core.zookeeper.separate_data import describe_separate_data, describe_separate_servers
 from zktui.core.zookeeper.types import EnsembleConfig, Member, ServerMode
-from zktui.maintenance.model.read_errors import never_listed
+from zktui.maintenance.model.read_errors import find_list_failure
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -248,14 +248,14 @@ def document(view: ClusterView, session: Session) -> Document:
         "kind": "Status",
         "context": session.context.context,
         "ensembles": [_ensemble(e, view) for e in view.ensembles],
-        "nodes": [_node(node) for node in view.nodes] if never_listed(view, SourceKind.NODES) is None else None,
+        "nodes": [_node(node) for node in view.nodes] if find_list_failure(view, SourceKind.NODES) is None else None,
         "stale": [kind.value for kind in view.list_stale_sources()],
     }
 
 
 def _ensemble(view: EnsembleView, whole: ClusterView) -> Document:
     quorum = view.quorum
-    pods, budgets = (never_listed(whole, kind) is None for kind in (SourceKind.PODS, SourceKind.BUDGETS))
+    pods, budgets = (find_list_failure(whole, kind) is None for kind in (SourceKind.PODS, SourceKind.BUDGETS))
     return {
         "namespace": view.ensemble.namespace,
         "name": view.ensemble.name,
@@ -327,7 +327,7 @@ def _text(view: ClusterView, session: Session) -> str:
 
 def _ensemble_text(view: EnsembleView, whole: ClusterView) -> str:
     lines = [f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}   {_format_headline(view)}"]
-    pods, budgets = never_listed(whole, SourceKind.PODS), never_listed(whole, SourceKind.BUDGETS)
+    pods, budgets = find_list_failure(whole, SourceKind.PODS), find_list_failure(whole, SourceKind.BUDGETS)
     lines.append(_format_members(view.members, whole) if pods is None else "? which members it has is not known")
     if refused := next((member.report.error for member in view.members if _refused(member)), ""):
         lines.append(f"? who serves is not known: {sanitize(refused)}")
@@ -347,7 +347,7 @@ def _ensemble_text(view: EnsembleView, whole: ClusterView) -> str:
         lines.append("? which budgets cover its members is not known")
     elif not view.budgets:
         lines.append("no budget covers its members: the server would grant every eviction")
-    if never_listed(whole, SourceKind.NODES) is not None:
+    if find_list_failure(whole, SourceKind.NODES) is not None:
         lines.append("? which of the nodes are cordoned is not known")
     return "\n".join(lines)
 

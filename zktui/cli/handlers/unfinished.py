@@ -8,11 +8,11 @@ from zktui.cli.handlers.status import settle
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
-from zktui.maintenance.model.read_errors import Unread, never_listed
-from zktui.maintenance.model.run import Unfinished
-from zktui.maintenance.resume.from_journals import Remembered
-from zktui.maintenance.resume.from_leases import Lookout, describe, matters
-from zktui.maintenance.state.out_of_service import OutOfService, out_of_service
+from zktui.maintenance.model.read_errors import ReadFailure, find_list_failure
+from zktui.maintenance.model.run import UnfinishedRun
+from zktui.maintenance.resume.from_journals import JournaledRun
+from zktui.maintenance.resume.from_leases import LeaseObserver, needs_attention, to_unfinished_run
+from zktui.maintenance.state.out_of_service import OutOfServiceNode, list_out_of_service
 from zktui.operations.drills.storage_recovery import Undo, elsewhere, unfinished
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FORBIDDEN, EXIT_OK
@@ -20,9 +20,9 @@ from zktui.util.errors import EXIT_BLOCKED, EXIT_FORBIDDEN, EXIT_OK
 
 class Overview(Struct, frozen=True):
     place: ClusterContext
-    runs: tuple[Unfinished, ...] = ()
+    runs: tuple[UnfinishedRun, ...] = ()
     """By their leases in this cluster."""
-    remembered: tuple[Remembered, ...] = ()
+    remembered: tuple[JournaledRun, ...] = ()
     """By the journals of this machine alone."""
     drills: tuple[Undo, ...] = ()
     """Storage drills of this machine that were cut off."""
@@ -30,9 +30,9 @@ class Overview(Struct, frozen=True):
     """In other clusters."""
     cordoned: tuple[Node, ...] | None = ()
     """None: the nodes could not be read."""
-    out_of_service: tuple[OutOfService, ...] = ()
+    out_of_service: tuple[OutOfServiceNode, ...] = ()
     """Nodes that zktui took out of service, and that are so still."""
-    unread: tuple[Unread, ...] = ()
+    unread: tuple[ReadFailure, ...] = ()
 
     @property
     def known(self) -> bool:
@@ -53,25 +53,25 @@ async def overview(session: Session) -> Overview:
     """Look at everything once. Changes nothing in the cluster, and raises nothing."""
     await ready(session)
     view = session.store.get_view()
-    ensembles = never_listed(view, SourceKind.STATEFULSETS)
+    ensembles = find_list_failure(view, SourceKind.STATEFULSETS)
     state = session.settings.state_dir
-    lookout = Lookout(session.cluster, session.clock, state, "", session.context)
+    lookout = LeaseObserver(session.cluster, session.clock, state, "", session.context)
     # A run may be left where no ensemble is, or none can be seen.
     namespaces = {e.ensemble.namespace for e in view.ensembles} or {session.context.namespace}
-    seen = await lookout.sight(namespaces)
-    runs = await session.maintenance.unfinished()
+    seen = await lookout.scan(namespaces)
+    runs = await session.maintenance.list_unfinished()
     known = {each.run_id for each in runs}
-    others = (each for each in seen.found if matters(each) and each.run_id not in known)
+    others = (each for each in seen.runs if needs_attention(each) and each.run_id not in known)
     return Overview(
         session.context,
-        (*runs, *(describe(each, lookout.standing(each), {}) for each in others)),
-        seen.remembered,
+        (*runs, *(to_unfinished_run(each, lookout.get_takeover_status(each), {}) for each in others)),
+        seen.journaled_runs,
         unfinished(state, session.context),
         elsewhere(state, session.context),
         None if seen.nodes is None else tuple(node for node in seen.nodes if node.unschedulable),
-        out_of_service(seen.nodes or ()),
+        list_out_of_service(seen.nodes or ()),
         # Anyone who does not know which ensembles there are has not looked at their leases.
-        (*((ensembles,) if ensembles is not None else ()), *seen.unread),
+        (*((ensembles,) if ensembles is not None else ()), *seen.read_failures),
     )
 
 

@@ -9,9 +9,9 @@ from zktui.cli.handlers.output import TextColumn, say, say_json, table
 from zktui.cli.handlers.unfinished import Overview, overview
 from zktui.core import command_hints
 from zktui.core.kube.objects import Node
-from zktui.maintenance.model.read_errors import Unread
-from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, RunStatus, Unfinished
-from zktui.maintenance.resume.from_journals import Remembered
+from zktui.maintenance.model.read_errors import ReadFailure
+from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, RunStatus, UnfinishedRun
+from zktui.maintenance.resume.from_journals import JournaledRun
 from zktui.operations.drills.storage_recovery import BY_HAND, Undo
 from zktui.session import Session
 from zktui.util.text import format_age, format_datetime, sanitize
@@ -53,15 +53,15 @@ def text(found: Overview, wall: float) -> str:
             table(
                 found.out_of_service,
                 TextColumn("OUT OF SERVICE", lambda outage: outage.node),
-                TextColumn("BY", lambda outage: outage.by),
-                TextColumn("READY AGAIN", lambda outage: "yes" if outage.back else "no"),
-                TextColumn("TO PUT IT BACK", lambda outage: outage.by_hand),
+                TextColumn("BY", lambda outage: outage.tainted_by),
+                TextColumn("READY AGAIN", lambda outage: "yes" if outage.ready else "no"),
+                TextColumn("TO PUT IT BACK", lambda outage: outage.manual_command),
             )
         )
     return "\n\n".join(blocks)
 
 
-def not_read(unread: Iterable[Unread]) -> str:
+def not_read(unread: Iterable[ReadFailure]) -> str:
     """What could not be seen, each with the right that is missing, in the server's words."""
     return "\n".join(["Not everything could be read:", *(f"  ? {sanitize(str(each))}" for each in unread)])
 
@@ -78,22 +78,22 @@ def left_words(which: Undo) -> str:
     return "\n".join(lines)
 
 
-def told_by_journal(run: Remembered, wall: float) -> str:
+def told_by_journal(run: JournaledRun, wall: float) -> str:
     """A run whose lease can't be asked from here: how it stood, and the command that leads to it."""
     stood = f"{run.status.value}, and {', '.join(run.cordoned) or 'nothing'} cordoned by it"
     lines = [f"Run {run.run_id}: unfinished, by its journal on this machine"]
-    lines.append(f"  last written {_moment(run.told, wall)}: {stood}")
-    if run.under_way:
-        lines.append(f"  it is under way: {run.who} is alive on this machine")
-    if run.here:
+    lines.append(f"  last written {_moment(run.last_event_time, wall)}: {stood}")
+    if run.in_progress:
+        lines.append(f"  it is under way: {run.holder} is alive on this machine")
+    if run.in_this_cluster:
         lines.append("  what became of it since could not be read: see below")
         return "\n".join(sanitize(line) for line in lines)
-    if run.place is None:
+    if run.context is None:
         lines.append("  it is not of this cluster, and its journal does not say of which")
     else:
-        lines.append(f"  it is of context {run.place.context} ({run.place.server})")
-    lines.append(f"  To see it:     {run.reach.format_zktui('where', namespace=run.namespace)}")
-    lines.append(f"  To forget it:  {shlex.join(['touch', str(run.over)])}")
+        lines.append(f"  it is of context {run.context.context} ({run.context.server})")
+    lines.append(f"  To see it:     {run.connection_flags.format_zktui('where', namespace=run.namespace)}")
+    lines.append(f"  To forget it:  {shlex.join(['touch', str(run.ended_marker)])}")
     return "\n".join(sanitize(line) for line in lines)
 
 
@@ -126,7 +126,7 @@ def _by(node: Node, found: Overview) -> str:
     return f"run {run}, {'which is over' if not found.unread else 'of which nothing else is known'}"
 
 
-def describe(run: Unfinished, wall: float) -> str:
+def describe(run: UnfinishedRun, wall: float) -> str:
     """One run: whose it is and where it stands, what would come next, and the lines to finish it by hand."""
     lines = [f"Run {sanitize(run.run_id)}: {headline(run)}"]
     lines.append(f"  begun {_moment(run.started, wall)} by {sanitize(run.holder) or 'someone who has released it'}")
@@ -143,20 +143,20 @@ def describe(run: Unfinished, wall: float) -> str:
             TextColumn("CORDONED", lambda node: "by this run" if node.name in run.cordoned else ""),
         )
         lines += ["", *(f"  {line}" for line in listing.splitlines())]
-    if run.away:
-        lines += ["", f"  Not known to be back: {sanitize(', '.join(run.away))}"]
+    if run.members_down:
+        lines += ["", f"  Not known to be back: {sanitize(', '.join(run.members_down))}"]
     lines += ["", *(f"  {line}" for line in what_to_do(run))]
-    lines += ["  By hand:", *(f"    {sanitize(line)}" for line in run.by_hand)]
+    lines += ["  By hand:", *(f"    {sanitize(line)}" for line in run.manual_commands)]
     return "\n".join(lines)
 
 
-def headline(run: Unfinished) -> str:
+def headline(run: UnfinishedRun) -> str:
     """How it stands, in a few words."""
     if run.status in (RunStatus.FAILED, RunStatus.ABORTED):
         return f"{run.status.value}, and {sanitize(', '.join(run.cordoned))} is left cordoned"
     if not run.nodes:
         return "unfinished, and what it has written can't be used"
-    at = next((node for node in run.nodes if not node.step.over), None)
+    at = next((node for node in run.nodes if not node.step.is_finished), None)
     if at is None:
         return "every node is done, and it was not ended"
     return f"unfinished, {_WORDS.get(at.step, at.step.value)} {sanitize(at.name)}"
@@ -164,7 +164,7 @@ def headline(run: Unfinished) -> str:
 
 _WORDS = {
     NodeStep.PENDING: "before",
-    NodeStep.CLAIM: "before",
+    NodeStep.ACQUIRE: "before",
     NodeStep.CORDON: "cordoning",
     NodeStep.DRAIN: "draining",
     NodeStep.DRAINED: "with the members back from",
@@ -175,12 +175,12 @@ _WORDS = {
 }
 
 
-def standing(run: Unfinished, wall: float) -> str:
+def standing(run: UnfinishedRun, wall: float) -> str:
     """Whether somebody is at it, and since when not."""
     renewed = f"its lease was renewed {format_age(max(0.0, wall - run.renewed))} ago by its holder's clock"
     if not run.holder:
         return "its lease was released"
-    if run.free and not run.word:
+    if run.free and not run.confirmation:
         return "its process, on this machine, is gone"
     if run.wait is None:
         return f"it is under way: {sanitize(run.holder)} is alive on this machine"
@@ -189,23 +189,23 @@ def standing(run: Unfinished, wall: float) -> str:
     return f"checking whether it is still active takes {run.wait:.0f} s: {renewed}"
 
 
-def what_to_do(run: Unfinished) -> list[str]:
+def what_to_do(run: UnfinishedRun) -> list[str]:
     """The next safe command, and what it would do."""
     if run.wait is None:
         return ["Go to the terminal where it runs."]
-    take = ("--take-over", run.run_id) if run.word else (run.run_id,)
+    take = ("--take-over", run.run_id) if run.confirmation else (run.run_id,)
     lines: list[str] = []
-    if run.refused:
-        lines.append(sanitize(run.refused))
+    if run.blocking_reason:
+        lines.append(sanitize(run.blocking_reason))
     else:
         lines += [f"Next: {sanitize(run.next_step)}", f"To continue: {_typed('resume', take, run)}"]
-    if run.status.ended:
+    if run.status.has_ended:
         names = sanitize(", ".join(run.cordoned))
         return [*lines, f"It is over. Once uncordoned, as below, it leaves nothing: {names}"]
     return [*lines, f"To end it:   {_typed('abort', take, run)}"]
 
 
-def _typed(verb: str, take: tuple[str, ...], run: Unfinished) -> str:
+def _typed(verb: str, take: tuple[str, ...], run: UnfinishedRun) -> str:
     return sanitize(command_hints.format_zktui(verb, *take, namespace=run.namespace))
 
 
@@ -227,31 +227,37 @@ def document(found: Overview) -> Document:
         if cordoned is None
         else [{"node": n.name, "uid": n.uid, "run": n.annotations.get(RUN_ANNOTATION)} for n in cordoned],
         "outOfService": [
-            {"node": each.node, "uid": each.uid, "by": each.by, "ready": each.back, "byHand": each.by_hand}
+            {
+                "node": each.node,
+                "uid": each.uid,
+                "by": each.tainted_by,
+                "ready": each.ready,
+                "byHand": each.manual_command,
+            }
             for each in found.out_of_service
         ],
-        "notRead": [{"what": each.what, "message": each.why, "denied": each.denied} for each in found.unread],
+        "notRead": [{"what": each.resource, "message": each.reason, "denied": each.denied} for each in found.unread],
         "drills": [_drill(each) for each in (*found.drills, *found.drills_elsewhere)],
     }
 
 
-def _remembered(run: Remembered) -> Document:
-    place = run.place
+def _remembered(run: JournaledRun) -> Document:
+    place = run.context
     return {
         "run": run.run_id,
         "status": run.status.value,
         "context": place.context if place is not None else None,
         "server": place.server if place is not None else None,
-        "here": run.here,
+        "here": run.in_this_cluster,
         "namespace": run.namespace,
         "cordoned": list(run.cordoned),
-        "underWay": run.under_way,
-        "written": run.told,
-        "command": run.reach.format_zktui("where", namespace=run.namespace),
+        "underWay": run.in_progress,
+        "written": run.last_event_time,
+        "command": run.connection_flags.format_zktui("where", namespace=run.namespace),
     }
 
 
-def _run(run: Unfinished) -> Document:
+def _run(run: UnfinishedRun) -> Document:
     return {
         "run": run.run_id,
         "namespace": run.namespace,
@@ -261,15 +267,15 @@ def _run(run: Unfinished) -> Document:
         "renewed": run.renewed,
         "free": run.free,
         "wait": run.wait,
-        "takeOver": run.word or None,
+        "takeOver": run.confirmation or None,
         "note": run.note or None,
         "message": run.message or None,
         "nodes": [
             {"node": n.name, "uid": n.uid, "step": n.step.value, "cordoned": n.name in run.cordoned} for n in run.nodes
         ],
         "cordoned": list(run.cordoned),
-        "away": list(run.away),
+        "away": list(run.members_down),
         "next": run.next_step or None,
-        "refused": run.refused or None,
-        "byHand": list(run.by_hand),
+        "refused": run.blocking_reason or None,
+        "byHand": list(run.manual_commands),
     }

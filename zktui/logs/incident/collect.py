@@ -22,8 +22,8 @@ from zktui.logs.merge import stamp_sort_key
 from zktui.logs.stream import has_log
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.report.archive import list_runs
-from zktui.maintenance.report.log_markers import steps_in
-from zktui.maintenance.state.journal_header import place_in
+from zktui.maintenance.report.log_markers import load_markers
+from zktui.maintenance.state.journal_header import parse_context
 
 CHUNK_LINES = 5_000
 """The number of lines that are scanned before yielding to the event loop, which a screen may be waiting for."""
@@ -126,9 +126,9 @@ async def _read_events(
 
 async def _read_runs(sources: IncidentSources, since: float, evidence: IncidentEvidence) -> None:
     for run in await asyncio.to_thread(list_runs, sources.state_dir, MAX_RUNS):
-        if run.report is None or run.report.ended < since:
+        if run.report is None or run.report.ended_at < since:
             continue
-        context = place_in(run.report.plan)
+        context = parse_context(run.report.plan)
         if context is None or context.server == sources.server:
-            steps = await asyncio.to_thread(steps_in, run.paths)
-            evidence.events += convert_run_steps(run.id, run.report.who.partition(" ")[0], steps)
+            steps = await asyncio.to_thread(load_markers, run.paths)
+            evidence.events += convert_run_steps(run.id, run.report.user.partition(" ")[0], steps)

@@ -8,7 +8,7 @@ from operator import attrgetter
 from msgspec.structs import replace
 
 from zktui.logs.incident.model import IncidentEvent
-from zktui.maintenance.model.run import Event
+from zktui.maintenance.model.run import JournalEvent
 from zktui.util.text import format_age
 
 CAUSE_WINDOW = 30.0
@@ -51,12 +51,18 @@ def build_timeline(events: Iterable[IncidentEvent]) -> tuple[IncidentEvent, ...]
     return tuple(timeline)
 
 
-def convert_run_steps(run_id: str, user: str, steps: Iterable[Event]) -> list[IncidentEvent]:
+def convert_run_steps(run_id: str, user: str, steps: Iterable[JournalEvent]) -> list[IncidentEvent]:
     """Return an incident event for each step of a maintenance run, with the user who ran it."""
     suffix = f" (maintenance {run_id}{f' by {user}' if user else ''})"
     return [
         IncidentEvent(
-            step.wall, step.wall, step.kind, step.pod, step.text + suffix, step.kind == "evict", source="maintenance"
+            step.timestamp,
+            step.timestamp,
+            step.kind,
+            step.pod,
+            step.text + suffix,
+            step.kind == "evict",
+            source="maintenance",
         )
         for step in steps
     ]

@@ -1,1 +1,1 @@
-"""A run from its first cordon to its end: the state machine, and the engine that carries it out."""
+"""The execution of a run: the pure state machine, and the engine that carries out its effects."""

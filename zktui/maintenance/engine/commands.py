@@ -1,178 +1,180 @@
-"""What the operator asks for, acknowledged at once: pause, resume, abort, uncordon, override, skip, note, act."""
+"""The user's commands: pause, resume, abort, uncordon, override, skip, note and remediate.
+
+Each is acknowledged immediately.
+"""
 
 from __future__ import annotations
 
-from zktui.maintenance.engine import evict as pods
-from zktui.maintenance.engine import node_heartbeat, remediate
-from zktui.maintenance.model.run import Command, CommandKind, NodeRun, NodeStep, PodStep, RunStatus
-from zktui.maintenance.state.effects import Survey
-from zktui.maintenance.state.out_of_service import to_put_back
-from zktui.maintenance.state.run_state import Turn, node_seen
+from zktui.maintenance.engine import evict, node_heartbeat, remediate
+from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.state.effects import ReadSnapshot
+from zktui.maintenance.state.out_of_service import find_in_service_action
+from zktui.maintenance.state.run_state import StepContext, find_node
 
 
-def obey(turn: Turn, command: Command) -> None:
-    """Follow a command, or say in the run's message why it can't be followed."""
-    if turn.state.closing is not None:
+def apply_command(ctx: StepContext, command: RunCommand) -> None:
+    """Apply a command, or explain in the run's message why it cannot be applied."""
+    if ctx.state.closing is not None:
         if command.kind is CommandKind.ABORT:
-            # It ends already, and may wait for its lease to be given up: anyone who wants that is heard all the same.
-            turn.set_run(aborting=True)
+            # The run is already closing, but may be waiting to release its Lease. Acknowledge the abort anyway.
+            ctx.update_run(aborting=True)
         return
     match command.kind:
         case CommandKind.PAUSE:
-            _pause(turn)
+            _pause(ctx)
         case CommandKind.RESUME:
-            _resume(turn)
+            _resume(ctx)
         case CommandKind.ABORT:
-            _abort(turn)
+            _abort(ctx)
         case CommandKind.UNCORDON:
-            _uncordon(turn, command)
+            _uncordon(ctx, command)
         case CommandKind.OVERRIDE:
-            _override(turn, command)
+            _override(ctx, command)
         case CommandKind.SKIP:
-            skip(turn)
+            request_skip(ctx)
         case CommandKind.NOTE:
-            _note(turn, command)
-        case CommandKind.ACT:
-            remediate.obey(turn, command)
+            _set_note(ctx, command)
+        case CommandKind.REMEDIATE:
+            remediate.request_remediation(ctx, command)
 
 
-def _in_flight(turn: Turn) -> str:
-    """The change that has been sent and not answered; its outcome is awaited and told whatever is commanded."""
-    busy = turn.state.busy
-    if busy is not None and not isinstance(busy, Survey):
-        return turn.run.in_flight or "the lease"
+def _describe_in_flight(ctx: StepContext) -> str:
+    """Describe the change that awaits its reply, or return "". No command keeps its outcome from being recorded."""
+    effect = ctx.state.pending_effect
+    if effect is not None and not isinstance(effect, ReadSnapshot):
+        return ctx.run.in_flight or "the lease"
     return ""
 
 
-def _pause(turn: Turn) -> None:
-    if turn.run.status is not RunStatus.RUNNING or turn.run.pausing:
+def _pause(ctx: StepContext) -> None:
+    if ctx.run.status is not RunStatus.RUNNING or ctx.run.pausing:
         return
-    turn.say("pause", "the operator pauses the run")
-    sent = _in_flight(turn)
-    if sent:
-        turn.set_run(pausing=True, message=f"Pausing: waiting for the answer to: {sent}")
+    ctx.record("pause", "the operator pauses the run")
+    in_flight = _describe_in_flight(ctx)
+    if in_flight:
+        ctx.update_run(pausing=True, message=f"Pausing: waiting for the answer to: {in_flight}")
     else:
-        turn.set_run(status=RunStatus.PAUSED, message="Paused", why="")
+        ctx.update_run(status=RunStatus.PAUSED, message="Paused", reason="")
 
 
-def _resume(turn: Turn) -> None:
-    if turn.run.status is not RunStatus.PAUSED and not turn.run.pausing:
+def _resume(ctx: StepContext) -> None:
+    if ctx.run.status is not RunStatus.PAUSED and not ctx.run.pausing:
         return
-    turn.say("resume", "the operator resumes the run")
-    turn.set_run(status=RunStatus.RUNNING, pausing=False, message="Resumed: reading everything again", why="")
-    # What passed while paused does not count towards --timeout.
-    turn.set(entered=dict.fromkeys(turn.state.entered, turn.now))
+    ctx.record("resume", "the operator resumes the run")
+    ctx.update_run(status=RunStatus.RUNNING, pausing=False, message="Resumed: reading everything again", reason="")
+    # Time spent paused does not count toward --timeout.
+    ctx.update(wait_started=dict.fromkeys(ctx.state.wait_started, ctx.now))
 
 
-def _abort(turn: Turn) -> None:
-    if turn.run.aborting:
+def _abort(ctx: StepContext) -> None:
+    if ctx.run.aborting:
         return
-    sent = _in_flight(turn)
-    turn.say("abort", "the operator aborts the run")
-    waiting = f": waiting for the answer to: {sent}" if sent else ""
-    turn.set_run(aborting=True, pausing=False, message=f"Aborting{waiting}")
+    in_flight = _describe_in_flight(ctx)
+    ctx.record("abort", "the operator aborts the run")
+    waiting = f": waiting for the answer to: {in_flight}" if in_flight else ""
+    ctx.update_run(aborting=True, pausing=False, message=f"Aborting{waiting}")
 
 
-def _uncordon(turn: Turn, command: Command) -> None:
-    node = turn.run.node
-    if turn.run.status is RunStatus.PAUSED:
-        turn.set_run(message="Paused: resume before you uncordon")
+def _uncordon(ctx: StepContext, command: RunCommand) -> None:
+    node = ctx.run.node
+    if ctx.run.status is RunStatus.PAUSED:
+        ctx.update_run(message="Paused: resume before you uncordon")
     elif node is not None and command.node in ("", node.name):
         if node.step is NodeStep.HOLD:
-            turn.say("uncordon", f"the operator is done with {node.name}")
-            turn.step_node(NodeStep.UNCORDON)
-            # Before it is uncordoned: prepared from the next reading, as whatever is asked for.
-            seen = node_seen(turn.state.facts, node.name) if turn.state.facts is not None else None
-            back = to_put_back(seen, turn.run.id)
-            if back is not None:
-                turn.set(asked=(back, back.typed))
-        elif turn.run.awaiting_node and command.typed == node.name:
-            node_heartbeat.override_heartbeat(turn)
-        elif not node.step.giving_back:
-            turn.set_run(message=f"{node.name} is not held yet: it is uncordoned once it is drained")
-    elif command.node in turn.run.cordoned:
-        turn.say("uncordon", f"the operator wants {command.node}, cordoned ahead, uncordoned")
-        turn.set(uncordon_also=command.node)
-    elif command.node and command.typed == command.node:
-        turn.say("uncordon", f"the operator typed {command.node}, to have it uncordoned")
-        turn.set(uncordon_also=command.node)
+            ctx.record("uncordon", f"the operator is done with {node.name}")
+            ctx.enter_node_step(NodeStep.UNCORDON)
+            # Remove this run's out-of-service taint first. Like any action, it is prepared from the next snapshot.
+            observed = find_node(ctx.state.snapshot, node.name) if ctx.state.snapshot is not None else None
+            action = find_in_service_action(observed, ctx.run.id)
+            if action is not None:
+                ctx.update(requested_action=(action, action.confirmation))
+        elif ctx.run.awaiting_node and command.confirmation == node.name:
+            node_heartbeat.override_heartbeat(ctx)
+        elif not node.step.is_releasing:
+            ctx.update_run(message=f"{node.name} is not held yet: it is uncordoned once it is drained")
+    elif command.node in ctx.run.cordoned:
+        ctx.record("uncordon", f"the operator wants {command.node}, cordoned ahead, uncordoned")
+        ctx.update(extra_uncordon=command.node)
+    elif command.node and command.confirmation == command.node:
+        ctx.record("uncordon", f"the operator typed {command.node}, to have it uncordoned")
+        ctx.update(extra_uncordon=command.node)
     elif command.node:
         text = f"{command.node} was not cordoned by this run: type its name to have it uncordoned"
-        turn.set_run(message=text)
+        ctx.update_run(message=text)
 
 
-def _note(turn: Turn, command: Command) -> None:
-    words = f"the operator notes: {command.text}" if command.text else "the operator takes the note away"
-    turn.say("note", words, data={"note": command.text})
-    turn.set_run(note=command.text)
+def _set_note(ctx: StepContext, command: RunCommand) -> None:
+    text = f"the operator notes: {command.text}" if command.text else "the operator takes the note away"
+    ctx.record("note", text, data={"note": command.text})
+    ctx.update_run(note=command.text)
 
 
-def _override(turn: Turn, command: Command) -> None:
-    """One gate, for one pod, in one step; by the pod's name, and recorded."""
-    node = turn.run.node
+def _override(ctx: StepContext, command: RunCommand) -> None:
+    """Override one gate for one pod's current step, and journal that. The pod's name is the confirmation."""
+    node = ctx.run.node
     pods = node.pods if node is not None else ()
-    gated = [p for p in pods if p.step is PodStep.GATE and (p.member or p.lineage is not None)]
-    pod = next((p for p in gated if p.pod.name == command.typed), gated[0] if gated else None)
+    gated = [p for p in pods if p.step is PodStep.GATE and (p.member or p.unknown_server is not None)]
+    pod = next((p for p in gated if p.pod.name == command.confirmation), gated[0] if gated else None)
     gate = next((g for g in pod.gates if g.name is command.gate), None) if pod is not None else None
-    if pod is None or gate is None or gate.open:
-        turn.set_run(message="There is no such closed gate to override")
+    if pod is None or gate is None or gate.is_open:
+        ctx.update_run(message="There is no such closed gate to override")
     elif gate.final:
-        turn.set_run(message=f"The gate {gate.name} can't be overridden: {gate.evidence}")
-    elif command.typed != pod.pod.name:
-        turn.set_run(message=f"Not overridden: type {pod.pod.name}, the pod's own name")
+        ctx.update_run(message=f"The gate {gate.name} can't be overridden: {gate.evidence}")
+    elif command.confirmation != pod.pod.name:
+        ctx.update_run(message=f"Not overridden: type {pod.pod.name}, the pod's own name")
     else:
-        turn.say("override", f"{gate.name} overridden for {pod.pod.name}: {gate.evidence}", pod.pod)
-        turn.set(overrides=turn.state.overrides | {(pod.pod.uid, gate.name)})
+        ctx.record("override", f"{gate.name} overridden for {pod.pod.name}: {gate.evidence}", pod.pod)
+        ctx.update(overrides=ctx.state.overrides | {(pod.pod.uid, gate.name)})
 
 
 # --- skipping a node --------------------------------------------------------------------------------------------------
 
 
-def skip(turn: Turn) -> None:
-    """The operator skips the node at work."""
-    node = turn.run.node
+def request_skip(ctx: StepContext) -> None:
+    """Mark the current node to be skipped."""
+    node = ctx.run.node
     if node is None:
-        turn.set_run(message="No node is left to skip")
-    elif node.step.giving_back:
-        turn.set_run(message=f"{node.name} is being uncordoned already")
-    elif turn.state.skipping != node.name:
-        turn.say("skip", f"the operator skips {node.name}: {_what_follows(node)}")
-        turn.set(skipping=node.name)
-        pausing = turn.run.status is RunStatus.PAUSED or turn.run.pausing
+        ctx.update_run(message="No node is left to skip")
+    elif node.step.is_releasing:
+        ctx.update_run(message=f"{node.name} is being uncordoned already")
+    elif ctx.state.skipping != node.name:
+        ctx.record("skip", f"the operator skips {node.name}: {_describe_skip(node)}")
+        ctx.update(skipping=node.name)
+        pausing = ctx.run.status is RunStatus.PAUSED or ctx.run.pausing
         when = " once the run is resumed" if pausing else ""
-        turn.set_run(message=f"Skipping {node.name}{when}: {_what_follows(node)}")
+        ctx.update_run(message=f"Skipping {node.name}{when}: {_describe_skip(node)}")
 
 
-def _what_follows(node: NodeRun) -> str:
-    if node.step.untouched and not node.cordoned_by_us:
+def _describe_skip(node: NodeRun) -> str:
+    if node.step.is_untouched and not node.cordoned_by_us:
         return "it stays as it is"
     return "nothing more is evicted, and it is uncordoned"
 
 
-def pass_over(turn: Turn) -> bool:
-    """Turn a skipped node towards its end. True when that is all there is to do with what was just read."""
-    node = turn.run.node
-    if node is None or node.name != turn.state.skipping:
-        if turn.state.skipping:
-            turn.set(skipping="")
+def advance_skip(ctx: StepContext) -> bool:
+    """Move a skipped node toward its end. Return True if nothing else should be done with this snapshot."""
+    node = ctx.run.node
+    if node is None or node.name != ctx.state.skipping:
+        if ctx.state.skipping:
+            ctx.update(skipping="")
         return False
-    if node.step.untouched and not node.cordoned_by_us:
-        turn.step_node(NodeStep.SKIPPED, "skipped by the operator")
-        turn.set_run(current=turn.run.current + 1)
-        turn.set(listed=False, skipping="")
+    if node.step.is_untouched and not node.cordoned_by_us:
+        ctx.enter_node_step(NodeStep.SKIPPED, "skipped by the operator")
+        ctx.update_run(current=ctx.run.current + 1)
+        ctx.update(pods_listed=False, skipping="")
         return True
-    if node.step is NodeStep.DRAIN and _still_unknown(turn):
+    if node.step is NodeStep.DRAIN and _skip_remaining_pods(ctx):
         return True
-    # A cordon whose outcome is not known yet is found out as ever: then it is the next reading's turn.
-    if node.step is not NodeStep.CORDON and not node.step.giving_back:
-        turn.step_node(NodeStep.UNCORDON)
+    # A cordon with an unknown outcome is first resolved as usual, so the skip continues with the next snapshot.
+    if node.step is not NodeStep.CORDON and not node.step.is_releasing:
+        ctx.enter_node_step(NodeStep.UNCORDON)
     return False
 
 
-def _still_unknown(turn: Turn) -> bool:
-    """Nobody else is evicted; whether one eviction was carried out may still have to be found out."""
-    pods.follow_sent(turn)
-    for pod in turn.node.pods:
-        if pod.step.open:
-            turn.set_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note="its node was skipped")
-    return turn.state.closing is not None or any(pod.step is PodStep.EVICT for pod in turn.node.pods)
+def _skip_remaining_pods(ctx: StepContext) -> bool:
+    """Skip the pods not yet evicted. Return True if an eviction's outcome is still unknown or the run is closing."""
+    evict.track_sent_evictions(ctx)
+    for pod in ctx.node.pods:
+        if pod.step.awaits_eviction:
+            ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note="its node was skipped")
+    return ctx.state.closing is not None or any(pod.step is PodStep.EVICT for pod in ctx.node.pods)

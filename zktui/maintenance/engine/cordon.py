@@ -1,4 +1,4 @@
-"""Cordoning nodes ahead of their turn, and whose a cordon is when nobody told."""
+"""Cordoning of nodes ahead of their turn, and resolution of cordon requests that got no response."""
 
 from __future__ import annotations
 
@@ -6,78 +6,84 @@ from zktui.core.kube.objects import Node
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.run import NodeRun, NodeStep
 from zktui.maintenance.state.effects import CordonNode
-from zktui.maintenance.state.node_annotations import on_cordon, run_of
-from zktui.maintenance.state.run_state import Turn
+from zktui.maintenance.state.node_annotations import build_cordon_annotations, get_cordon_run_id
+from zktui.maintenance.state.run_state import StepContext
 
 
-def settle_doubt(turn: Turn, seen: Node) -> None:
-    """A cordon of ours was not answered, and this node is cordoned: by us, if it carries this run's id."""
-    if seen.name not in turn.state.doubt or not seen.unschedulable:
+def resolve_unconfirmed_cordon(ctx: StepContext, observed: Node) -> None:
+    """Decide whose cordon is on a node after a request got no response, by the run id in its annotation."""
+    if observed.name not in ctx.state.unconfirmed_cordons or not observed.unschedulable:
         return
-    turn.set(doubt=turn.state.doubt - {seen.name})
-    mine = run_of(seen) == turn.run.id
-    turn.set_named(seen.name, cordoned_by_us=mine)
-    turn.say("note", f"{seen.name} is cordoned, {'by this run' if mine else 'by someone else'}")
+    ctx.update(unconfirmed_cordons=ctx.state.unconfirmed_cordons - {observed.name})
+    is_own = get_cordon_run_id(observed) == ctx.run.id
+    ctx.update_named_node(observed.name, cordoned_by_us=is_own)
+    ctx.record("note", f"{observed.name} is cordoned, {'by this run' if is_own else 'by someone else'}")
 
 
-def still_ahead(turn: Turn) -> bool:
-    """Cordon what the plan wants cordoned before this node. True while that is not settled.
+def cordon_ahead(ctx: StepContext) -> bool:
+    """Cordon the nodes that the plan wants cordoned before the current one. Return True while any is unresolved.
 
-    It is a preference that a drain does not rest on: a node that is gone, replaced or cordoned by others is left so.
+    The drain does not depend on this. A node that was deleted, replaced or cordoned by others is left as it is.
     """
-    for name in _wanted(turn):
-        later = next((n for n in turn.run.nodes if n.name == name), None)
-        if later is None or later.step is not NodeStep.PENDING or name in turn.state.ahead:
+    for name in _list_planned_cordons(ctx):
+        later_node = next((n for n in ctx.run.nodes if n.name == name), None)
+        if later_node is None or later_node.step is not NodeStep.PENDING or name in ctx.state.cordon_ahead_done:
             continue
-        if not turn.facts.nodes.fresh(turn.now):
-            turn.tell(f"{name} is to be cordoned ahead: {turn.facts.nodes.why or 'the nodes were read too long ago'}")
+        if not ctx.snapshot.nodes.is_fresh(ctx.now):
+            ctx.set_message(
+                f"{name} is to be cordoned ahead: {ctx.snapshot.nodes.reason or 'the nodes were read too long ago'}"
+            )
             return True
-        seen = next((n for n in turn.facts.nodes.value or () if n.name == name and n.uid == later.uid), None)
-        if seen is None:
-            _settled(turn, name, f"{name} is not there any more: nothing to cordon ahead")
-        elif seen.unschedulable:
-            settle_doubt(turn, seen)
-            _settled(turn, name)
+        observed = next((n for n in ctx.snapshot.nodes.value or () if n.name == name and n.uid == later_node.uid), None)
+        if observed is None:
+            _mark_done(ctx, name, f"{name} is not there any more: nothing to cordon ahead")
+        elif observed.unschedulable:
+            resolve_unconfirmed_cordon(ctx, observed)
+            _mark_done(ctx, name)
         else:
-            _send(turn, seen)
+            _send_cordon(ctx, observed)
             return True
     return False
 
 
-def _wanted(turn: Turn) -> tuple[str, ...]:
-    if not turn.run.plan.options.cordon_ahead:
+def _list_planned_cordons(ctx: StepContext) -> tuple[str, ...]:
+    if not ctx.run.plan.options.cordon_ahead:
         return ()
-    return next((plan.ahead for plan in turn.run.plan.nodes if plan.name == turn.node.name), ())
+    return next((plan.cordon_ahead for plan in ctx.run.plan.nodes if plan.name == ctx.node.name), ())
 
 
-def _settled(turn: Turn, name: str, text: str = "") -> None:
-    turn.set(ahead=turn.state.ahead | {name})
+def _mark_done(ctx: StepContext, name: str, text: str = "") -> None:
+    ctx.update(cordon_ahead_done=ctx.state.cordon_ahead_done | {name})
     if text:
-        turn.say("note", text)
+        ctx.record("note", text)
 
 
-def _send(turn: Turn, seen: Node) -> None:
-    if turn.now < turn.state.cordon_at or not lease_renewal.ready(turn, "cordon", seen.name):
+def _send_cordon(ctx: StepContext, observed: Node) -> None:
+    if ctx.now < ctx.state.cordon_retry_at or not lease_renewal.announce_intent(ctx, "cordon", observed.name):
         return
-    turn.tell(f"cordoning {seen.name} ahead")
-    change = CordonNode(seen, True, on_cordon(seen, turn.run.id, keep=turn.run.plan.options.keep_node))
-    turn.do(change, "cordon", f"cordon ahead {seen.name}, so that no member lands there to be moved again")
+    ctx.set_message(f"cordoning {observed.name} ahead")
+    change = CordonNode(
+        observed, True, build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.keep_node)
+    )
+    ctx.send(change, "cordon", f"cordon ahead {observed.name}, so that no member lands there to be moved again")
 
 
-def watch_ahead(turn: Turn) -> None:
-    """A node cordoned ahead that is open again has been uncordoned by someone else: it is theirs until its turn."""
-    if not turn.facts.nodes.fresh(turn.now):
+def track_early_cordons(ctx: StepContext) -> None:
+    """Detect early cordons that someone else has removed. Such a node is left alone until its turn."""
+    if not ctx.snapshot.nodes.is_fresh(ctx.now):
         return
-    seen = {n.name: n for n in turn.facts.nodes.value or ()}
-    for later in turn.run.nodes[turn.run.current + 1 :]:
-        if later.cordoned_by_us and later.name in turn.state.ahead:
-            _watch(turn, later, seen.get(later.name))
+    by_name = {n.name: n for n in ctx.snapshot.nodes.value or ()}
+    for later_node in ctx.run.nodes[ctx.run.current + 1 :]:
+        if later_node.cordoned_by_us and later_node.name in ctx.state.cordon_ahead_done:
+            _check_early_cordon(ctx, later_node, by_name.get(later_node.name))
 
 
-def _watch(turn: Turn, later: NodeRun, seen: Node | None) -> None:
-    if seen is None or seen.uid != later.uid:
-        turn.set_named(later.name, cordoned_by_us=False)
-        turn.say("note", f"{later.name}, cordoned ahead, is gone: nothing to uncordon")
-    elif not seen.unschedulable:
-        turn.set_named(later.name, cordoned_by_us=False)
-        turn.say("note", f"{later.name}, cordoned ahead, was uncordoned by someone else: it stays so until its turn")
+def _check_early_cordon(ctx: StepContext, later_node: NodeRun, observed: Node | None) -> None:
+    if observed is None or observed.uid != later_node.uid:
+        ctx.update_named_node(later_node.name, cordoned_by_us=False)
+        ctx.record("note", f"{later_node.name}, cordoned ahead, is gone: nothing to uncordon")
+    elif not observed.unschedulable:
+        ctx.update_named_node(later_node.name, cordoned_by_us=False)
+        ctx.record(
+            "note", f"{later_node.name}, cordoned ahead, was uncordoned by someone else: it stays so until its turn"
+        )

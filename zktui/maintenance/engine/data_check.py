@@ -1,56 +1,59 @@
-"""Verifies that a member with the only copy of the data still has it after its move."""
+"""The check that a member with the only copy of the data still has it after its move."""
 
 from __future__ import annotations
 
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.types import Ensemble, ServerMode
-from zktui.maintenance.engine.finish import fail
+from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.gates.data_loss import is_loss_accepted, is_only_copy
 from zktui.maintenance.model.run import PodRun, PodStep
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.recreation import successors
-from zktui.maintenance.state.run_state import Turn
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.recreation import find_successors
+from zktui.maintenance.state.run_state import StepContext
 
 
-def check_data(turn: Turn) -> None:
-    """Record each such member's watermark while it runs, and compare it with its replacement's first answer."""
-    node = turn.run.node
+def check_data(ctx: StepContext) -> None:
+    """Record each such member's watermark while it runs, and compare it with its replacement's first reply."""
+    node = ctx.run.node
     for pod in node.pods if node is not None else ():
-        ensemble = turn.state.ensemble(pod.ensemble)
-        if ensemble is None or pod.step in (PodStep.STAYS, PodStep.SKIPPED):
+        ensemble = ctx.state.get_ensemble(pod.ensemble)
+        if ensemble is None or pod.step in (PodStep.IGNORED, PodStep.SKIPPED):
             continue
-        if pod.watermark is not None and _compare(turn, ensemble, pod, pod.watermark):
-            turn.set_pod(pod.pod.uid, watermark=None)
+        if pod.watermark is not None and _verify_replacement(ctx, ensemble, pod, pod.watermark):
+            ctx.update_pod(pod.pod.uid, watermark=None)
         else:
-            turn.set_pod(pod.pod.uid, watermark=_update_watermark(turn.facts, ensemble, pod))
+            ctx.update_pod(pod.pod.uid, watermark=_update_watermark(ctx.snapshot, ensemble, pod))
 
 
-def _update_watermark(facts: Facts, ensemble: Ensemble, pod: PodRun) -> Watermark | None:
-    """Whether a member needs a watermark is decided before its eviction, while the other members are undisturbed."""
-    original = next((p for p in facts.members_pods(ensemble) if p.uid == pod.pod.uid), None)
-    if original is None or original.uid not in facts.reports:
+def _update_watermark(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: PodRun) -> Watermark | None:
+    """Return the member's new watermark, or None if it needs none.
+
+    The need is decided before the eviction, while the other members are undisturbed.
+    """
+    original = next((p for p in snapshot.get_member_pods(ensemble) if p.uid == pod.pod.uid), None)
+    if original is None or original.uid not in snapshot.reports:
         return pod.watermark
-    is_needed = is_only_copy(facts, ensemble, original) if pod.step.open else pod.watermark is not None
-    return take_watermark(facts.reports[original.uid], pod.watermark) if is_needed else None
+    is_needed = is_only_copy(snapshot, ensemble, original) if pod.step.awaits_eviction else pod.watermark is not None
+    return take_watermark(snapshot.reports[original.uid], pod.watermark) if is_needed else None
 
 
-def _compare(turn: Turn, ensemble: Ensemble, pod: PodRun, before: Watermark) -> bool:
+def _verify_replacement(ctx: StepContext, ensemble: Ensemble, pod: PodRun, before: Watermark) -> bool:
     """Fail the run if the replacement has lost data. Return False while no replacement is serving."""
-    for replacement in successors(pod.pod, pod.line, turn.facts.members_pods(ensemble)):
-        report = turn.facts.reports.get(replacement.uid)
+    for replacement in find_successors(pod.pod, pod.tracker, ctx.snapshot.get_member_pods(ensemble)):
+        report = ctx.snapshot.reports.get(replacement.uid)
         after = take_watermark(report) if report is not None else None
         if report is None or after is None:
             continue
         if report.mode is ServerMode.FOLLOWER:  # It has the data of another voter.
             return True
         result, name = compare_watermarks(before, after), replacement.name
-        planned = turn.state.planned(pod, turn.node.name)
+        planned = ctx.state.find_planned_member(pod, ctx.node.name)
         if result.warning:
-            turn.say("note", f"Warning: {name} could not be checked for data loss: {result.warning}", replacement.key)
-        elif result.loss and is_loss_accepted(turn.facts, ensemble, replacement, turn.run.plan.options, planned):
-            turn.say("note", f"{name} lost data, as acknowledged: {result.loss}", replacement.key)
+            ctx.record("note", f"Warning: {name} could not be checked for data loss: {result.warning}", replacement.key)
+        elif result.loss and is_loss_accepted(ctx.snapshot, ensemble, replacement, ctx.run.plan.options, planned):
+            ctx.record("note", f"{name} lost data, as acknowledged: {result.loss}", replacement.key)
         elif result.loss:
             advice = "Stop its clients, and restore the data from a backup or from its old node"
-            fail(turn, f"Data loss on {name}: {result.loss}, and no other voter holds a copy. {advice}")
+            fail_run(ctx, f"Data loss on {name}: {result.loss}, and no other voter holds a copy. {advice}")
         return True
     return False

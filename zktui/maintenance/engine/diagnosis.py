@@ -1,4 +1,4 @@
-"""Quote why a member does not come back, in the journal and in what the run is waiting for."""
+"""Reporting of the reasons why a member does not rejoin, in the journal and in the pod's note."""
 
 from __future__ import annotations
 
@@ -6,33 +6,33 @@ from collections.abc import Sequence
 
 from zktui.core.diagnosis.absences import Absence, AbsenceCause
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
-from zktui.maintenance.state.run_state import Reason, Turn
+from zktui.maintenance.state.run_state import PauseReason, StepContext
 
 
-def quote_causes(turn: Turn, causes: Sequence[AbsenceCause]) -> None:
+def report_causes(ctx: StepContext, causes: Sequence[AbsenceCause]) -> None:
     """Add each cause to the note that `observe` has just written, and record it in the journal once."""
-    node = turn.run.node
+    node = ctx.run.node
     if node is None:
         return
-    evicted = [pod for pod in node.pods if pod.member and pod.step.left]
+    evicted = [pod for pod in node.pods if pod.member and pod.step.is_deleted]
     # Before the uncordon, a member that has no other node is Pending as planned.
-    planned = [pod for pod in evicted if pod.step is PodStep.WAITS and node.step is not NodeStep.REJOIN]
+    planned = [pod for pod in evicted if pod.step is PodStep.UNSCHEDULABLE and node.step is not NodeStep.REJOIN]
     unexpected = [entry for entry in causes if not any(_is_replacement(entry.absence, pod) for pod in planned)]
-    for explained in unexpected:
-        absence = explained.absence
+    for entry in unexpected:
+        absence = entry.absence
         key = absence.pod.key if absence.pod is not None else None
-        text = f"{absence.name} {'is down' if key else 'cannot be recreated'}: {explained.cause}"
-        if turn.first_time(Reason("cause", f"{key.uid if key else node.name} {text}", text)):
-            turn.say("note", text, key)
+        text = f"{absence.name} {'is down' if key else 'cannot be recreated'}: {entry.cause}"
+        if ctx.mark_reported(PauseReason("cause", f"{key.uid if key else node.name} {text}", text)):
+            ctx.record("note", text, key)
     for pod in evicted:
-        matches = (explained.cause for explained in unexpected if _is_replacement(explained.absence, pod))
-        cause = next(matches, "") if pod.step.away else ""
+        matches = (entry.cause for entry in unexpected if _is_replacement(entry.absence, pod))
+        cause = next(matches, "") if pod.step.is_down else ""
         if cause and cause not in pod.note:
             # The note of an unscheduled pod only repeats the scheduler's message.
             is_unscheduled = pod.successor is not None and not pod.successor_node
-            turn.set_pod(pod.pod.uid, note=f"{'Pending' if is_unscheduled else pod.note}; {cause}")
+            ctx.update_pod(pod.pod.uid, note=f"{'Pending' if is_unscheduled else pod.note}; {cause}")
         if cause != pod.cause:
-            turn.set_pod(pod.pod.uid, cause=cause)
+            ctx.update_pod(pod.pod.uid, cause=cause)
 
 
 def _is_replacement(absence: Absence, evicted: PodRun) -> bool:

@@ -1,59 +1,60 @@
-"""What a plan has promised, held against what was just read: how many elections its evictions cost.
+"""The check that a run does not cause more elections than its plan predicted.
 
-A run may wait for long before it comes to a node. Whoever said yes to "no elections" did not say yes to one.
+A run may wait a long time before it reaches a node. A user who approved a plan without elections did not approve one
+with an election.
 """
 
 from __future__ import annotations
 
 from zktui.core.interfaces import Reply, Success
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.planner.node_order import elections_of
+from zktui.maintenance.planner.node_order import count_elections
 from zktui.maintenance.state.effects import EvictPod
-from zktui.maintenance.state.run_state import Reason, Turn
+from zktui.maintenance.state.run_state import PauseReason, StepContext
 from zktui.util.text import format_count
 
-ACCEPTED = "elections"
-"""Among the acknowledged codes: further elections need no question. `--yes` says so, too."""
+ELECTIONS_CODE = "elections"
+"""The acknowledgment code that accepts further elections without a pause. `--yes` implies it."""
 
 
-def broken(turn: Turn) -> Reason | None:
-    """Why the node at work can't be begun as it was planned; None while the plan's word holds.
+def find_excess_elections(ctx: StepContext) -> PauseReason | None:
+    """Return a pause reason if the run now needs more elections than planned, else None.
 
-    A run that was resumed was planned again, perhaps while nobody led: that plan has promised nothing.
+    A resumed run is exempt, because it was planned again, possibly while there was no leader.
     """
-    if turn.state.part > 1:
+    if ctx.state.part > 1:
         return None
-    promised, ahead = turn.run.plan.elections, _ahead(turn)
-    whole = turn.state.elections + elections_of(turn.facts, turn.state.ensembles, ahead)
-    if whole <= promised:
+    planned, remaining = ctx.run.plan.elections, _list_remaining_uids(ctx)
+    total = ctx.state.elections + count_elections(ctx.snapshot, ctx.state.ensembles, remaining)
+    if total <= planned:
         return None
-    leads = [
+    leader_names = [
         p.name
-        for e in turn.state.ensembles
-        for p in turn.facts.members_pods(e)
-        if p.uid in ahead and _leads(turn, p.uid)
+        for e in ctx.state.ensembles
+        for p in ctx.snapshot.get_member_pods(e)
+        if p.uid in remaining and _is_leader(ctx, p.uid)
     ]
-    why = f", since {' and '.join(leads)} on {turn.node.name} leads now" if leads else ""
-    text = f"the plan had {format_count(promised, 'election')}, and now it takes {whole}{why}"
-    return Reason("elections", " ".join((str(whole), turn.node.name, *leads)), text)
+    cause = f", since {' and '.join(leader_names)} on {ctx.node.name} leads now" if leader_names else ""
+    text = f"the plan had {format_count(planned, 'election')}, and now it takes {total}{cause}"
+    return PauseReason("elections", " ".join((str(total), ctx.node.name, *leader_names)), text)
 
 
-def reckon(turn: Turn, change: EvictPod, reply: Reply[object]) -> None:
-    """Count the election that a granted eviction costs, by what was read right before it."""
+def add_election_cost(ctx: StepContext, change: EvictPod, reply: Reply[object]) -> None:
+    """Count the election that a granted eviction causes, according to the snapshot read right before it."""
     if isinstance(reply, Success):
-        cost = elections_of(turn.facts, turn.state.ensembles, (change.pod.uid,))
-        turn.set(elections=turn.state.elections + cost)
+        cost = count_elections(ctx.snapshot, ctx.state.ensembles, (change.pod.uid,))
+        ctx.update(elections=ctx.state.elections + cost)
 
 
-def _ahead(turn: Turn) -> list[str]:
-    """UIDs of the members that are still to go, in their order: on each node its leader last."""
-    here = [pod.pod.uid for pod in turn.node.pods if pod.member and pod.step.open]
-    rest = [node.name for node in turn.run.nodes[turn.run.current + 1 :]]
-    pods = [pod for ensemble in turn.state.ensembles for pod in turn.facts.members_pods(ensemble)]
-    groups = [here, *([pod.uid for pod in pods if pod.node == name] for name in rest)]
-    return [uid for group in groups for uid in sorted(group, key=lambda uid: _leads(turn, uid))]
+def _list_remaining_uids(ctx: StepContext) -> list[str]:
+    """Return the UIDs of the members still to be evicted, in order, with leaders last on each node."""
+    on_current_node = [pod.pod.uid for pod in ctx.node.pods if pod.member and pod.step.awaits_eviction]
+    later_nodes = [node.name for node in ctx.run.nodes[ctx.run.current + 1 :]]
+    pods = [pod for ensemble in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(ensemble)]
+    groups = [on_current_node, *([pod.uid for pod in pods if pod.node == name] for name in later_nodes)]
+    return [uid for group in groups for uid in sorted(group, key=lambda uid: _is_leader(ctx, uid))]
 
 
-def _leads(turn: Turn, uid: str) -> bool:
-    report = turn.facts.reports.get(uid)
+def _is_leader(ctx: StepContext, uid: str) -> bool:
+    report = ctx.snapshot.reports.get(uid)
     return report is not None and report.mode is ServerMode.LEADER

@@ -1,4 +1,4 @@
-"""Draining the node at work: others first, members last, each eviction sent once and its outcome found out."""
+"""The drain of the current node, members last. Each eviction is sent once, and its outcome is then determined."""
 
 from __future__ import annotations
 
@@ -12,333 +12,363 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
 from zktui.core.zookeeper.types import ServerMode, ServerRole
 from zktui.maintenance.engine import lease_renewal, unknown_servers
-from zktui.maintenance.engine.finish import fail
-from zktui.maintenance.gates.evaluate import Asked, Moved, judge
-from zktui.maintenance.gates.recovery import node_gate
-from zktui.maintenance.gates.remediations import out_of_service_offer
-from zktui.maintenance.model.eviction_result import Judged, Outcome, judge_reply
-from zktui.maintenance.model.grace_period import grace_of
-from zktui.maintenance.model.run import Gate, GateName, HoldKind, PodRun, PodStep, Standing
-from zktui.maintenance.snapshot.drain_filters import overdue
+from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
+from zktui.maintenance.gates.recovery import check_node_ready
+from zktui.maintenance.gates.remediations import build_out_of_service_action
+from zktui.maintenance.model.eviction_result import EvictionOutcome, EvictionResult, classify_reply
+from zktui.maintenance.model.grace_period import resolve_grace_period
+from zktui.maintenance.model.run import Gate, GateName, GateStatus, HoldKind, PodRun, PodStep
+from zktui.maintenance.snapshot.drain_filters import check_delete_timeout
 from zktui.maintenance.state.effects import EvictPod
-from zktui.maintenance.state.run_state import Turn, node_seen, pod_seen
+from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
 
 GRACE_MARGIN = 30.0
-"""Seconds beyond its grace after which a terminating pod is overdue."""
+"""Seconds beyond its grace period after which a terminating pod is overdue."""
 
 
-def work(turn: Turn) -> bool:
-    """Do the next thing for the pods of this node. True when every pod that had to go is gone."""
-    if not follow_sent(turn):
+def advance_drain(ctx: StepContext) -> bool:
+    """Take the next step for the current node's pods. Return True once every pod to be evicted is deleted."""
+    if not track_sent_evictions(ctx):
         return False
-    others = [p for p in turn.node.pods if not p.member and not p.step.over]
+    others = [p for p in ctx.node.pods if not p.member and not p.step.is_finished]
     if others:
-        _next_other(turn, others)
+        _evict_next_other(ctx, others)
         return False
-    members = [p for p in turn.node.pods if p.member and not p.step.over]
-    if any(p.step in (PodStep.EVICT, PodStep.LEAVING) for p in members):
+    members = [p for p in ctx.node.pods if p.member and not p.step.is_finished]
+    if any(p.step in (PodStep.EVICT, PodStep.TERMINATING) for p in members):
         return False
     if members:
-        if turn.state.scope is not None and turn.state.scope.decide:
-            _next_member(turn, members)
+        if ctx.state.scope is not None and ctx.state.scope.for_gates:
+            _evict_next_member(ctx, members)
         return False
     return True
 
 
-def first_to_go(turn: Turn) -> PodRun | None:
-    """Whom `work` would take first if nothing kept it from going."""
-    others = [p for p in turn.node.pods if not p.member and p.step.open]
-    return next(iter(others or in_order(turn, [p for p in turn.node.pods if p.member])), None)
+def find_next_pod(ctx: StepContext) -> PodRun | None:
+    """Return the pod that `advance_drain` would evict first if all gates were open."""
+    others = [p for p in ctx.node.pods if not p.member and p.step.awaits_eviction]
+    return next(iter(others or order_members(ctx, [p for p in ctx.node.pods if p.member])), None)
 
 
-def about_to_go(turn: Turn) -> bool:
-    """The Lease names a pod of this node, and nothing that was read keeps it: the next reading decides on it."""
-    node, intent = turn.run.node, turn.state.intent
+def is_eviction_imminent(ctx: StepContext) -> bool:
+    """Return whether the Lease announces the eviction of a pod with open gates, which the next snapshot decides."""
+    node, intent = ctx.run.node, ctx.state.intent
     if node is None or intent is None or intent[0] != "evict":
         return False
-    return any(pod.pod.uid == intent[1] and all(gate.open for gate in pod.gates) for pod in node.pods)
+    return any(pod.pod.uid == intent[1] and all(gate.is_open for gate in pod.gates) for pod in node.pods)
 
 
-def follow_sent(turn: Turn) -> bool:
-    """Find out what became of evictions that were sent. Sends nothing. False when the run comes to its end by it."""
-    for pod in turn.node.pods:
+def track_sent_evictions(ctx: StepContext) -> bool:
+    """Determine the outcome of the evictions already sent, without sending any. Return False if that ends the run."""
+    for pod in ctx.node.pods:
         if pod.step is PodStep.EVICT:
-            _find_out(turn, pod)
-        elif pod.step is PodStep.LEAVING:
-            _watch_leaving(turn, pod)
-        if turn.state.closing is not None:
+            _resolve_unknown_eviction(ctx, pod)
+        elif pod.step is PodStep.TERMINATING:
+            _track_termination(ctx, pod)
+        if ctx.state.closing is not None:
             return False
     return True
 
 
-def in_order(turn: Turn, members: list[PodRun]) -> list[PodRun]:
-    """Who goes first: those that can land, then the leader last. A preference, decided again before each step."""
+def order_members(ctx: StepContext, members: list[PodRun]) -> list[PodRun]:
+    """Sort the members still to be evicted: schedulable ones first, then observers before voters and the leader last.
 
-    def goes(pod: PodRun) -> tuple[bool, bool, bool, str]:
-        report = turn.facts.reports.get(pod.pod.uid)
-        planned = turn.state.planned(pod, turn.node.name)
-        ensemble = turn.state.ensemble(pod.ensemble)
-        members = turn.facts.members(ensemble) if ensemble is not None else ()
+    The order is a preference, and is decided again before each step.
+    """
+
+    def sort_key(pod: PodRun) -> tuple[bool, bool, bool, str]:
+        report = ctx.snapshot.reports.get(pod.pod.uid)
+        planned = ctx.state.find_planned_member(pod, ctx.node.name)
+        ensemble = ctx.state.get_ensemble(pod.ensemble)
+        members = ctx.snapshot.list_members(ensemble) if ensemble is not None else ()
         server = next((m.server for m in members if m.pod.uid == pod.pod.uid), None)
         voter = server is None or server.role is ServerRole.PARTICIPANT
-        waits = planned is not None and planned.landing.waits
-        return (waits, report is not None and report.mode is ServerMode.LEADER, voter, pod.pod.name)
+        needs_uncordon = planned is not None and planned.placement.needs_uncordon
+        return (needs_uncordon, report is not None and report.mode is ServerMode.LEADER, voter, pod.pod.name)
 
-    return sorted((p for p in members if p.step.open), key=goes)
+    return sorted((p for p in members if p.step.awaits_eviction), key=sort_key)
 
 
-def judge_member(turn: Turn, pod: PodRun) -> tuple[Gate, ...]:
-    """The gates before this member, with since when each is closed and what a typed word has opened."""
-    ensemble = turn.state.ensemble(pod.ensemble)
+def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
+    """Evaluate the member's gates, and add how long each has been closed and whether it is overridden."""
+    ensemble = ctx.state.get_ensemble(pod.ensemble)
     assert ensemble is not None, "members belong to the plan's ensembles"
-    run, node = turn.run, turn.node
-    moved: dict[tuple[str, str], Moved] = {}
+    run, node = ctx.run, ctx.node
+    moved: dict[tuple[str, str], MovedMember] = {}
     for other in (p for n in run.nodes for p in n.pods if p.member and p.ensemble is not None):
-        same = (other.pod.namespace, other.pod.name) == (pod.pod.namespace, pod.pod.name)
-        if (other.step is PodStep.LEAVING or other.step.left) and not same and other.ensemble:
+        is_same_pod = (other.pod.namespace, other.pod.name) == (pod.pod.namespace, pod.pod.name)
+        if (other.step is PodStep.TERMINATING or other.step.is_deleted) and not is_same_pod and other.ensemble:
             successor = other.successor.uid if other.successor is not None else ""
             key = (other.ensemble.uid, f"{other.pod.namespace}/{other.pod.name}")
-            moved[key] = Moved(other.pod.name, other.ensemble.uid, other.step, successor)
-    asked = Asked(
+            moved[key] = MovedMember(other.pod.name, other.ensemble.uid, other.step, successor)
+    request = GateInput(
         ensemble,
         pod.pod,
         node.name,
         run.plan.options,
-        turn.state.holder,
-        turn.state.leases,
-        turn.state.planned(pod, node.name),
+        ctx.state.holder,
+        ctx.state.leases,
+        ctx.state.find_planned_member(pod, node.name),
         tuple(moved.values()),
-        {uid: good.since for uid, good in turn.state.good.items()},
-        turn.state.evicted,
-        turn.state.refused.get(pod.pod.uid, ("", "")),
+        {uid: period.since for uid, period in ctx.state.stable_periods.items()},
+        ctx.state.evicted,
+        ctx.state.rejections.get(pod.pod.uid, ("", "")),
         stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.current == len(run.nodes) - 1,
     )
-    since: Mapping[GateName, float | None] = {gate.name: gate.since for gate in pod.gates}
-    return tuple(_carry(turn, pod, gate, since.get(gate.name)) for gate in judge(turn.facts, asked, turn.now))
+    closed_since: Mapping[GateName, float | None] = {gate.name: gate.closed_since for gate in pod.gates}
+    return tuple(
+        _with_history(ctx, pod, gate, closed_since.get(gate.name))
+        for gate in evaluate_gates(ctx.snapshot, request, ctx.now)
+    )
 
 
-def _carry(turn: Turn, pod: PodRun, gate: Gate, since: float | None) -> Gate:
-    if gate.standing is Standing.OK:
+def _with_history(ctx: StepContext, pod: PodRun, gate: Gate, closed_since: float | None) -> Gate:
+    if gate.status is GateStatus.OK:
         return gate
-    typed = (pod.pod.uid, gate.name) in turn.state.overrides and not gate.final
-    return replace(gate, since=since if since is not None else turn.now, overridden=typed)
+    overridden = (pod.pod.uid, gate.name) in ctx.state.overrides and not gate.final
+    return replace(gate, closed_since=closed_since if closed_since is not None else ctx.now, overridden=overridden)
 
 
-def show_gates(turn: Turn, pod: PodRun) -> bool:
-    """Judge a member's gates and put them into the run. True when all are open."""
-    gates = judge_member(turn, pod)
-    closed = [gate for gate in gates if not gate.open]
+def update_gates(ctx: StepContext, pod: PodRun) -> bool:
+    """Evaluate a member's gates and store them in the run. Return whether all are open."""
+    gates = evaluate_member_gates(ctx, pod)
+    closed = [gate for gate in gates if not gate.is_open]
     note = closed[0].evidence if closed else ""
-    before = {gate.name for gate in pod.gates if gate.standing is Standing.BLOCKED}
+    already_blocked = {gate.name for gate in pod.gates if gate.status is GateStatus.BLOCKED}
     for gate in closed:
-        if gate.standing is Standing.BLOCKED and gate.name not in before:
-            turn.say("gate", f"{pod.pod.name}: {gate.name} is blocked: {gate.evidence}", pod.pod)
-    turn.set_pod(pod.pod.uid, step=PodStep.GATE, gates=gates, note=note)
+        if gate.status is GateStatus.BLOCKED and gate.name not in already_blocked:
+            ctx.record("gate", f"{pod.pod.name}: {gate.name} is blocked: {gate.evidence}", pod.pod)
+    ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=gates, note=note)
     if closed:
-        turn.tell(f"{pod.pod.name} waits for {closed[0].name}: {closed[0].evidence}")
-        _give_up(turn, pod, f"{pod.pod.name} waited for {closed[0].name}", f": {closed[0].evidence}")
+        ctx.set_message(f"{pod.pod.name} waits for {closed[0].name}: {closed[0].evidence}")
+        _fail_on_timeout(ctx, pod, f"{pod.pod.name} waited for {closed[0].name}", f": {closed[0].evidence}")
     return not closed
 
 
-def may_begin(turn: Turn) -> bool:
-    """Whether some member of the node may go, so that the node may be cordoned; true for a node without members."""
-    if not unknown_servers.may_begin(turn):
+def can_start_drain(ctx: StepContext) -> bool:
+    """Return whether the node can be cordoned: one of its members can be evicted, or it has no members."""
+    if not unknown_servers.can_start_drain(ctx):
         return False
-    members = in_order(turn, [p for p in turn.node.pods if p.member])
-    return not members or _choose(turn, members) is not None
+    members = order_members(ctx, [p for p in ctx.node.pods if p.member])
+    return not members or _choose_member(ctx, members) is not None
 
 
-def _choose(turn: Turn, ordered: list[PodRun]) -> PodRun | None:
-    """The first whose gates are all open: a blocked follower does not keep another from going.
+def _choose_member(ctx: StepContext, ordered: list[PodRun]) -> PodRun | None:
+    """Return the first member whose gates are all open, so that a blocked follower does not hold up the others.
 
-    If there is none, the first one's gates are shown, since it is the one to wait for.
+    If there is none, show the gates of the first member, which is the one to wait for.
     """
-    able = [pod for pod in ordered if all(gate.open for gate in judge_member(turn, pod)) and _may_try(turn, pod)]
-    shown = (able or ordered)[0]
+    evictable = [
+        pod for pod in ordered if all(gate.is_open for gate in evaluate_member_gates(ctx, pod)) and _can_retry(ctx, pod)
+    ]
+    shown = (evictable or ordered)[0]
     for other in ordered:
         if other.pod != shown.pod and other.step is PodStep.GATE:
-            turn.set_pod(other.pod.uid, step=PodStep.PENDING, gates=(), note="")
-    return shown if show_gates(turn, shown) and able else None
+            ctx.update_pod(other.pod.uid, step=PodStep.PENDING, gates=(), note="")
+    return shown if update_gates(ctx, shown) and evictable else None
 
 
-def _next_member(turn: Turn, members: list[PodRun]) -> None:
-    ordered = in_order(turn, members)
-    chosen = _choose(turn, ordered)
+def _evict_next_member(ctx: StepContext, members: list[PodRun]) -> None:
+    ordered = order_members(ctx, members)
+    chosen = _choose_member(ctx, ordered)
     if chosen is not None:
-        if lease_renewal.ready(turn, "evict", chosen.pod.uid) and _exact(turn):
-            _evict(turn, chosen)
-    elif all(gate.open for pod in turn.node.pods if pod.pod == ordered[0].pod for gate in pod.gates):
-        turn.tell(f"{ordered[0].pod.name} was refused and is tried again soon: {ordered[0].last_reply}")
-        _give_up(turn, ordered[0], f"{ordered[0].pod.name} was refused")
+        if lease_renewal.announce_intent(ctx, "evict", chosen.pod.uid) and _is_snapshot_uncached(ctx):
+            _evict(ctx, chosen)
+    elif all(gate.is_open for pod in ctx.node.pods if pod.pod == ordered[0].pod for gate in pod.gates):
+        ctx.set_message(f"{ordered[0].pod.name} was refused and is tried again soon: {ordered[0].last_reply}")
+        _fail_on_timeout(ctx, ordered[0], f"{ordered[0].pod.name} was refused")
 
 
-def _budget_version(turn: Turn, pod: Pod) -> str:
-    mine = find_pod_budgets(pod, turn.facts.budgets_in(pod.namespace).value or ())
-    return mine[0].resource_version if mine else ""
+def _get_budget_version(ctx: StepContext, pod: Pod) -> str:
+    budgets = find_pod_budgets(pod, ctx.snapshot.get_budgets(pod.namespace).value or ())
+    return budgets[0].resource_version if budgets else ""
 
 
-def _may_try(turn: Turn, pod: PodRun) -> bool:
-    """After a refusal: once its wait is over, or at once when the budget has changed."""
-    if pod.retry_at is None or turn.now >= pod.retry_at:
+def _can_retry(ctx: StepContext, pod: PodRun) -> bool:
+    """Return whether an eviction can be sent. After a rejection, the delay must have passed or the PDB have changed."""
+    if pod.retry_at is None or ctx.now >= pod.retry_at:
         return True
-    seen = pod_seen(turn.facts, pod.pod.uid, turn.node.name)
-    words, version = turn.state.refused.get(pod.pod.uid, ("", ""))
-    return seen is not None and bool(words and version) and _budget_version(turn, seen) != version
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    message, version = ctx.state.rejections.get(pod.pod.uid, ("", ""))
+    return observed is not None and bool(message and version) and _get_budget_version(ctx, observed) != version
 
 
-def _next_other(turn: Turn, others: list[PodRun]) -> None:
-    """One eviction at a time; a pod whose budget is closed does not keep the next from going."""
+def _evict_next_other(ctx: StepContext, others: list[PodRun]) -> None:
+    """Evict at most one pod that is not a member. A pod blocked by its PDB does not hold up the next one."""
     for pod in others:
-        if not pod.step.open or not _may_try(turn, pod):
+        if not pod.step.awaits_eviction or not _can_retry(ctx, pod):
             continue
-        seen = pod_seen(turn.facts, pod.pod.uid, turn.node.name)
-        if seen is None:
+        observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+        if observed is None:
             continue
-        gate = _other_gate(turn, seen) or unknown_servers.gate(turn, pod)
-        if gate is not None and not gate.open:
-            turn.set_pod(pod.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
+        gate = _check_other_pod(ctx, observed) or unknown_servers.check_gate(ctx, pod)
+        if gate is not None and not gate.is_open:
+            ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
             continue
         if pod.gates:
-            turn.set_pod(pod.pod.uid, gates=(), note="")
-        if lease_renewal.ready(turn, "evict", pod.pod.uid) and _exact(turn):
-            _evict(turn, pod)
+            ctx.update_pod(pod.pod.uid, gates=(), note="")
+        if lease_renewal.announce_intent(ctx, "evict", pod.pod.uid) and _is_snapshot_uncached(ctx):
+            _evict(ctx, pod)
         return
-    waiting = next((p for p in turn.node.pods if not p.member and not p.step.over), others[0])
-    turn.tell(f"{waiting.pod.name} has to leave first: {waiting.note or waiting.last_reply or 'it is leaving'}")
+    waiting = next((p for p in ctx.node.pods if not p.member and not p.step.is_finished), others[0])
+    ctx.set_message(f"{waiting.pod.name} has to leave first: {waiting.note or waiting.last_reply or 'it is leaving'}")
     for pod in others:
-        if pod.step.open:
-            _give_up(turn, pod, f"{pod.pod.name} could not be evicted")
+        if pod.step.awaits_eviction:
+            _fail_on_timeout(ctx, pod, f"{pod.pod.name} could not be evicted")
 
 
-def _exact(turn: Turn) -> bool:
-    """A watch may be behind, so nobody goes by what it shows. Another reading follows at once."""
-    scope = turn.state.scope
-    return scope is None or not scope.decide or scope.exact
+def _is_snapshot_uncached(ctx: StepContext) -> bool:
+    """Return whether the snapshot bypassed the watch cache, as an eviction requires.
+
+    A watch may lag, so no pod is evicted on its data. An uncached read follows immediately instead.
+    """
+    scope = ctx.state.scope
+    return scope is None or not scope.for_gates or scope.uncached
 
 
-def _other_gate(turn: Turn, pod: Pod) -> Gate | None:
-    """Its node's kubelet, and its budget as far as it could be read; where it could not, the server judges."""
-    dead = node_gate(turn.facts, pod)
-    if dead is not None:
-        return replace(dead, since=turn.now)
-    listed = turn.facts.budgets_in(pod.namespace)
-    if not listed.fresh(turn.now):
+def _check_other_pod(ctx: StepContext, pod: Pod) -> Gate | None:
+    """Return a closed gate if the pod's node is not Ready or its PDB forbids the eviction.
+
+    If the PDBs could not be read, the decision is left to the API server.
+    """
+    not_ready_gate = check_node_ready(ctx.snapshot, pod)
+    if not_ready_gate is not None:
+        return replace(not_ready_gate, closed_since=ctx.now)
+    budgets = ctx.snapshot.get_budgets(pod.namespace)
+    if not budgets.is_fresh(ctx.now):
         return None
-    verdict = predict_eviction(pod, listed.value or ())
+    verdict = predict_eviction(pod, budgets.value or ())
     if verdict.allowance is EvictionAllowance.YES:
         return None
-    standing = Standing.BLOCKED if verdict.allowance is EvictionAllowance.MULTIPLE_BUDGETS else Standing.WAITING
-    return Gate(GateName.BUDGET, standing, verdict.reason, listed.at, since=turn.now)
+    status = GateStatus.BLOCKED if verdict.allowance is EvictionAllowance.MULTIPLE_BUDGETS else GateStatus.WAITING
+    return Gate(GateName.BUDGET, status, verdict.reason, budgets.at, closed_since=ctx.now)
 
 
-def _evict(turn: Turn, pod: PodRun) -> None:
-    grace = _grace(turn, pod)
-    turn.set(evicted=turn.state.evicted | {pod.pod.uid})
-    turn.set_pod(pod.pod.uid, step=PodStep.EVICT, tries=pod.tries + 1, retry_at=None, note="eviction sent")
-    turn.tell(f"evicting {pod.pod.name}")
-    turn.do(EvictPod(pod.pod, grace), "evict", f"evict {pod.pod.name} (uid {pod.pod.uid[:8]})", pod.pod)
+def _evict(ctx: StepContext, pod: PodRun) -> None:
+    grace = _get_grace_period(ctx, pod)
+    ctx.update(evicted=ctx.state.evicted | {pod.pod.uid})
+    ctx.update_pod(pod.pod.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction sent")
+    ctx.set_message(f"evicting {pod.pod.name}")
+    ctx.send(EvictPod(pod.pod, grace), "evict", f"evict {pod.pod.name} (uid {pod.pod.uid[:8]})", pod.pod)
 
 
-def _grace(turn: Turn, pod: PodRun) -> int | None:
-    return grace_of(turn.run.plan.options, server=pod.member or pod.lineage is not None)
+def _get_grace_period(ctx: StepContext, pod: PodRun) -> int | None:
+    return resolve_grace_period(ctx.run.plan.options, is_server=pod.member or pod.unknown_server is not None)
 
 
-def on_reply(turn: Turn, change: EvictPod, reply: Reply[EvictionReceipt]) -> None:
-    """The table of replies. Nothing is sent here: the next reading comes first."""
-    pod = next((p for p in turn.node.pods if p.pod == change.pod), None)
+def on_reply(ctx: StepContext, change: EvictPod, reply: Reply[EvictionReceipt]) -> None:
+    """Apply the reply to an eviction. Nothing is sent until the next snapshot has been read."""
+    pod = next((p for p in ctx.node.pods if p.pod == change.pod), None)
     if pod is None:
         return
-    judged = judge_reply(reply, pod.tries)
-    turn.say("reply", f"evict {pod.pod.name}: {judged.words}", pod.pod, {"outcome": judged.outcome.value})
-    match judged.outcome:
-        case Outcome.GRANTED:
-            turn.set_pod(
+    result = classify_reply(reply, pod.attempts)
+    ctx.record("reply", f"evict {pod.pod.name}: {result.message}", pod.pod, {"outcome": result.outcome.value})
+    match result.outcome:
+        case EvictionOutcome.GRANTED:
+            ctx.update_pod(
                 pod.pod.uid,
-                step=PodStep.LEAVING,
+                step=PodStep.TERMINATING,
                 gates=(),
-                evicted_at=turn.now,
-                last_reply=judged.words,
+                evicted_at=ctx.now,
+                last_reply=result.message,
                 note="terminating",
             )
-        case Outcome.UNKNOWN | Outcome.GONE:
+        case EvictionOutcome.UNKNOWN | EvictionOutcome.GONE:
             note = "outcome unknown: reading before anything else"
-            turn.set_pod(pod.pod.uid, last_reply=judged.words, retry_at=turn.now + judged.wait, note=note)
-        case Outcome.FORBIDDEN:
-            turn.set_pod(pod.pod.uid, step=PodStep.GATE, last_reply=judged.words)
-            turn.set(evicted=turn.state.evicted - {pod.pod.uid})
-            fail(turn, f"{pod.pod.name} was not evicted: {judged.words}")
+            ctx.update_pod(pod.pod.uid, last_reply=result.message, retry_at=ctx.now + result.retry_delay, note=note)
+        case EvictionOutcome.FORBIDDEN:
+            ctx.update_pod(pod.pod.uid, step=PodStep.GATE, last_reply=result.message)
+            ctx.update(evicted=ctx.state.evicted - {pod.pod.uid})
+            fail_run(ctx, f"{pod.pod.name} was not evicted: {result.message}")
         case _:
-            _refused(turn, pod, judged)
+            _on_rejected(ctx, pod, result)
 
 
-def _refused(turn: Turn, pod: PodRun, judged: Judged) -> None:
-    """Back to its gates, with the server's words, until the wait is over or the budget has changed."""
-    seen = pod_seen(turn.facts, pod.pod.uid, turn.node.name)
-    version = _budget_version(turn, seen) if seen is not None else ""
-    if judged.outcome in (Outcome.THROTTLED, Outcome.NOT_SENT, Outcome.HELD):
-        version = ""  # not the budget's word: its change does not end the wait
-    turn.set(
-        evicted=turn.state.evicted - {pod.pod.uid},
-        refused={**turn.state.refused, pod.pod.uid: (judged.words, version)},
+def _on_rejected(ctx: StepContext, pod: PodRun, result: EvictionResult) -> None:
+    """Return the pod to its gates, with the server's message, until the delay has passed or the PDB has changed."""
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    version = _get_budget_version(ctx, observed) if observed is not None else ""
+    if result.outcome in (EvictionOutcome.THROTTLED, EvictionOutcome.NOT_SENT, EvictionOutcome.REJECTED):
+        version = ""  # the PDB did not cause this, so a change in it does not end the delay
+    ctx.update(
+        evicted=ctx.state.evicted - {pod.pod.uid},
+        rejections={**ctx.state.rejections, pod.pod.uid: (result.message, version)},
     )
-    turn.set_pod(
+    ctx.update_pod(
         pod.pod.uid,
         step=PodStep.GATE,
         gates=(),
-        last_reply=judged.words,
-        retry_at=turn.now + judged.wait,
-        note=judged.words,
+        last_reply=result.message,
+        retry_at=ctx.now + result.retry_delay,
+        note=result.message,
     )
 
 
-def _find_out(turn: Turn, pod: PodRun) -> None:
-    """An eviction whose outcome nobody told, and the pod is still there, not terminating: was it carried out?
+def _resolve_unknown_eviction(ctx: StepContext, pod: PodRun) -> None:
+    """Determine whether an eviction with an unknown outcome took effect, while the pod is not terminating.
 
-    It may still arrive, or be granted with the deletion yet to come: the server notes the pod's name in the budget's
-    disruptedPods before it deletes, and forgets it after two minutes.
+    The request may still arrive, or may be granted with the deletion still to come. The server adds the pod's name to
+    the PDB's disruptedPods before it deletes the pod, and the entry expires after two minutes.
     """
-    seen = pod_seen(turn.facts, pod.pod.uid, turn.node.name)
-    if seen is None or (pod.retry_at is not None and turn.now < pod.retry_at):
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    if observed is None or (pod.retry_at is not None and ctx.now < pod.retry_at):
         return
-    listed = turn.facts.budgets_in(pod.pod.namespace)
-    if not listed.fresh(turn.now):
+    budgets = ctx.snapshot.get_budgets(pod.pod.namespace)
+    if not budgets.is_fresh(ctx.now):
         return
-    granted = [b for b in find_pod_budgets(seen, listed.value or ()) if seen.name in b.disrupted_pods]
-    if granted:
-        turn.set_pod(pod.pod.uid, note=f"{granted[0].name} counts it as being disrupted: the deletion may still come")
+    granting = [b for b in find_pod_budgets(observed, budgets.value or ()) if observed.name in b.disrupted_pods]
+    if granting:
+        ctx.update_pod(
+            pod.pod.uid, note=f"{granting[0].name} counts it as being disrupted: the deletion may still come"
+        )
         return
-    # Its UID stays among those sent: a server that died with its work half done has marked the pod in our name.
-    turn.say("note", f"{pod.pod.name} was not evicted; checking its gates again", pod.pod)
-    turn.set_pod(pod.pod.uid, step=PodStep.GATE, gates=(), note="")
+    # The UID stays in `evicted`, because a server that crashed midway may have marked the pod for this eviction.
+    ctx.record("note", f"{pod.pod.name} was not evicted; checking its gates again", pod.pod)
+    ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(), note="")
 
 
-def _watch_leaving(turn: Turn, pod: PodRun) -> None:
-    seen = pod_seen(turn.facts, pod.pod.uid, turn.node.name)
-    grace = _grace(turn, pod)
-    allowed = (grace if grace is not None else (seen.spec.grace_period if seen is not None else 30)) + GRACE_MARGIN
-    waited = turn.waited(pod.pod.uid)
-    turn.tell(f"{pod.pod.name} terminates")
-    late = overdue(seen, turn.run.plan.options, turn.wall) if seen is not None and not pod.member else None
-    if late is not None:
-        turn.say("note", f"{pod.pod.name}: {late.text}", pod.pod)
-        turn.set_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=late.text)
+def _track_termination(ctx: StepContext, pod: PodRun) -> None:
+    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    grace = _get_grace_period(ctx, pod)
+    time_limit = (
+        grace if grace is not None else (observed.spec.grace_period if observed is not None else 30)
+    ) + GRACE_MARGIN
+    waited = ctx.get_wait_time(pod.pod.uid)
+    ctx.set_message(f"{pod.pod.name} terminates")
+    overdue_finding = (
+        check_delete_timeout(observed, ctx.run.plan.options, ctx.timestamp)
+        if observed is not None and not pod.member
+        else None
+    )
+    if overdue_finding is not None:
+        ctx.record("note", f"{pod.pod.name}: {overdue_finding.text}", pod.pod)
+        ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=overdue_finding.text)
         return
-    if waited > allowed:
-        node = node_seen(turn.facts, turn.node.name)
-        dead = node is not None and node.ready is not True
-        alive = f"{turn.node.name} is not Ready" if dead else "is its node alive?"
-        why = f"{pod.pod.name} terminates for {waited:.0f} s, and had {allowed - GRACE_MARGIN:.0f} s: {alive}"
-        since = next((gate.since for gate in pod.gates), None) or turn.now
-        action = out_of_service_offer(turn.node.name) if dead else None
-        look = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
-        unblock = action.text if action else f"{look}: zktui never deletes by force"
-        gate = Gate(GateName.RETURN, Standing.BLOCKED, why, turn.facts.at, unblock=unblock, action=action, since=since)
-        turn.set_pod(pod.pod.uid, gates=(gate,), note=why)
-        turn.tell(why)
-    _give_up(turn, pod, f"{pod.pod.name} did not leave")
+    if waited > time_limit:
+        node = find_node(ctx.snapshot, ctx.node.name)
+        not_ready = node is not None and node.ready is not True
+        node_hint = f"{ctx.node.name} is not Ready" if not_ready else "is its node alive?"
+        reason = f"{pod.pod.name} terminates for {waited:.0f} s, and had {time_limit - GRACE_MARGIN:.0f} s: {node_hint}"
+        since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
+        action = build_out_of_service_action(ctx.node.name) if not_ready else None
+        command = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
+        remedy = action.text if action else f"{command}: zktui never deletes by force"
+        gate = Gate(
+            GateName.RECOVERY,
+            GateStatus.BLOCKED,
+            reason,
+            ctx.snapshot.at,
+            remedy=remedy,
+            action=action,
+            closed_since=since,
+        )
+        ctx.update_pod(pod.pod.uid, gates=(gate,), note=reason)
+        ctx.set_message(reason)
+    _fail_on_timeout(ctx, pod, f"{pod.pod.name} did not leave")
 
 
-def _give_up(turn: Turn, pod: PodRun, what: str, why: str = "") -> None:
-    limit = turn.run.plan.options.timeout
-    if limit > 0 and turn.waited(pod.pod.uid) > limit:
-        fail(turn, f"{what} for longer than --timeout {limit:.0f} s{why}")
+def _fail_on_timeout(ctx: StepContext, pod: PodRun, summary: str, detail: str = "") -> None:
+    limit = ctx.run.plan.options.timeout
+    if limit > 0 and ctx.get_wait_time(pod.pod.uid) > limit:
+        fail_run(ctx, f"{summary} for longer than --timeout {limit:.0f} s{detail}")

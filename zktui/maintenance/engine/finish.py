@@ -1,4 +1,4 @@
-"""How a run ends: its leases released, and every node that it leaves cordoned named."""
+"""The end of a run: releasing its Leases and reporting every node that it leaves cordoned."""
 
 from __future__ import annotations
 
@@ -9,102 +9,113 @@ from msgspec.structs import replace
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.run import STATE_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep, Run, RunStatus
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import UpdateLease
-from zktui.maintenance.state.lease_payload import annotate
-from zktui.maintenance.state.node_annotations import undo_by_hand
-from zktui.maintenance.state.run_state import Turn
+from zktui.maintenance.state.lease_payload import build_lease_annotations
+from zktui.maintenance.state.node_annotations import format_uncordon_commands
+from zktui.maintenance.state.run_state import StepContext
 
-LAST_LOOKS = 3
-"""Readings that a run which ends makes for leases whose release, or last renewal, was not answered."""
-
-
-def fail(turn: Turn, why: str, left: str | None = None) -> None:
-    """Stop for good, without undoing anything. `left`: what is said of what is left, where it is not this program's."""
-    if turn.state.closing is None:
-        _stop_node(turn)
-        told = f"{left}{_not_back(turn.run)}" if left is not None else words_left_behind(turn.run, commands=False)
-        text = told if left is not None else left_behind(turn)
-        turn.say("failed", f"{why}. {text.strip()}".rstrip(), data=_left_data(turn))
-        turn.set(closing=RunStatus.FAILED)
-        turn.set_run(message=f"{why}. {told.strip()}".rstrip(), why=why)
+MAX_RELEASE_CHECKS = 3
+"""The number of reads that a closing run makes for Leases whose release or last renewal got no response."""
 
 
-def close(turn: Turn, status: RunStatus, why: str) -> None:
-    """Come to an end that is no failure."""
-    if turn.state.closing is None:
+def fail_run(ctx: StepContext, reason: str, leftovers: str | None = None) -> None:
+    """Fail the run without undoing anything.
+
+    `leftovers` replaces the description of the cordoned nodes when they belong to another process.
+    """
+    if ctx.state.closing is None:
+        _stop_node(ctx)
+        summary = (
+            f"{leftovers}{_describe_members_down(ctx.run)}"
+            if leftovers is not None
+            else describe_leftovers(ctx.run, with_commands=False)
+        )
+        text = summary if leftovers is not None else describe_current_leftovers(ctx)
+        ctx.record("failed", f"{reason}. {text.strip()}".rstrip(), data=_leftovers_to_json(ctx))
+        ctx.update(closing=RunStatus.FAILED)
+        ctx.update_run(message=f"{reason}. {summary.strip()}".rstrip(), reason=reason)
+
+
+def close_run(ctx: StepContext, status: RunStatus, reason: str) -> None:
+    """Start to end the run as done or aborted."""
+    if ctx.state.closing is None:
         if status is RunStatus.ABORTED:
-            _stop_node(turn)
+            _stop_node(ctx)
         kind = "abort" if status is RunStatus.ABORTED else "done"
-        turn.say(kind, f"{why}. {left_behind(turn)}", data=_left_data(turn))
-        turn.set(closing=status)
-        turn.set_run(message=f"{why}. {words_left_behind(turn.run, commands=False)}", why=why)
+        ctx.record(kind, f"{reason}. {describe_current_leftovers(ctx)}", data=_leftovers_to_json(ctx))
+        ctx.update(closing=status)
+        ctx.update_run(message=f"{reason}. {describe_leftovers(ctx.run, with_commands=False)}", reason=reason)
 
 
-def _stop_node(turn: Turn) -> None:
-    node = turn.run.node
+def _stop_node(ctx: StepContext) -> None:
+    node = ctx.run.node
     if node is not None and node.step not in (NodeStep.PENDING, NodeStep.VERIFIED, NodeStep.LEFT_CORDONED):
-        turn.step_node(NodeStep.STOPPED, node.note)
+        ctx.enter_node_step(NodeStep.STOPPED, node.note)
 
 
-def left_behind(turn: Turn) -> str:
-    return words_left_behind(turn.run)
+def describe_current_leftovers(ctx: StepContext) -> str:
+    return describe_leftovers(ctx.run)
 
 
-def _left_data(turn: Turn) -> dict[str, JsonValue]:
-    return {"cordoned": [*turn.run.cordoned]}
+def _leftovers_to_json(ctx: StepContext) -> dict[str, JsonValue]:
+    return {"cordoned": [*ctx.run.cordoned]}
 
 
-def words_left_behind(run: Run, *, commands: bool = True) -> str:
-    """What is still cordoned by this run, and which members are not back, in words; a command stands last, alone.
+def describe_leftovers(run: Run, *, with_commands: bool = True) -> str:
+    """Describe the nodes that the run leaves cordoned and the members that have not rejoined. Any command comes last.
 
-    Without `commands` for the run's message, which its Lease shows to others: they get to this cluster by another way.
+    The run's message omits the commands, because other users read it from the Lease and need other connection flags.
     """
     names = run.cordoned
-    words = "Nothing is left cordoned by this run." if not names else f"Still cordoned: {', '.join(names)}."
-    words += _not_back(run)
-    if names and commands:
-        # The run's id that stays on the node harms nobody; what holds autoscalers off has to be taken off.
-        lines = undo_by_hand(names, keep=run.plan.options.keep_node)
-        words += f" To undo it: {'; '.join(lines if run.plan.options.keep_node else lines[:1])}"
-    return words
+    text = "Nothing is left cordoned by this run." if not names else f"Still cordoned: {', '.join(names)}."
+    text += _describe_members_down(run)
+    if names and with_commands:
+        # A leftover run id on the node is harmless, but the autoscalers' annotations have to be removed.
+        lines = format_uncordon_commands(names, keep_node=run.plan.options.keep_node)
+        text += f" To undo it: {'; '.join(lines if run.plan.options.keep_node else lines[:1])}"
+    return text
 
 
-def _not_back(run: Run) -> str:
-    pods = [p for n in run.nodes for p in n.pods if p.member and p.step.maybe_away]
-    # One that is placed may serve already, only not for the dwell: its note tells.
-    words = [f"{p.pod.name} ({p.note})" if _is_note_useful(p) else p.pod.name for p in pods]
-    return f" Not back yet: {', '.join(words)}." if words else ""
+def _describe_members_down(run: Run) -> str:
+    pods = [p for n in run.nodes for p in n.pods if p.member and p.step.is_possibly_down]
+    # A scheduled member may already be serving, but not yet for the stabilization period. Its note shows that.
+    names = [f"{p.pod.name} ({p.note})" if _is_note_useful(p) else p.pod.name for p in pods]
+    return f" Not back yet: {', '.join(names)}." if names else ""
 
 
 def _is_note_useful(pod: PodRun) -> bool:
-    return bool(pod.note) and (pod.step is PodStep.PLACED or bool(pod.cause))
+    return bool(pod.note) and (pod.step is PodStep.SCHEDULED or bool(pod.cause))
 
 
-def wind_up(turn: Turn) -> None:
-    """Release one lease after another, then end. One whose fate stays unknown is left to expire."""
-    for namespace, lease in turn.state.leases.items():
-        told = annotate(turn.state, lease)
-        released = replace(lease, holder="", renewed_at=turn.wall, annotations=told)
-        data = {"state": json.loads(told[STATE_ANNOTATION])} if STATE_ANNOTATION in told else None
-        turn.do(UpdateLease(released), "release", f"release the lease in {namespace}", data=data)
+def release_leases(ctx: StepContext) -> None:
+    """Release the next Lease, or end the run if none is left. A Lease whose state stays unknown is left to expire."""
+    for namespace, lease in ctx.state.leases.items():
+        lease_annotations = build_lease_annotations(ctx.state, lease)
+        released = replace(lease, holder="", renewed_at=ctx.timestamp, annotations=lease_annotations)
+        data = (
+            {"state": json.loads(lease_annotations[STATE_ANNOTATION])}
+            if STATE_ANNOTATION in lease_annotations
+            else None
+        )
+        ctx.send(UpdateLease(released), "release", f"release the lease in {namespace}", data=data)
         return
-    if turn.state.adrift and turn.state.last_looks < LAST_LOOKS:
-        turn.set(last_looks=turn.state.last_looks + 1)
-        turn.survey(Scope(turn.state.ensembles, decide=True))
+    if ctx.state.unconfirmed_leases and ctx.state.release_checks < MAX_RELEASE_CHECKS:
+        ctx.update(release_checks=ctx.state.release_checks + 1)
+        ctx.request_snapshot(SnapshotScope(ctx.state.ensembles, for_gates=True))
         return
-    end(turn)
+    end_run(ctx)
 
 
-def on_released(turn: Turn, change: UpdateLease, reply: Reply[Lease]) -> None:
-    """Whatever is not an answer is found out by reading, unless it is not permitted."""
+def on_released(ctx: StepContext, change: UpdateLease, reply: Reply[Lease]) -> None:
+    """Forget the released Lease. After a failure other than a missing permission, a read must check its state."""
     namespace = change.lease.namespace
-    turn.set(leases={n: lease for n, lease in turn.state.leases.items() if n != namespace})
+    ctx.update(leases={n: lease for n, lease in ctx.state.leases.items() if n != namespace})
     if not isinstance(reply, Success) and not (isinstance(reply, Rejection) and reply.is_forbidden):
-        turn.set(adrift=turn.state.adrift | {namespace})
+        ctx.update(unconfirmed_leases=ctx.state.unconfirmed_leases | {namespace})
 
 
-def end(turn: Turn) -> None:
-    status = turn.state.closing
+def end_run(ctx: StepContext) -> None:
+    status = ctx.state.closing
     assert status is not None, "a run ends only once it is closing"
-    turn.set_run(status=status, ended_at=turn.now, in_flight="", pausing=False)
+    ctx.update_run(status=status, ended_at=ctx.now, in_flight="", pausing=False)

@@ -1,7 +1,7 @@
-"""How a run holds its leases: one in each namespace whose members it moves, by the rules of `maintenance.lease`.
+"""A run's Leases, one in each namespace whose members it moves, held by the rules of `state.lease`.
 
-Renewed with its resourceVersion before every change, so that a run that has lost it can't go on. The same request
-writes the run's state, so that the lease says what is about to be done before it is.
+Each Lease is renewed, conditional on its resourceVersion, before every change, so that a run that has lost it cannot
+continue. The same request writes the run's state, so that the Lease announces each change before it is made.
 """
 
 from __future__ import annotations
@@ -12,188 +12,196 @@ from msgspec.structs import replace
 
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.engine.finish import fail
+from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.state.effects import CreateLease, UpdateLease
 from zktui.maintenance.state.lease import (
     LEASE_SECONDS,
-    RENEW_EVERY,
-    RENEWED_LATELY,
-    expired,
-    holds,
-    sighted,
-    unfinished_in,
+    MAX_RENEWAL_AGE,
+    RENEW_INTERVAL,
+    describe_holder,
+    is_lease_expired,
+    observe_lease,
+    unfinished_run_reason,
 )
-from zktui.maintenance.state.lease_payload import annotate, to_record, words_if_too_large
-from zktui.maintenance.state.run_state import Turn
+from zktui.maintenance.state.lease_payload import build_lease_annotations, encode_record, find_record_size_error
+from zktui.maintenance.state.run_state import StepContext
 
-RETRY_AFTER = 1.0
-"""Seconds before the next try after a refusal or a lost answer."""
-NEWS_AFTER = 1.0
-"""Seconds after a renewal before another one that only tells what has happened since."""
+RETRY_DELAY = 1.0
+"""Seconds before the next attempt after a rejection or a lost reply."""
+MIN_PROGRESS_INTERVAL = 1.0
+"""The minimum seconds between a renewal and another one that only records progress."""
 
 
-def keep(turn: Turn) -> bool:
-    """Hold every lease: take, adopt or renew one where it must be. True when all are ours and nothing was sent.
+def ensure_leases(ctx: StepContext) -> bool:
+    """Acquire, adopt or renew each Lease as needed. Return True if the run holds them all and sent nothing.
 
-    As just read, however long members took to answer beside it: whatever is written carries the version that was read,
-    and is refused where the lease has changed since.
+    The snapshot's Leases are used however long the members took to reply. Every write carries the resourceVersion that
+    was read, so it is rejected if the Lease has changed since.
     """
-    for namespace in turn.state.namespaces:
-        reading = turn.facts.leases.get(namespace)
-        current = reading.value if reading is not None else None
-        if current is not None and current.holder == turn.state.holder:
-            _adopt(turn, current)
-        elif current is not None and namespace in turn.state.held and current.holder:
-            _lose(turn, current)
+    for namespace in ctx.state.namespaces:
+        observation = ctx.snapshot.leases.get(namespace)
+        current = observation.value if observation is not None else None
+        if current is not None and current.holder == ctx.state.holder:
+            _adopt(ctx, current)
+        elif current is not None and namespace in ctx.state.acquired_namespaces and current.holder:
+            _on_lease_lost(ctx, current)
             return False
-        elif namespace not in turn.state.leases or current is not None:
-            known = reading is not None and (reading.value is not None or reading.absent)
-            if known and turn.now >= turn.state.lease_at:
-                _take(turn, namespace, current)
+        elif namespace not in ctx.state.leases or current is not None:
+            was_read = observation is not None and (observation.value is not None or observation.absent)
+            if was_read and ctx.now >= ctx.state.lease_retry_at:
+                _acquire(ctx, namespace, current)
             return False
-    return _written(turn, RENEW_EVERY)
+    return _renew_if_due(ctx, RENEW_INTERVAL)
 
 
-def _lose(turn: Turn, lease: Lease) -> None:
-    """Stop. Whoever took this very run over goes on with it: its cordons are theirs, and no line tells to undo them."""
-    lost = f"the lease {lease.namespace}/{lease.name} was lost to {lease.holder or 'someone who has released it since'}"
-    if lease.annotations.get(RUN_ANNOTATION) != turn.run.id:
-        fail(turn, lost)
+def _on_lease_lost(ctx: StepContext, lease: Lease) -> None:
+    """Fail the run. If another process took over this same run, the cordons are its own, so suggest no undo."""
+    reason = (
+        f"the lease {lease.namespace}/{lease.name} was lost to {lease.holder or 'someone who has released it since'}"
+    )
+    if lease.annotations.get(RUN_ANNOTATION) != ctx.run.id:
+        fail_run(ctx, reason)
         return
-    names = turn.run.cordoned
+    names = ctx.run.cordoned
     for name in names:
-        turn.set_named(name, cordoned_by_us=False)
-    stays = f"Cordoned for it: {', '.join(names)}." if names else ""
-    fail(turn, f"{lost}, where this run continues: nothing has to be undone here", stays)
+        ctx.update_named_node(name, cordoned_by_us=False)
+    leftovers = f"Cordoned for it: {', '.join(names)}." if names else ""
+    fail_run(ctx, f"{reason}, where this run continues: nothing has to be undone here", leftovers)
 
 
-def report(turn: Turn) -> None:
-    """Write down what has happened since the last renewal, where no change follows that would say it as well."""
-    _written(turn, RENEW_EVERY, NEWS_AFTER)
+def save_progress(ctx: StepContext) -> None:
+    """Write the progress since the last renewal to the Lease. Use this when no change follows that would write it."""
+    _renew_if_due(ctx, RENEW_INTERVAL, MIN_PROGRESS_INTERVAL)
 
 
-def ready(turn: Turn, what: str, whom: str) -> bool:
-    """Whether a change may be sent now: the lease is ours and says that it is about to be. If not, it is being told."""
-    turn.set(intent=(what, whom))
-    return _written(turn, RENEWED_LATELY, 0.0)
+def announce_intent(ctx: StepContext, verb: str, target: str) -> bool:
+    """Return whether the Lease is held and announces this change, so that it can be sent. If not, start that write."""
+    ctx.update(intent=(verb, target))
+    return _renew_if_due(ctx, MAX_RENEWAL_AGE, 0.0)
 
 
-def _written(turn: Turn, age: float, news: float = float("inf")) -> bool:
-    """Whether every lease was renewed within `age` seconds, and what is not in it yet within `news` seconds."""
-    state = turn.state
-    lasting = to_record(state, lasting=True)
+def _renew_if_due(ctx: StepContext, max_age: float, max_progress_delay: float = float("inf")) -> bool:
+    """Renew the first Lease that is due, and return True if none is.
+
+    A Lease is due after `max_age` seconds, or after `max_progress_delay` seconds if its record is out of date.
+    """
+    state = ctx.state
+    comparable = encode_record(state, comparable=True)
     for namespace in state.namespaces:
-        since = turn.now - state.renewed.get(namespace, float("-inf"))
-        told = namespace == state.home and lasting != state.written
-        if since <= age and not (told and since >= news):
+        age = ctx.now - state.renewed_at.get(namespace, float("-inf"))
+        is_outdated = namespace == state.primary_namespace and comparable != state.stored_record
+        if age <= max_age and not (is_outdated and age >= max_progress_delay):
             continue
         lease = state.leases.get(namespace)
-        if lease is None or turn.now < state.lease_at:
+        if lease is None or ctx.now < state.lease_retry_at:
             return False
-        _send(turn, replace(lease, renewed_at=turn.wall), "renew", f"renew the lease in {namespace}")
+        _write_lease(ctx, replace(lease, renewed_at=ctx.timestamp), "renew", f"renew the lease in {namespace}")
         return False
     return True
 
 
-def _send(turn: Turn, lease: Lease, kind: str, text: str) -> None:
-    """Create or replace a lease, with the state that it is to keep."""
-    lease = replace(lease, annotations=annotate(turn.state, lease))
-    kept = lease.annotations.get(STATE_ANNOTATION, "")
-    large = words_if_too_large(kept, len(turn.run.nodes))
-    if large:
-        fail(turn, f"the run's state can't be kept: {large}")
+def _write_lease(ctx: StepContext, lease: Lease, kind: str, text: str) -> None:
+    """Create or update a Lease, with the annotations that hold the run's state."""
+    lease = replace(lease, annotations=build_lease_annotations(ctx.state, lease))
+    payload = lease.annotations.get(STATE_ANNOTATION, "")
+    size_error = find_record_size_error(payload, len(ctx.run.nodes))
+    if size_error:
+        fail_run(ctx, f"the run's state can't be kept: {size_error}")
         return
-    lasting = to_record(turn.state, lasting=True)
-    if kept:
-        turn.set(writing=lasting)
-    # The journal has it as well: a lease can be deleted.
-    data = {"state": json.loads(kept)} if kept and lasting != turn.state.written else None
-    turn.do(UpdateLease(lease) if lease.uid else CreateLease(lease), kind, text, data=data)
+    comparable = encode_record(ctx.state, comparable=True)
+    if payload:
+        ctx.update(pending_record=comparable)
+    # The journal gets the state too, because a Lease can be deleted.
+    data = {"state": json.loads(payload)} if payload and comparable != ctx.state.stored_record else None
+    ctx.send(UpdateLease(lease) if lease.uid else CreateLease(lease), kind, text, data=data)
 
 
-def last_look(turn: Turn) -> None:
-    """A run that ends has read whose the leases are whose writing was not answered: its own are to be released."""
-    for namespace in turn.state.adrift:
-        reading = turn.facts.leases.get(namespace)
-        if reading is None or (reading.value is None and not reading.absent):
+def resolve_unconfirmed_leases(ctx: StepContext) -> None:
+    """Adopt the unconfirmed Leases that the snapshot shows as this run's, so that the closing run releases them."""
+    for namespace in ctx.state.unconfirmed_leases:
+        observation = ctx.snapshot.leases.get(namespace)
+        if observation is None or (observation.value is None and not observation.absent):
             continue
-        turn.set(adrift=turn.state.adrift - {namespace})
-        if reading.value is not None and reading.value.holder == turn.state.holder:
-            _adopt(turn, reading.value)
+        ctx.update(unconfirmed_leases=ctx.state.unconfirmed_leases - {namespace})
+        if observation.value is not None and observation.value.holder == ctx.state.holder:
+            _adopt(ctx, observation.value)
 
 
-def _adopt(turn: Turn, lease: Lease) -> None:
-    """Ours as just read; also when the answer to our own request was lost."""
+def _adopt(ctx: StepContext, lease: Lease) -> None:
+    """Store a Lease that was read as this run's, even if the reply to the write was lost."""
     namespace = lease.namespace
-    if turn.state.leases.get(namespace) != lease:
-        turn.set(leases={**turn.state.leases, namespace: lease}, held=turn.state.held | {namespace})
+    if ctx.state.leases.get(namespace) != lease:
+        ctx.update(
+            leases={**ctx.state.leases, namespace: lease},
+            acquired_namespaces=ctx.state.acquired_namespaces | {namespace},
+        )
 
 
-def _take(turn: Turn, namespace: str, current: Lease | None) -> None:
-    state, where = turn.state, f"{namespace}/{LEASE_NAME}"
-    mine = Lease(
+def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
+    state, lease_name = ctx.state, f"{namespace}/{LEASE_NAME}"
+    lease = Lease(
         namespace,
         LEASE_NAME,
         holder=state.holder,
         duration=LEASE_SECONDS,
-        acquired_at=turn.wall,
-        renewed_at=turn.wall,
+        acquired_at=ctx.timestamp,
+        renewed_at=ctx.timestamp,
     )
-    judged_gone = state.takes.get(namespace) if namespace not in state.held else None
-    if judged_gone is not None and (current is None or current.resource_version != judged_gone):
+    takeover_version = state.takeover_versions.get(namespace) if namespace not in state.acquired_namespaces else None
+    if takeover_version is not None and (current is None or current.resource_version != takeover_version):
         if current is not None:
-            _lose(turn, current)
+            _on_lease_lost(ctx, current)
         else:
-            fail(turn, f"the lease {where} was deleted meanwhile")
+            fail_run(ctx, f"the lease {lease_name} was deleted meanwhile")
         return
     if current is None:
-        _send(turn, mine, "claim", f"take the lease {where}")
+        _write_lease(ctx, lease, "claim", f"take the lease {lease_name}")
         return
-    if current.holder and judged_gone is None and not _expired(turn, current):
-        turn.tell(f"waiting: {holds(current, state.holder)}")
+    if current.holder and takeover_version is None and not _has_expired(ctx, current):
+        ctx.set_message(f"waiting: {describe_holder(current, state.holder)}")
         return
-    other = unfinished_in(current, turn.run.id)
-    if other:
-        fail(turn, other)
+    conflict = unfinished_run_reason(current, ctx.run.id)
+    if conflict:
+        fail_run(ctx, conflict)
         return
-    taken = replace(
-        mine,
+    updated = replace(
+        lease,
         uid=current.uid,
         resource_version=current.resource_version,
         transitions=current.transitions + 1,
         annotations=current.annotations,
     )
-    whose = f", which {current.holder} left" if current.holder else ""
-    _send(turn, taken, "claim", f"take the lease {where}{whose}")
+    previous_holder = f", which {current.holder} left" if current.holder else ""
+    _write_lease(ctx, updated, "claim", f"take the lease {lease_name}{previous_holder}")
 
 
-def _expired(turn: Turn, lease: Lease) -> bool:
-    seen = sighted(turn.state.others_lease.get(lease.namespace), lease, turn.now)
-    turn.set(others_lease={**turn.state.others_lease, lease.namespace: seen})
-    return expired(lease, seen[1], turn.now)
+def _has_expired(ctx: StepContext, lease: Lease) -> bool:
+    observation = observe_lease(ctx.state.lease_observations.get(lease.namespace), lease, ctx.now)
+    ctx.update(lease_observations={**ctx.state.lease_observations, lease.namespace: observation})
+    return is_lease_expired(lease, observation[1], ctx.now)
 
 
-def on_reply(turn: Turn, change: CreateLease | UpdateLease, reply: Reply[Lease]) -> None:
-    """A lease whose fate is not known is forgotten: the next reading says whose it is."""
+def on_reply(ctx: StepContext, change: CreateLease | UpdateLease, reply: Reply[Lease]) -> None:
+    """Apply the reply to a Lease write. After a failure, forget the Lease until the next snapshot shows its holder."""
     namespace = change.lease.namespace
-    leases = {n: lease for n, lease in turn.state.leases.items() if n != namespace}
-    if isinstance(reply, Success) and reply.value.holder == turn.state.holder:
-        turn.set(
+    leases = {n: lease for n, lease in ctx.state.leases.items() if n != namespace}
+    if isinstance(reply, Success) and reply.value.holder == ctx.state.holder:
+        ctx.update(
             leases={**leases, namespace: reply.value},
-            renewed={**turn.state.renewed, namespace: reply.at},
-            held=turn.state.held | {namespace},
-            adrift=turn.state.adrift - {namespace},
+            renewed_at={**ctx.state.renewed_at, namespace: reply.at},
+            acquired_namespaces=ctx.state.acquired_namespaces | {namespace},
+            unconfirmed_leases=ctx.state.unconfirmed_leases - {namespace},
         )
-        if namespace == turn.state.home:
-            turn.set(written=turn.state.writing)
+        if namespace == ctx.state.primary_namespace:
+            ctx.update(stored_record=ctx.state.pending_record)
         return
-    turn.set(
+    ctx.update(
         leases=leases,
-        renewed={n: at for n, at in turn.state.renewed.items() if n != namespace},
-        lease_at=turn.now + RETRY_AFTER,
-        adrift=turn.state.adrift | {namespace},
+        renewed_at={n: at for n, at in ctx.state.renewed_at.items() if n != namespace},
+        lease_retry_at=ctx.now + RETRY_DELAY,
+        unconfirmed_leases=ctx.state.unconfirmed_leases | {namespace},
     )
     if isinstance(reply, Rejection) and reply.is_forbidden:
         verb = "create" if isinstance(change, CreateLease) else "update"
-        fail(turn, f"not permitted to {verb} leases.coordination.k8s.io in {namespace}: {reply.message}")
+        fail_run(ctx, f"not permitted to {verb} leases.coordination.k8s.io in {namespace}: {reply.message}")

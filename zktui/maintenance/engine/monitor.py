@@ -1,6 +1,6 @@
-"""Polls one ensemble for the commands that move members outside a maintenance run: rollouts, drills and repairs.
+"""Polling of one ensemble for the commands that move members outside a maintenance: rollouts, drills and repairs.
 
-It feeds the same survey into the same gates and the same rejoin check as a run's state machine does.
+It uses the same snapshots, gates and rejoin check as a run's state machine.
 """
 
 from __future__ import annotations
@@ -15,23 +15,23 @@ from zktui.core.diagnosis.absences import CauseFinder, CauseMonitor, find_absenc
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.evaluate import Asked, Moved, judge_move
-from zktui.maintenance.gates.rejoin import is_back, lacks, track_members
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import Gate, Options, Standing
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.collect import survey
-from zktui.maintenance.snapshot.scope import Scope
-from zktui.maintenance.state.lease_lock import Holder
-from zktui.maintenance.state.run_state import Good
+from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_shared_gates
+from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import Gate, GateStatus, Options
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.collect import read_snapshot
+from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.lease_lock import LeaseLock
+from zktui.maintenance.state.run_state import StablePeriod
 
 GATE_TIMEOUT = 60.0
-"""Seconds, in addition to the dwell, for which a drill or a repair waits for gates that can open by themselves."""
-GATE_INTERVAL = 1.0
+"""Seconds, beyond the stabilization period, that a drill or a repair waits for gates that can open by themselves."""
+GATE_POLL_INTERVAL = 1.0
 
 
 class MemberMonitor:
-    """Keeps the latest survey of an ensemble, and since when each member has been serving."""
+    """Keeps the latest snapshot of an ensemble and the stable period of each member."""
 
     def __init__(
         self,
@@ -48,40 +48,44 @@ class MemberMonitor:
         self._cause_monitor: CauseMonitor | None = None
         self._on_cause: Callable[[str], object] = lambda _: None
         self._causes: tuple[str, ...] = ()
-        self._tracked: dict[str, Good] = {}
+        self._stable_periods: dict[str, StablePeriod] = {}
         self._leaders: frozenset[str] = frozenset()
         self._unproven: frozenset[str] = frozenset()
         self.ensemble = ensemble
         """The ensemble, with its StatefulSet and its servers' timing as they were last read."""
-        self.facts = Facts(clock.now(), clock.timestamp())
+        self.snapshot = ClusterSnapshot(clock.now(), clock.timestamp())
 
-    async def poll(self, *, decide: bool = True) -> Facts:
-        """Survey the ensemble. Never raises.
+    async def poll(self, *, for_gates: bool = True) -> ClusterSnapshot:
+        """Read a snapshot of the ensemble. Never raises.
 
-        Without `decide` only the pods and servers are read, which is enough to follow a member but not to move one.
+        Without `for_gates`, only the pods and servers are read, which is enough to follow a member but not to move one.
         """
-        scope = Scope(
+        scope = SnapshotScope(
             (self.ensemble,),
-            decide=decide,
+            for_gates=for_gates,
             leaders=self._leaders,
-            proven=frozenset(self._tracked),
-            sync=self._unproven,
+            caught_up=frozenset(self._stable_periods),
+            sync_uids=self._unproven,
         )
-        facts = await survey(self._cluster, self._members, self._clock, scope, self.facts)
-        self.facts = facts = facts if decide else replace(facts, configs={**self.facts.configs, **facts.configs})
-        statefulset = facts.statefulset(self.ensemble).value if self.ensemble.is_statefulset else None
+        snapshot = await read_snapshot(self._cluster, self._members, self._clock, scope, self.snapshot)
+        self.snapshot = snapshot = (
+            snapshot if for_gates else replace(snapshot, configs={**self.snapshot.configs, **snapshot.configs})
+        )
+        statefulset = snapshot.get_statefulset(self.ensemble).value if self.ensemble.is_statefulset else None
         ensemble = replace(self.ensemble, statefulset=statefulset or self.ensemble.statefulset)
-        self.ensemble = ensemble = ensemble.with_timing(facts.config(ensemble))
-        now, leader = self._clock.now(), facts.leader(ensemble)
-        self._tracked = track_members(facts, (ensemble,), self._tracked, now)
+        self.ensemble = ensemble = ensemble.with_timing(snapshot.get_config(ensemble))
+        now, leader = self._clock.now(), snapshot.find_leader(ensemble)
+        self._stable_periods = track_members(snapshot, (ensemble,), self._stable_periods, now)
         # A sync opens a session, so it is only tried once comparing zxids with the known leader has proved nothing.
         compared = leader is not None and leader.pod.uid in self._leaders
-        serving = {m.pod.uid for m in facts.members(ensemble) if m.report.is_serving(now) and not m.pod.is_terminating}
-        self._unproven = frozenset(serving - self._tracked.keys()) if compared else frozenset()
+        serving = {
+            m.pod.uid for m in snapshot.list_members(ensemble) if m.report.is_serving(now) and not m.pod.is_terminating
+        }
+        self._unproven = frozenset(serving - self._stable_periods.keys()) if compared else frozenset()
         if leader is not None:
             self._leaders = frozenset({leader.pod.uid})
         self._update_causes()
-        return facts
+        return snapshot
 
     @asynccontextmanager
     async def reporting_causes(self, on_cause: Callable[[str], object]) -> AsyncGenerator[None]:
@@ -96,11 +100,13 @@ class MemberMonitor:
                 await monitor.close()
 
     def _update_causes(self) -> None:
-        facts, ensemble = self.facts, self.ensemble
-        if self._cause_monitor is None or facts.pods[ensemble.key].value is None:
+        snapshot, ensemble = self.snapshot, self.ensemble
+        if self._cause_monitor is None or snapshot.pods[ensemble.key].value is None:
             return
-        known = self._cause_monitor.update(find_absences(ensemble, facts.members(ensemble), facts.config(ensemble)))
-        causes = tuple(f"{explained.absence.name} is down: {explained.cause}" for explained in known)
+        diagnoses = self._cause_monitor.update(
+            find_absences(ensemble, snapshot.list_members(ensemble), snapshot.get_config(ensemble))
+        )
+        causes = tuple(f"{entry.absence.name} is down: {entry.cause}" for entry in diagnoses)
         for cause in causes:
             if cause not in self._causes:
                 self._on_cause(cause)
@@ -111,43 +117,43 @@ class MemberMonitor:
         return ". ".join((message, *self._causes))
 
     def find_pod(self, name: str) -> Pod | None:
-        return next((pod for pod in self.facts.members_pods(self.ensemble) if pod.name == name), None)
+        return next((pod for pod in self.snapshot.get_member_pods(self.ensemble) if pod.name == name), None)
 
     def forget(self, pod: Pod) -> None:
         """Make a member prove again that it has caught up, because its server was restarted in the same pod."""
-        self._tracked.pop(pod.uid, None)
+        self._stable_periods.pop(pod.uid, None)
 
-    def is_back(self, pod: Pod, dwell: float = 0.0) -> bool:
-        return is_back(self.facts, self._tracked, pod.uid, dwell, self._clock.now())
+    def has_rejoined(self, pod: Pod, stabilization: float = 0.0) -> bool:
+        return has_rejoined(self.snapshot, self._stable_periods, pod.uid, stabilization, self._clock.now())
 
-    def are_all_back(self) -> bool:
-        """Whether the ensemble has members, and every one of them is back."""
-        pods = self.facts.members_pods(self.ensemble)
-        return bool(pods) and all(self.is_back(pod) for pod in pods)
+    def have_all_rejoined(self) -> bool:
+        """Return whether the ensemble has members and all of them have rejoined."""
+        pods = self.snapshot.get_member_pods(self.ensemble)
+        return bool(pods) and all(self.has_rejoined(pod) for pod in pods)
 
     def describe_absence(self, pod: Pod) -> str:
-        """Describe what keeps this member from being back."""
-        if self.is_back(pod):
+        """Describe why this member has not rejoined yet."""
+        if self.has_rejoined(pod):
             return "has not served for the dwell yet"
-        return lacks(self.facts, self.ensemble, pod, self._clock.now())
+        return not_rejoined_reason(self.snapshot, self.ensemble, pod, self._clock.now())
 
-    def judge(
+    def evaluate_gates(
         self,
         pod: Pod,
         options: Options | None,
-        lease: Holder | None,
+        lease: LeaseLock | None,
         *,
-        moved: tuple[Moved, ...] = (),
+        moved: tuple[MovedMember, ...] = (),
         evicted: frozenset[str] = frozenset(),
         accepted_disruptions: frozenset[str] = frozenset(),
     ) -> tuple[Gate, ...]:
-        """Evaluate the quorum, settled and alone gates for this member on the latest survey.
+        """Evaluate the quorum, settled and alone gates for this member on the latest snapshot.
 
-        A command without --spare and --accept-outage passes no `options`. A review passes no `lease`:
-        it has not taken one yet, and checks for other holders with `holder.free`.
+        A command without --spare and --accept-outage passes no `options`. A review passes no `lease`, because it has
+        not acquired one yet. It checks for other holders with `wait_until_free`.
         """
         held = lease.lease if lease is not None else None
-        asked = Asked(
+        request = GateInput(
             self.ensemble,
             pod.key,
             "",
@@ -155,47 +161,48 @@ class MemberMonitor:
             lease.holder if lease is not None else "",
             {held.namespace: held} if held is not None else {},
             moved=moved,
-            good_since={uid: good.since for uid, good in self._tracked.items()},
+            stable_since={uid: period.since for uid, period in self._stable_periods.items()},
             evicted=evicted,
             accepted_disruptions=accepted_disruptions,
             has_options=options is not None,
         )
-        facts = self.facts if lease is not None else replace(self.facts, leases={})
-        return judge_move(facts, asked, pod, self._clock.now())
+        snapshot = self.snapshot if lease is not None else replace(self.snapshot, leases={})
+        return evaluate_shared_gates(snapshot, request, pod, self._clock.now())
 
     async def wait_for_gates(
         self,
-        lease: Holder,
+        lease: LeaseLock,
         read_gates: Callable[[], Awaitable[Sequence[Gate]]],
         on_wait: Callable[[str], object] = lambda _: None,
     ) -> Sequence[Gate]:
-        """Keep the lease and call `read_gates` until every gate is open, and return those gates.
+        """Renew the Lease and call `read_gates` until every gate is open, then return those gates.
 
-        Raises CannotBegin when a gate is blocked, or is still waiting after `GATE_TIMEOUT` and the dwell.
+        Raise `RunStartError` if a gate is blocked, or is still waiting after `GATE_TIMEOUT` plus the stabilization
+        period.
         """
         started = self._clock.now()
         reported: list[str] | None = None
         while True:
-            renewed = await lease.keep()
+            renewed = await lease.renew()
             gates = await read_gates()
-            closed = [gate for gate in gates if not gate.open]
-            if blocked := next((gate for gate in closed if gate.standing is Standing.BLOCKED), None):
-                raise CannotBegin(f"The {blocked.name} gate is closed: {blocked.evidence}.", blocked.unblock)
+            closed = [gate for gate in gates if not gate.is_open]
+            if blocked := next((gate for gate in closed if gate.status is GateStatus.BLOCKED), None):
+                raise RunStartError(f"The {blocked.name} gate is closed: {blocked.evidence}.", blocked.remedy)
             if renewed and not closed:
                 return gates
             awaited = [f"{gate.name}: {gate.evidence}" for gate in closed] or ["the lease to be renewed"]
             timeout = GATE_TIMEOUT + self.ensemble.stabilization_period
             if self._clock.now() - started >= timeout:
-                hint = next((gate.unblock for gate in closed), "")
-                raise CannotBegin(f"Waited {timeout:.0f} s in vain for {awaited[0]}.", hint)
+                hint = next((gate.remedy for gate in closed), "")
+                raise RunStartError(f"Waited {timeout:.0f} s in vain for {awaited[0]}.", hint)
             if reported != (names := [gate.name.value for gate in closed]):
                 reported = names
                 on_wait(f"waiting for {'; '.join(awaited)}")
-            await self._clock.sleep(GATE_INTERVAL)
+            await self._clock.sleep(GATE_POLL_INTERVAL)
 
 
-class MonitorPorts(Protocol):
-    """The ports that a monitor reads through. Those of rollouts and of drills both provide them."""
+class MonitorClients(Protocol):
+    """The clients that a monitor reads from. Rollouts and drills both provide them."""
 
     @property
     def cluster(self) -> KubeClient: ...
@@ -209,7 +216,7 @@ class MonitorPorts(Protocol):
     def logs(self) -> LogSource | None: ...
 
 
-def create_monitor(ports: MonitorPorts, ensemble: Ensemble) -> MemberMonitor:
+def create_monitor(clients: MonitorClients, ensemble: Ensemble) -> MemberMonitor:
     """Create a monitor that also looks up why a member is absent, provided that logs can be read."""
-    finder = CauseFinder(ports.logs, ports.objects, ports.cluster) if ports.logs is not None else None
-    return MemberMonitor(ports.cluster, ports.members, ports.clock, ensemble, finder)
+    finder = CauseFinder(clients.logs, clients.objects, clients.cluster) if clients.logs is not None else None
+    return MemberMonitor(clients.cluster, clients.members, clients.clock, ensemble, finder)

@@ -1,4 +1,4 @@
-"""What each step of the node at work waits for, and does. Called with fresh facts and nothing under way."""
+"""The handlers for the steps of the current node. Each is called with a fresh snapshot and no effect in flight."""
 
 from __future__ import annotations
 
@@ -10,472 +10,503 @@ from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import cordon, election_budget, evict, lease_renewal, node_heartbeat, unknown_servers
-from zktui.maintenance.engine.finish import fail
-from zktui.maintenance.engine.pod_list import Listing, list_pods
-from zktui.maintenance.gates.remediations import discard_offer
-from zktui.maintenance.model.eviction_result import perhaps_done
+from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.pod_list import PodListing, list_pods
+from zktui.maintenance.gates.remediations import find_discard_action
+from zktui.maintenance.model.eviction_result import is_outcome_unknown
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     Gate,
     GateName,
+    GateStatus,
     HoldKind,
     NodeStep,
     PodRun,
     PodStep,
     RunStatus,
-    Standing,
 )
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode
-from zktui.maintenance.state.node_annotations import Annotations, on_cordon, on_uncordon, run_of
-from zktui.maintenance.state.run_state import Turn, gone_words, node_seen, pod_seen, vanished
+from zktui.maintenance.state.node_annotations import (
+    AnnotationPatch,
+    build_cordon_annotations,
+    build_uncordon_annotations,
+    get_cordon_run_id,
+)
+from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
 
-CORDON_TRIES = 5
-
-
-def work(turn: Turn, *, claimed: bool) -> None:
-    """One step of the node at work. `claimed`: every lease is ours; without it only what needs none is done."""
-    step = turn.node.step
-    if step.untouched:
-        _claim(turn, claimed=claimed)
-    elif claimed or step in (NodeStep.HOLD, NodeStep.REJOIN, NodeStep.DRAINED):
-        _STEPS[step](turn)
+MAX_CORDON_ATTEMPTS = 5
 
 
-def _nothing_to_drain(turn: Turn) -> None:
-    """The members that went down with the node are awaited all the same: the next node's gates rest on them."""
-    turn.set_node(cordoned_by_us=False)
-    turn.say("note", f"{gone_words(turn)}: nothing to drain")
-    if any(p.member and p.step.away for p in turn.node.pods):
-        turn.step_node(NodeStep.REJOIN, gone_words(turn))
+def advance_node(ctx: StepContext, *, has_leases: bool) -> None:
+    """Run the handler for the current node's step. Without `has_leases`, only steps that need no Lease run."""
+    step = ctx.node.step
+    if step.is_untouched:
+        _step_acquire(ctx, has_leases=has_leases)
+    elif has_leases or step in (NodeStep.HOLD, NodeStep.REJOIN, NodeStep.DRAINED):
+        _STEP_HANDLERS[step](ctx)
+
+
+def _on_node_gone(ctx: StepContext) -> None:
+    """Skip a node that no longer exists, but first wait for its members, on which the next node's gates depend."""
+    ctx.update_node(cordoned_by_us=False)
+    ctx.record("note", f"{describe_gone_node(ctx)}: nothing to drain")
+    if any(p.member and p.step.is_down for p in ctx.node.pods):
+        ctx.enter_node_step(NodeStep.REJOIN, describe_gone_node(ctx))
     else:
-        turn.step_node(NodeStep.SKIPPED, gone_words(turn))
-        next_node(turn)
+        ctx.enter_node_step(NodeStep.SKIPPED, describe_gone_node(ctx))
+        move_to_next_node(ctx)
 
 
-def _claim(turn: Turn, *, claimed: bool) -> None:
-    """Nothing has been changed yet: sort the pods, hold the leases, and pass the first gate."""
-    if _leader_last(turn):
-        return  # another node is next, of which nothing was read
-    if turn.node.step is NodeStep.PENDING:
-        turn.set(listed=False, cordon_tries=0, cordon_at=turn.now)
-        turn.step_node(NodeStep.CLAIM)
-        turn.say("claim", f"{turn.node.name} is next")
-    if not _prepared(turn):
+def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
+    """Classify the pods and pass the first gates, then cordon the node once the Leases are held."""
+    if _reorder_nodes(ctx):
+        return  # another node is now current, and the snapshot does not cover it
+    if ctx.node.step is NodeStep.PENDING:
+        ctx.update(pods_listed=False, cordon_attempts=0, cordon_retry_at=ctx.now)
+        ctx.enter_node_step(NodeStep.ACQUIRE)
+        ctx.record("claim", f"{ctx.node.name} is next")
+    if not _prepare_node(ctx):
         return
-    node = turn.node
-    if not evict.may_begin(turn):
+    node = ctx.node
+    if not evict.can_start_drain(ctx):
         return
-    seen = node_seen(turn.facts, node.name)
-    if not claimed or seen is None or _asks_again(turn) or cordon.still_ahead(turn):
+    observed = find_node(ctx.snapshot, node.name)
+    if not has_leases or observed is None or _pause_for_elections(ctx) or cordon.cordon_ahead(ctx):
         return
-    if seen.unschedulable:
-        _cordoned_already(turn, seen)
-    elif turn.now >= turn.state.cordon_at and lease_renewal.ready(turn, "cordon", node.name):
-        turn.step_node(NodeStep.CORDON)
-        turn.tell(f"cordoning {node.name}")
-        put = on_cordon(seen, turn.run.id, keep=turn.run.plan.options.keep_node)
-        turn.do(CordonNode(seen, True, put), "cordon", f"cordon {node.name}")
+    if observed.unschedulable:
+        _on_already_cordoned(ctx, observed)
+    elif ctx.now >= ctx.state.cordon_retry_at and lease_renewal.announce_intent(ctx, "cordon", node.name):
+        ctx.enter_node_step(NodeStep.CORDON)
+        ctx.set_message(f"cordoning {node.name}")
+        patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.keep_node)
+        ctx.send(CordonNode(observed, True, patch), "cordon", f"cordon {node.name}")
 
 
-def _asks_again(turn: Turn) -> bool:
-    """Pause where the plan's word no longer holds: once for each way in which it does not."""
-    reason = election_budget.broken(turn)
-    if reason is None or not turn.first_time(reason):
+def _pause_for_elections(ctx: StepContext) -> bool:
+    """Pause once for each distinct excess of elections over the plan. Return whether the run was paused."""
+    reason = election_budget.find_excess_elections(ctx)
+    if reason is None or not ctx.mark_reported(reason):
         return False
-    if election_budget.ACCEPTED in turn.run.plan.options.acknowledged:
-        turn.say("note", f"{reason.text}: accepted beforehand")
+    if election_budget.ELECTIONS_CODE in ctx.run.plan.options.acknowledged:
+        ctx.record("note", f"{reason.text}: accepted beforehand")
         return False
-    pause(turn, reason.text, "Resume to accept that")
+    pause_run(ctx, reason.text, "Resume to accept that")
     return True
 
 
-def _cordoned_already(turn: Turn, seen: Node) -> None:
-    cordon.settle_doubt(turn, seen)
-    if not turn.node.cordoned_by_us:
-        whose = run_of(seen)
-        by = f"run {whose}" if whose else "someone else"
-        turn.say("note", f"{seen.name} is cordoned already, by {by}: it stays so when we are done")
-    _enter_drain(turn)
+def _on_already_cordoned(ctx: StepContext, observed: Node) -> None:
+    cordon.resolve_unconfirmed_cordon(ctx, observed)
+    if not ctx.node.cordoned_by_us:
+        run_id = get_cordon_run_id(observed)
+        author = f"run {run_id}" if run_id else "someone else"
+        ctx.record("note", f"{observed.name} is cordoned already, by {author}: it stays so when we are done")
+    _enter_drain(ctx)
 
 
-def _prepared(turn: Turn) -> bool:
-    """The node is there and Ready, and its pods are sorted. False while that is not known or not so."""
-    node = turn.node
-    read = turn.facts.node.get(node.name)
-    if read is None or turn.state.scope is None or not turn.state.scope.select:
+def _prepare_node(ctx: StepContext) -> bool:
+    """Check that the node exists and is Ready, and classify its pods. Return False unless all of that succeeded."""
+    node = ctx.node
+    observation = ctx.snapshot.target_nodes.get(node.name)
+    if observation is None or ctx.state.scope is None or not ctx.state.scope.for_drain_filters:
         return False
-    if vanished(turn):
-        _nothing_to_drain(turn)
+    if is_node_gone(ctx):
+        _on_node_gone(ctx)
         return False
-    if read.value is None:
-        _unread(turn, read.why)
+    if observation.value is None:
+        _wait_for_snapshot(ctx, observation.reason)
         return False
-    if read.value.ready is not True:
-        fail(turn, f"{node.name} is not Ready: its kubelet can't end pods, so an eviction would never complete")
+    if observation.value.ready is not True:
+        fail_run(ctx, f"{node.name} is not Ready: its kubelet can't end pods, so an eviction would never complete")
         return False
-    return _listed(turn)
+    return _refresh_pods(ctx)
 
 
-def announce(turn: Turn) -> None:
-    """The node was just cordoned: let the Lease say who is to go first, so that one reading decides on it."""
-    node = turn.run.node
-    if node is not None and node.step is NodeStep.DRAIN and turn.state.busy is None:
-        first = evict.first_to_go(turn)
+def announce_first_eviction(ctx: StepContext) -> None:
+    """Announce the first eviction in the Lease right after the cordon, so that a single snapshot can decide it."""
+    node = ctx.run.node
+    if node is not None and node.step is NodeStep.DRAIN and ctx.state.pending_effect is None:
+        first = evict.find_next_pod(ctx)
         if first is not None:
-            lease_renewal.ready(turn, "evict", first.pod.uid)
+            lease_renewal.announce_intent(ctx, "evict", first.pod.uid)
 
 
-def _listed(turn: Turn) -> bool:
-    found = list_pods(turn.state, turn.facts, turn.node)
-    if found.problem:
-        if found.final:
-            fail(turn, found.problem)
-        elif found.refused and turn.run.status is RunStatus.RUNNING:
-            pause(turn, found.problem, "Move or delete that pod, then resume")
+def _refresh_pods(ctx: StepContext) -> bool:
+    """List and classify the node's pods. If that is not possible, fail, pause or wait, and return False."""
+    listing = list_pods(ctx.state, ctx.snapshot, ctx.node)
+    if listing.error:
+        if listing.final:
+            fail_run(ctx, listing.error)
+        elif listing.needs_user and ctx.run.status is RunStatus.RUNNING:
+            pause_run(ctx, listing.error, "Move or delete that pod, then resume")
         else:
-            _unread(turn, found.problem)
+            _wait_for_snapshot(ctx, listing.error)
         return False
-    _read_well(turn)
-    _announce(turn, found)
-    turn.set_node(pods=found.pods)
+    _end_snapshot_wait(ctx)
+    _record_new_pods(ctx, listing)
+    ctx.update_node(pods=listing.pods)
     return True
 
 
-def _announce(turn: Turn, found: Listing) -> None:
-    for text in found.news:
-        turn.say("note", text)
+def _record_new_pods(ctx: StepContext, listing: PodListing) -> None:
+    for text in listing.new_pod_messages:
+        ctx.record("note", text)
 
 
-def _leader_last(turn: Turn) -> bool:
-    """Of the nodes still to come those without a leader go first. True when another one than before is next.
+def _reorder_nodes(ctx: StepContext) -> bool:
+    """Move the remaining nodes that host a leader to the end. Return True if that changes the current node.
 
-    The leader may have moved since the review, or since this node's turn came, or was not heard then. A node from which
-    something has gone already keeps its turn. A leader that keeps the others from going comes before them.
+    The leader may have moved since the review or since this node became current, or may have been unreachable then. A
+    node from which a pod was already evicted keeps its place. A leader that blocks the eviction of the other members
+    goes first.
     """
-    run, facts, node = turn.run, turn.facts, turn.node
-    if any(not pod.step.open and pod.step not in (PodStep.STAYS, PodStep.SKIPPED) for pod in node.pods):
+    run, snapshot, node = ctx.run, ctx.snapshot, ctx.node
+    if any(not pod.step.awaits_eviction and pod.step not in (PodStep.IGNORED, PodStep.SKIPPED) for pod in node.pods):
         return False
-    pods_there = [p for e in turn.state.ensembles for p in facts.members_pods(e)]
-    odd = {m.pod.node for e in turn.state.ensembles if (m := facts.odd_leader(e, turn.now)) is not None}
-    leaders = {p.node for p in pods_there if _leads(turn, p.uid)} - odd
-    carrying = {p.node for p in pods_there} - odd if odd else set[str]()
-    # Those that were planned first because they are empty stay first: sorting is stable.
-    rest = sorted(run.nodes[run.current :], key=lambda each: (each.name in leaders, each.name in carrying))
-    if rest == list(run.nodes[run.current :]):
+    member_pods = [p for e in ctx.state.ensembles for p in snapshot.get_member_pods(e)]
+    blocking_nodes = {
+        m.pod.node for e in ctx.state.ensembles if (m := snapshot.find_blocking_leader(e, ctx.now)) is not None
+    }
+    leader_nodes = {p.node for p in member_pods if _is_leader(ctx, p.uid)} - blocking_nodes
+    member_nodes = {p.node for p in member_pods} - blocking_nodes if blocking_nodes else set[str]()
+    # The sort is stable, so nodes that were planned first because they have no members stay first.
+    remaining = sorted(
+        run.nodes[run.current :], key=lambda candidate: (candidate.name in leader_nodes, candidate.name in member_nodes)
+    )
+    if remaining == list(run.nodes[run.current :]):
         return False
-    another = rest[0].name != node.name
-    if another:
-        rest = [replace(each, step=NodeStep.PENDING, pods=()) if each.name == node.name else each for each in rest]
-    turn.set_run(nodes=(*run.nodes[: run.current], *rest))
-    if not another:
+    changed = remaining[0].name != node.name
+    if changed:
+        remaining = [
+            replace(candidate, step=NodeStep.PENDING, pods=()) if candidate.name == node.name else candidate
+            for candidate in remaining
+        ]
+    ctx.update_run(nodes=(*run.nodes[: run.current], *remaining))
+    if not changed:
         return False
-    why = "its leader keeps the others from going" if rest[0].name in odd else "where the leader is now"
-    turn.say("note", f"{rest[0].name} is drained before {node.name}, {why}")
+    reason = (
+        "its leader keeps the others from going" if remaining[0].name in blocking_nodes else "where the leader is now"
+    )
+    ctx.record("note", f"{remaining[0].name} is drained before {node.name}, {reason}")
     return True
 
 
-def _leads(turn: Turn, uid: str) -> bool:
-    report = turn.facts.reports.get(uid)
-    return report is not None and report.mode is ServerMode.LEADER and report.is_fresh(turn.now)
+def _is_leader(ctx: StepContext, uid: str) -> bool:
+    report = ctx.snapshot.reports.get(uid)
+    return report is not None and report.mode is ServerMode.LEADER and report.is_fresh(ctx.now)
 
 
-def _cordon(turn: Turn) -> None:
-    """The answer to our cordon was lost or late: what does the node itself say?"""
-    read = turn.facts.node.get(turn.node.name)
-    if vanished(turn):
-        _nothing_to_drain(turn)
-    elif read is not None and read.value is not None:
-        if read.value.unschedulable:
-            _cordoned_already(turn, read.value)
+def _step_cordon(ctx: StepContext) -> None:
+    """Determine from the node itself whether a cordon with a lost or late reply took effect."""
+    observation = ctx.snapshot.target_nodes.get(ctx.node.name)
+    if is_node_gone(ctx):
+        _on_node_gone(ctx)
+    elif observation is not None and observation.value is not None:
+        if observation.value.unschedulable:
+            _on_already_cordoned(ctx, observation.value)
         else:
-            turn.step_node(NodeStep.CLAIM)
+            ctx.enter_node_step(NodeStep.ACQUIRE)
 
 
-def on_cordoned(turn: Turn, change: CordonNode, reply: Reply[Node]) -> None:
-    """Both ways. A refusal that reading again can't repair ends the run."""
+def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) -> None:
+    """Apply the reply to a cordon or an uncordon. A rejection that a retry cannot fix fails the run."""
     node, verb = change.node.name, "cordon" if change.unschedulable else "uncordon"
-    ours = turn.run.node is not None and turn.node.name == node
-    ahead = change.unschedulable and not ours
+    is_current = ctx.run.node is not None and ctx.node.name == node
+    is_early = change.unschedulable and not is_current
     match reply:
         case Success():
-            turn.say("reply", f"{verb} {node}: done")
-            turn.set(doubt=turn.state.doubt - {node}, foreign=turn.state.foreign - {node})
-            if ahead:
-                turn.set(ahead=turn.state.ahead | {node}, cordon_tries=0)
-                turn.set_named(node, cordoned_by_us=True)
-            elif not ours:
-                turn.set(uncordon_also="")
-                turn.set_named(node, cordoned_by_us=False)
+            ctx.record("reply", f"{verb} {node}: done")
+            ctx.update(
+                unconfirmed_cordons=ctx.state.unconfirmed_cordons - {node},
+                foreign_cordons=ctx.state.foreign_cordons - {node},
+            )
+            if is_early:
+                ctx.update(cordon_ahead_done=ctx.state.cordon_ahead_done | {node}, cordon_attempts=0)
+                ctx.update_named_node(node, cordoned_by_us=True)
+            elif not is_current:
+                ctx.update(extra_uncordon="")
+                ctx.update_named_node(node, cordoned_by_us=False)
             elif change.unschedulable:
-                turn.set_node(cordoned_by_us=True)
-                _enter_drain(turn)
+                ctx.update_node(cordoned_by_us=True)
+                _enter_drain(ctx)
             else:
-                turn.set_node(cordoned_by_us=False)
-                _after_uncordon(turn)
+                ctx.update_node(cordoned_by_us=False)
+                _enter_rejoin(ctx)
             return
-        case NoResponse(error=why):
-            turn.say("reply", f"{verb} {node}: no answer ({why}); reading what came of it")
+        case NoResponse(error=reason):
+            ctx.record("reply", f"{verb} {node}: no answer ({reason}); reading what came of it")
         case Rejection(code=code, message=message):
-            turn.say("reply", f"{verb} {node}: {code}, {message}")
+            ctx.record("reply", f"{verb} {node}: {code}, {message}")
             if code not in (404, 409, 429) and code < 500:
-                fail(turn, f"{node} could not be {verb}ed: {message}")
+                fail_run(ctx, f"{node} could not be {verb}ed: {message}")
                 return
-    unknown = perhaps_done(reply)
+    unknown = is_outcome_unknown(reply)
     if unknown and change.unschedulable:
-        # Named as ours until we know better: nothing may stay cordoned unnamed.
-        turn.set_named(node, cordoned_by_us=True)
-        turn.set(doubt=turn.state.doubt | {node})
-    tries = turn.state.cordon_tries + 1
-    turn.set(cordon_tries=tries, cordon_at=turn.now + 0.5 * 2.0**tries)
-    if not ours and not ahead:
-        turn.set(uncordon_also="")
-    if tries >= CORDON_TRIES:
-        fail(turn, f"{node} could not be {verb}ed in {tries} tries")
-    elif ours and change.unschedulable and not unknown:
-        turn.step_node(NodeStep.CLAIM)
+        # Assume that the cordon is this run's until a read shows otherwise, so that none goes unreported.
+        ctx.update_named_node(node, cordoned_by_us=True)
+        ctx.update(unconfirmed_cordons=ctx.state.unconfirmed_cordons | {node})
+    attempts = ctx.state.cordon_attempts + 1
+    ctx.update(cordon_attempts=attempts, cordon_retry_at=ctx.now + 0.5 * 2.0**attempts)
+    if not is_current and not is_early:
+        ctx.update(extra_uncordon="")
+    if attempts >= MAX_CORDON_ATTEMPTS:
+        fail_run(ctx, f"{node} could not be {verb}ed in {attempts} tries")
+    elif is_current and change.unschedulable and not unknown:
+        ctx.enter_node_step(NodeStep.ACQUIRE)
 
 
-def on_annotated(turn: Turn, change: AnnotateNode, reply: Reply[Node]) -> None:
-    """Our annotations were asked to go from a node that is not ours to uncordon: tried once, and told."""
+def on_annotate_reply(ctx: StepContext, change: AnnotateNode, reply: Reply[Node]) -> None:
+    """Record the reply to removing the run's annotations from a node that it does not uncordon. There is no retry."""
     node = change.node.name
     match reply:
         case Success():
-            words = "done"
+            result = "done"
         case Rejection(code=code, message=message):
-            words = f"{code}, {message}"
-        case NoResponse(error=why):
-            words = f"no answer ({why})"
-    turn.say("reply", f"annotations of {node}: {words}")
-    if turn.run.node is not None and turn.node.name == node:
-        turn.set_node(cordoned_by_us=False)
-        _after_uncordon(turn)
+            result = f"{code}, {message}"
+        case NoResponse(error=reason):
+            result = f"no answer ({reason})"
+    ctx.record("reply", f"annotations of {node}: {result}")
+    if ctx.run.node is not None and ctx.node.name == node:
+        ctx.update_node(cordoned_by_us=False)
+        _enter_rejoin(ctx)
 
 
-def _enter_drain(turn: Turn) -> None:
-    """The gates that let the cordon pass are judged again when the first member's turn comes."""
-    for pod in turn.node.pods:
+def _enter_drain(ctx: StepContext) -> None:
+    """Enter DRAIN and reset the gates that allowed the cordon. They are evaluated again for the first member."""
+    for pod in ctx.node.pods:
         if pod.step is PodStep.GATE:
-            turn.set_pod(pod.pod.uid, step=PodStep.PENDING, gates=(), note="")
-    turn.step_node(NodeStep.DRAIN)
-    turn.set(listed=False)
+            ctx.update_pod(pod.pod.uid, step=PodStep.PENDING, gates=(), note="")
+    ctx.enter_node_step(NodeStep.DRAIN)
+    ctx.update(pods_listed=False)
 
 
-def _drain(turn: Turn) -> None:
-    node = turn.node
-    if vanished(turn):
-        _let_be(turn)
-    read = turn.facts.node.get(node.name)
-    if read is None or (read.value is None and not read.absent):
-        _unread(turn, read.why if read is not None else "it was not read yet")
+def _step_drain(ctx: StepContext) -> None:
+    node = ctx.node
+    if is_node_gone(ctx):
+        _skip_remaining_pods(ctx)
+    observation = ctx.snapshot.target_nodes.get(node.name)
+    if observation is None or (observation.value is None and not observation.absent):
+        _wait_for_snapshot(ctx, observation.reason if observation is not None else "it was not read yet")
         return
-    seen = read.value
-    if seen is not None and not seen.unschedulable and seen.uid == node.uid:
-        turn.step_node(NodeStep.CLAIM)
-        pause(turn, f"someone uncordoned {node.name} while it was drained", "Resume to cordon it again")
+    observed = observation.value
+    if observed is not None and not observed.unschedulable and observed.uid == node.uid:
+        ctx.enter_node_step(NodeStep.ACQUIRE)
+        pause_run(ctx, f"someone uncordoned {node.name} while it was drained", "Resume to cordon it again")
         return
-    if not turn.state.listed and not vanished(turn):
-        if turn.state.scope is None or not turn.state.scope.select or not _listed(turn):
+    if not ctx.state.pods_listed and not is_node_gone(ctx):
+        if ctx.state.scope is None or not ctx.state.scope.for_drain_filters or not _refresh_pods(ctx):
             return
-        turn.set(listed=True)
-    if not read.fresh(turn.now) and any(pod.step.open for pod in turn.node.pods):
-        # Its cordon may be gone: what is evicted could come back to it.
-        _unread(turn, f"it was read {turn.now - read.at:.0f} s ago, too long to evict anybody from it")
+        ctx.update(pods_listed=True)
+    if not observation.is_fresh(ctx.now) and any(pod.step.awaits_eviction for pod in ctx.node.pods):
+        # The cordon may have been removed, so an evicted pod could be scheduled here again.
+        _wait_for_snapshot(ctx, f"it was read {ctx.now - observation.at:.0f} s ago, too long to evict anybody from it")
         return
-    _read_well(turn)
-    if evict.work(turn):
-        turn.step_node(NodeStep.DRAINED)
-        turn.say("drained", f"{node.name} is drained")
-        _drained(turn)
+    _end_snapshot_wait(ctx)
+    if evict.advance_drain(ctx):
+        ctx.enter_node_step(NodeStep.DRAINED)
+        ctx.record("drained", f"{node.name} is drained")
+        _step_drained(ctx)
 
 
-def _unread(turn: Turn, why: str) -> None:
-    """The node waits for a reading that can be decided on, as long as for a pod."""
-    turn.tell(f"{turn.node.name} waits: {why}")
-    since, limit = _waits_since(turn), turn.run.plan.options.timeout
-    if since not in turn.state.entered:
-        turn.enter(since)
-    if 0 < limit < turn.waited(since):
-        fail(turn, f"{turn.node.name} waited for longer than --timeout {limit:.0f} s: {why}")
+def _wait_for_snapshot(ctx: StepContext, reason: str) -> None:
+    """Wait for a snapshot that is good enough to decide on, under the same --timeout as a pod."""
+    ctx.set_message(f"{ctx.node.name} waits: {reason}")
+    key, limit = _get_snapshot_wait_key(ctx), ctx.run.plan.options.timeout
+    if key not in ctx.state.wait_started:
+        ctx.start_wait(key)
+    if 0 < limit < ctx.get_wait_time(key):
+        fail_run(ctx, f"{ctx.node.name} waited for longer than --timeout {limit:.0f} s: {reason}")
 
 
-def _read_well(turn: Turn) -> None:
-    if (since := _waits_since(turn)) in turn.state.entered:
-        turn.set(entered={name: at for name, at in turn.state.entered.items() if name != since})
+def _end_snapshot_wait(ctx: StepContext) -> None:
+    if (key := _get_snapshot_wait_key(ctx)) in ctx.state.wait_started:
+        ctx.update(wait_started={name: at for name, at in ctx.state.wait_started.items() if name != key})
 
 
-def _waits_since(turn: Turn) -> str:
-    """Names that wait among `entered`; no node is called so."""
-    return f"{turn.node.name} unread"
+def _get_snapshot_wait_key(ctx: StepContext) -> str:
+    """Return this wait's key in `wait_started`. It cannot collide with a node name."""
+    return f"{ctx.node.name} unread"
 
 
-def _let_be(turn: Turn) -> None:
-    """What still runs under the name of a node that vanished is not ours to evict."""
-    for pod in turn.node.pods:
-        if pod.step.open:
-            turn.say("note", f"{pod.pod.name} is left alone: {gone_words(turn)}", pod.pod)
-            turn.set_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=gone_words(turn))
+def _skip_remaining_pods(ctx: StepContext) -> None:
+    """Skip the pods not yet evicted, because the planned node no longer exists."""
+    for pod in ctx.node.pods:
+        if pod.step.awaits_eviction:
+            ctx.record("note", f"{pod.pod.name} is left alone: {describe_gone_node(ctx)}", pod.pod)
+            ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=describe_gone_node(ctx))
 
 
-def _drained(turn: Turn) -> None:
-    """Members that landed elsewhere are verified before Hold; those that wait for the uncordon are not waited for."""
-    away = [p for p in turn.node.pods if p.member and p.step in (PodStep.GONE, PodStep.PLACED)]
-    if away:
-        _wait_for(turn, away)
+def _step_drained(ctx: StepContext) -> None:
+    """Wait for the members that moved to other nodes, then hold. Members that need the uncordon are not awaited."""
+    pending = [p for p in ctx.node.pods if p.member and p.step in (PodStep.DELETED, PodStep.SCHEDULED)]
+    if pending:
+        _wait_for_rejoin(ctx, pending)
         return
-    last = turn.run.current == len(turn.run.nodes) - 1
-    if last and turn.run.plan.options.hold.kind is HoldKind.LEAVE:
-        turn.step_node(NodeStep.LEFT_CORDONED)
-        turn.say("drained", f"{turn.node.name} stays cordoned, as asked")
-        next_node(turn)
+    is_last = ctx.run.current == len(ctx.run.nodes) - 1
+    if is_last and ctx.run.plan.options.hold.kind is HoldKind.LEAVE:
+        ctx.enter_node_step(NodeStep.LEFT_CORDONED)
+        ctx.record("drained", f"{ctx.node.name} stays cordoned, as asked")
+        move_to_next_node(ctx)
         return
-    turn.step_node(NodeStep.HOLD, exposure(turn))
-    turn.say("hold", turn.node.note if vanished(turn) else f"{turn.node.name} is yours: {turn.node.note}")
-    _hold(turn)
+    ctx.enter_node_step(NodeStep.HOLD, describe_hold(ctx))
+    ctx.record("hold", ctx.node.note if is_node_gone(ctx) else f"{ctx.node.name} is yours: {ctx.node.note}")
+    _step_hold(ctx)
 
 
-def exposure(turn: Turn) -> str:
-    """What an operator in Hold should know."""
-    waits = [p.pod.name for p in turn.node.pods if p.step is PodStep.WAITS]
-    if vanished(turn):
-        also = f"; {', '.join(waits)} waits for another node" if waits else ""
-        return f"{gone_words(turn)}: nothing is there to hold{also}"
-    words = "cordoned and empty, it is a candidate for removal by an autoscaler"
-    if turn.run.plan.options.keep_node and turn.node.cordoned_by_us:
-        words = "autoscalers are asked to spare it while it is cordoned"
-    return f"{', '.join(waits)} waits for its uncordon; {words}" if waits else words
+def describe_hold(ctx: StepContext) -> str:
+    """Describe the state of the held node, including members that wait for it and the autoscaler risk."""
+    waiting = [p.pod.name for p in ctx.node.pods if p.step is PodStep.UNSCHEDULABLE]
+    if is_node_gone(ctx):
+        suffix = f"; {', '.join(waiting)} waits for another node" if waiting else ""
+        return f"{describe_gone_node(ctx)}: nothing is there to hold{suffix}"
+    text = "cordoned and empty, it is a candidate for removal by an autoscaler"
+    if ctx.run.plan.options.keep_node and ctx.node.cordoned_by_us:
+        text = "autoscalers are asked to spare it while it is cordoned"
+    return f"{', '.join(waiting)} waits for its uncordon; {text}" if waiting else text
 
 
-def _hold(turn: Turn) -> None:
-    hold = turn.run.plan.options.hold
-    node = turn.node
-    held = turn.now - (node.since if node.since is not None else turn.now)
-    if hold.kind is HoldKind.SECONDS and held >= hold.seconds:
-        turn.step_node(NodeStep.UNCORDON)
-        _uncordon(turn)
+def _step_hold(ctx: StepContext) -> None:
+    hold = ctx.run.plan.options.hold
+    node = ctx.node
+    elapsed = ctx.now - (node.since if node.since is not None else ctx.now)
+    if hold.kind is HoldKind.SECONDS and elapsed >= hold.seconds:
+        ctx.enter_node_step(NodeStep.UNCORDON)
+        _step_uncordon(ctx)
         return
-    left = f", {hold.seconds - held:.0f} s more" if hold.kind is HoldKind.SECONDS else " until you uncordon it"
-    turn.tell(f"{node.name} is held{left}: {exposure(turn)}")
+    remaining = f", {hold.seconds - elapsed:.0f} s more" if hold.kind is HoldKind.SECONDS else " until you uncordon it"
+    ctx.set_message(f"{node.name} is held{remaining}: {describe_hold(ctx)}")
 
 
-def _uncordon(turn: Turn) -> None:
-    """Only what we cordoned, and only that very node.
+def _step_uncordon(ctx: StepContext) -> None:
+    """Uncordon the node, but only if this run cordoned it and it has the same UID.
 
-    It gives capacity back, perhaps what a lost quorum waits for: it needs no member's answer, and the last reading of
-    the node serves however long they took beside it. The request carries that reading's version: it is refused where
-    the node has changed since.
+    An uncordon restores capacity, which a lost quorum may be waiting for. It therefore needs no reply from any member,
+    and uses the last read of the node however long the members took. The request carries that read's resourceVersion,
+    so it is rejected if the node has changed since.
     """
-    node = turn.node
-    read = turn.facts.node.get(node.name)
-    if vanished(turn):
-        turn.set_node(cordoned_by_us=False)
-        turn.say("uncordon", f"{gone_words(turn)}: nothing to uncordon")
-        _after_uncordon(turn)
-    elif read is None or read.value is None:
-        turn.tell(f"{node.name} is to be uncordoned: {read.why if read is not None else 'it was not read yet'}")
-    elif not _stays_cordoned(turn, read.value) and node_heartbeat.wait_for_node(turn, read.value):
+    node = ctx.node
+    observation = ctx.snapshot.target_nodes.get(node.name)
+    if is_node_gone(ctx):
+        ctx.update_node(cordoned_by_us=False)
+        ctx.record("uncordon", f"{describe_gone_node(ctx)}: nothing to uncordon")
+        _enter_rejoin(ctx)
+    elif observation is None or observation.value is None:
+        ctx.set_message(
+            f"{node.name} is to be uncordoned: {observation.reason if observation is not None else 'it was not read yet'}"
+        )
+    elif not _has_foreign_cordon(ctx, observation.value) and node_heartbeat.wait_for_node(ctx, observation.value):
         return
-    elif not read.value.unschedulable or _stays_cordoned(turn, read.value):
-        _nothing_to_undo(turn, read.value)
-    elif turn.now < turn.state.cordon_at:
-        turn.tell(f"{node.name} could not be uncordoned: it is tried again soon")
-    elif not lease_renewal.ready(turn, "uncordon", node.name):
-        turn.tell(f"{node.name} is to be uncordoned: renewing this run's lease first")
+    elif not observation.value.unschedulable or _has_foreign_cordon(ctx, observation.value):
+        _remove_annotations(ctx, observation.value)
+    elif ctx.now < ctx.state.cordon_retry_at:
+        ctx.set_message(f"{node.name} could not be uncordoned: it is tried again soon")
+    elif not lease_renewal.announce_intent(ctx, "uncordon", node.name):
+        ctx.set_message(f"{node.name} is to be uncordoned: renewing this run's lease first")
     else:
-        turn.tell(f"uncordoning {node.name}")
-        change = CordonNode(read.value, False, on_uncordon(read.value))
-        turn.do(change, "uncordon", f"uncordon {node.name}")
+        ctx.set_message(f"uncordoning {node.name}")
+        change = CordonNode(observation.value, False, build_uncordon_annotations(observation.value))
+        ctx.send(change, "uncordon", f"uncordon {node.name}")
 
 
-def _stays_cordoned(turn: Turn, node: Node) -> bool:
+def _has_foreign_cordon(ctx: StepContext, node: Node) -> bool:
     """Return whether the node's cordon is someone else's, so that this run leaves it in place."""
-    return node.unschedulable and not (turn.node.cordoned_by_us and run_of(node) == turn.run.id)
+    return node.unschedulable and not (ctx.node.cordoned_by_us and get_cordon_run_id(node) == ctx.run.id)
 
 
-def _nothing_to_undo(turn: Turn, seen: Node) -> None:
-    """But our annotations, which kubectl uncordon leaves there; the cordon stays as others have made it."""
-    mine = seen.annotations.get(RUN_ANNOTATION) == turn.run.id
-    off: Annotations = on_uncordon(seen) if mine else {}
-    if not off:
-        turn.set_node(cordoned_by_us=False)
-        words = "nothing to undo, its cordon is someone else's" if seen.unschedulable else "it is open already"
-        turn.say("uncordon", f"{seen.name}: {words}")
-        _after_uncordon(turn)
-    elif turn.now >= turn.state.cordon_at and lease_renewal.ready(turn, "uncordon", seen.name):
-        text = f"{seen.name} was uncordoned by someone else: take our annotations off"
-        turn.do(AnnotateNode(seen, off), "note", text)
+def _remove_annotations(ctx: StepContext, observed: Node) -> None:
+    """Remove the run's annotations, which kubectl uncordon leaves behind, without changing the node's cordon."""
+    is_own = observed.annotations.get(RUN_ANNOTATION) == ctx.run.id
+    patch: AnnotationPatch = build_uncordon_annotations(observed) if is_own else {}
+    if not patch:
+        ctx.update_node(cordoned_by_us=False)
+        result = "nothing to undo, its cordon is someone else's" if observed.unschedulable else "it is open already"
+        ctx.record("uncordon", f"{observed.name}: {result}")
+        _enter_rejoin(ctx)
+    elif ctx.now >= ctx.state.cordon_retry_at and lease_renewal.announce_intent(ctx, "uncordon", observed.name):
+        text = f"{observed.name} was uncordoned by someone else: take our annotations off"
+        ctx.send(AnnotateNode(observed, patch), "note", text)
 
 
-def _after_uncordon(turn: Turn) -> None:
-    turn.set(cordon_tries=0, cordon_at=turn.now)
-    turn.set_run(awaiting_node="")
-    turn.step_node(NodeStep.REJOIN)
-    for pod in turn.node.pods:
-        if unknown_servers.comes_back(pod):
-            turn.enter(pod.pod.uid)  # nobody has waited for it during the hold
-    if not _away(turn):
-        _rejoin(turn)  # whoever had to come back was seen to before
+def _enter_rejoin(ctx: StepContext) -> None:
+    ctx.update(cordon_attempts=0, cordon_retry_at=ctx.now)
+    ctx.update_run(awaiting_node="")
+    ctx.enter_node_step(NodeStep.REJOIN)
+    for pod in ctx.node.pods:
+        if unknown_servers.awaits_successor(pod):
+            ctx.start_wait(pod.pod.uid)  # the hold does not count toward its timeout
+    if not _list_awaited_pods(ctx):
+        _step_rejoin(ctx)  # all members have already rejoined
 
 
-def _away(turn: Turn) -> list[PodRun]:
-    return [p for p in turn.node.pods if (p.member and p.step.away) or unknown_servers.comes_back(p)]
+def _list_awaited_pods(ctx: StepContext) -> list[PodRun]:
+    return [p for p in ctx.node.pods if (p.member and p.step.is_down) or unknown_servers.awaits_successor(p)]
 
 
-def _rejoin(turn: Turn) -> None:
-    away = _away(turn)
-    if away:
-        _wait_for(turn, away)
+def _step_rejoin(ctx: StepContext) -> None:
+    pending = _list_awaited_pods(ctx)
+    if pending:
+        _wait_for_rejoin(ctx, pending)
         return
-    if turn.state.skipping == turn.node.name:
-        turn.say("note", f"{turn.node.name} was skipped, and every member that had to leave serves again")
-        turn.step_node(NodeStep.SKIPPED, "skipped by the operator")
-        next_node(turn)
+    if ctx.state.skipping == ctx.node.name:
+        ctx.record("note", f"{ctx.node.name} was skipped, and every member that had to leave serves again")
+        ctx.enter_node_step(NodeStep.SKIPPED, "skipped by the operator")
+        move_to_next_node(ctx)
         return
-    turn.step_node(NodeStep.VERIFIED)
-    turn.say("verified", f"{turn.node.name} is done: every member that was there serves again")
-    next_node(turn)
+    ctx.enter_node_step(NodeStep.VERIFIED)
+    ctx.record("verified", f"{ctx.node.name} is done: every member that was there serves again")
+    move_to_next_node(ctx)
 
 
-def _wait_for(turn: Turn, away: list[PodRun]) -> None:
-    pod = away[0]
-    where = f" on {pod.successor_node}" if pod.successor_node else ""
-    turn.tell(f"{pod.pod.name}{where}: {pod.note or 'coming back'}")
-    _offer_to_discard(turn, pod)
-    limit = turn.run.plan.options.timeout
-    if limit > 0 and turn.waited(pod.pod.uid) > limit:
-        fail(turn, f"{pod.pod.name} did not come back for longer than --timeout {limit:.0f} s")
+def _wait_for_rejoin(ctx: StepContext, pending: list[PodRun]) -> None:
+    pod = pending[0]
+    location = f" on {pod.successor_node}" if pod.successor_node else ""
+    ctx.set_message(f"{pod.pod.name}{location}: {pod.note or 'coming back'}")
+    _offer_discard(ctx, pod)
+    limit = ctx.run.plan.options.timeout
+    if limit > 0 and ctx.get_wait_time(pod.pod.uid) > limit:
+        fail_run(ctx, f"{pod.pod.name} did not come back for longer than --timeout {limit:.0f} s")
 
 
-def _offer_to_discard(turn: Turn, pod: PodRun) -> None:
-    """It waits, and the node that its volume is tied to is gone for good: only its data can be given up."""
-    seen = pod_seen(turn.facts, pod.successor.uid, turn.node.name) if pod.successor is not None else None
-    action = discard_offer(seen, turn.facts) if seen is not None else None
+def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
+    """Offer to discard the data of a member whose volume is bound to a permanently lost node."""
+    observed = find_pod(ctx.snapshot, pod.successor.uid, ctx.node.name) if pod.successor is not None else None
+    action = find_discard_action(observed, ctx.snapshot) if observed is not None else None
     gates: tuple[Gate, ...] = ()
     if action is not None:
-        since = next((gate.since for gate in pod.gates), None) or turn.now
-        why = f"{pod.pod.name} waits for a volume that is tied to a node that does not exist any more"
-        at = turn.facts.volumes.at
-        gates = (Gate(GateName.LANDING, Standing.BLOCKED, why, at, unblock=action.text, action=action, since=since),)
+        since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
+        reason = f"{pod.pod.name} waits for a volume that is tied to a node that does not exist any more"
+        at = ctx.snapshot.volumes.at
+        gates = (
+            Gate(
+                GateName.PLACEMENT,
+                GateStatus.BLOCKED,
+                reason,
+                at,
+                remedy=action.text,
+                action=action,
+                closed_since=since,
+            ),
+        )
     if gates != pod.gates:
-        turn.set_pod(pod.pod.uid, gates=gates)
+        ctx.update_pod(pod.pod.uid, gates=gates)
 
 
-def next_node(turn: Turn) -> None:
-    turn.set_run(current=turn.run.current + 1)
-    turn.set(listed=False)
+def move_to_next_node(ctx: StepContext) -> None:
+    ctx.update_run(current=ctx.run.current + 1)
+    ctx.update(pods_listed=False)
 
 
-def pause(turn: Turn, reason: str, next_action: str) -> None:
-    """Pause the run until the operator resumes it, and say how to continue."""
-    why = f"{reason}. {next_action}"
-    turn.say("pause", why)
-    turn.set_run(status=RunStatus.PAUSED, message=f"Paused: {why}", why=why)
+def pause_run(ctx: StepContext, reason: str, next_action: str) -> None:
+    """Pause the run until the user resumes it, and explain how to continue."""
+    message = f"{reason}. {next_action}"
+    ctx.record("pause", message)
+    ctx.update_run(status=RunStatus.PAUSED, message=f"Paused: {message}", reason=message)
 
 
-_STEPS: dict[NodeStep, Callable[[Turn], None]] = {
-    NodeStep.CORDON: _cordon,
-    NodeStep.DRAIN: _drain,
-    NodeStep.DRAINED: _drained,
-    NodeStep.HOLD: _hold,
-    NodeStep.UNCORDON: _uncordon,
-    NodeStep.REJOIN: _rejoin,
+_STEP_HANDLERS: dict[NodeStep, Callable[[StepContext], None]] = {
+    NodeStep.CORDON: _step_cordon,
+    NodeStep.DRAIN: _step_drain,
+    NodeStep.DRAINED: _step_drained,
+    NodeStep.HOLD: _step_hold,
+    NodeStep.UNCORDON: _step_uncordon,
+    NodeStep.REJOIN: _step_rejoin,
 }

@@ -1,4 +1,4 @@
-"""What a fresh reading says about the run: who is gone, who is back, who leads, what the budget shows."""
+"""Updates of the run from a fresh snapshot: deleted pods, rejoined members, leaders and PDB status."""
 
 from __future__ import annotations
 
@@ -8,182 +8,202 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import unknown_servers
-from zktui.maintenance.engine.cordon import watch_ahead
-from zktui.maintenance.engine.quorum_tracker import watch_quorum
-from zktui.maintenance.gates.foreign_disruptions import watch_foreign
-from zktui.maintenance.gates.rejoin import is_back, lacks, track_members
+from zktui.maintenance.engine.cordon import track_early_cordons
+from zktui.maintenance.engine.quorum_tracker import track_quorum
+from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
+from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
 from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep
-from zktui.maintenance.snapshot.recreation import learned, line_of, successors
-from zktui.maintenance.state.run_state import Turn, gone_words, node_seen, pod_seen, vanished
+from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
+from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
 
-UNSCHEDULED = 5.0
-"""Seconds that a successor may stay unscheduled before it counts as one that waits."""
-_EMPTYING = (NodeStep.CLAIM, NodeStep.CORDON, NodeStep.DRAIN)
+UNSCHEDULABLE_AFTER = 5.0
+"""Seconds that a successor may remain unscheduled before it counts as UNSCHEDULABLE."""
+_EMPTYING_STEPS = (NodeStep.ACQUIRE, NodeStep.CORDON, NodeStep.DRAIN)
 
 
-def observe(turn: Turn) -> None:
-    """Fold the newest facts into the run. Sends nothing."""
-    turn.set(good=track_members(turn.facts, turn.state.ensembles, turn.state.good, turn.now))
-    _note_leaders(turn)
-    _note_budgets(turn)
-    _watch_cordon(turn)
-    watch_ahead(turn)
-    watch_foreign(turn)
-    node = turn.run.node
+def observe(ctx: StepContext) -> None:
+    """Fold the latest snapshot into the run, without sending anything."""
+    ctx.update(stable_periods=track_members(ctx.snapshot, ctx.state.ensembles, ctx.state.stable_periods, ctx.now))
+    _record_leaders(ctx)
+    _record_budgets(ctx)
+    _track_cordon(ctx)
+    track_early_cordons(ctx)
+    track_foreign_cordons(ctx)
+    node = ctx.run.node
     for pod in node.pods if node is not None else ():
-        _follow(turn, pod)
-    unknown_servers.watch(turn)
-    watch_quorum(turn)
+        _track_pod(ctx, pod)
+    unknown_servers.track_servers(ctx)
+    track_quorum(ctx)
 
 
-def dwell_of(turn: Turn, ensemble: Ensemble) -> float:
-    chosen = turn.run.plan.options.dwell
-    return chosen if chosen is not None else ensemble.stabilization_period
+def get_stabilization_period(ctx: StepContext, ensemble: Ensemble) -> float:
+    configured = ctx.run.plan.options.dwell
+    return configured if configured is not None else ensemble.stabilization_period
 
 
-def behind(turn: Turn) -> frozenset[str]:
-    """UIDs of successors that serve, but whose zxid proves nothing: a sync through them may."""
-    facts = turn.facts
-    found: set[str] = set()
-    for node in turn.run.nodes:
+def list_unproven_successors(ctx: StepContext) -> frozenset[str]:
+    """Return the UIDs of serving successors whose zxid does not prove that they have caught up. A sync may prove it."""
+    snapshot = ctx.snapshot
+    uids: set[str] = set()
+    for node in ctx.run.nodes:
         for pod in node.pods:
-            ensemble = turn.state.ensemble(pod.ensemble)
-            if pod.successor is None or ensemble is None or pod.successor.uid in turn.state.good:
+            ensemble = ctx.state.get_ensemble(pod.ensemble)
+            if pod.successor is None or ensemble is None or pod.successor.uid in ctx.state.stable_periods:
                 continue
-            report = facts.reports.get(pod.successor.uid)
-            if pod.step is PodStep.PLACED and report is not None and report.is_serving(turn.now):
-                found.add(pod.successor.uid)
-    return frozenset(found)
+            report = snapshot.reports.get(pod.successor.uid)
+            if pod.step is PodStep.SCHEDULED and report is not None and report.is_serving(ctx.now):
+                uids.add(pod.successor.uid)
+    return frozenset(uids)
 
 
-def _note_leaders(turn: Turn) -> None:
-    leaders = dict(turn.state.leaders)
-    for ensemble in turn.state.ensembles:
-        leader = turn.facts.leader(ensemble)
+def _record_leaders(ctx: StepContext) -> None:
+    leaders = dict(ctx.state.leaders)
+    for ensemble in ctx.state.ensembles:
+        leader = ctx.snapshot.find_leader(ensemble)
         old = leaders.get(ensemble.key)
         if leader is None or (old is not None and old.uid == leader.pod.uid):
             continue
         leaders[ensemble.key] = leader.pod
         if old is not None:
             epoch = f" in epoch {leader.zxid.epoch}" if leader.zxid is not None else ""
-            turn.say("note", f"{leader.pod.name} leads {ensemble.name} now{epoch}; before, {old.name} did", leader.pod)
-    turn.set(leaders=leaders)
+            ctx.record(
+                "note", f"{leader.pod.name} leads {ensemble.name} now{epoch}; before, {old.name} did", leader.pod
+            )
+    ctx.update(leaders=leaders)
 
 
-def _note_budgets(turn: Turn) -> None:
-    figures = dict(turn.state.figures)
-    for ensemble in turn.state.ensembles:
+def _record_budgets(ctx: StepContext) -> None:
+    budget_counts = dict(ctx.state.budget_counts)
+    for ensemble in ctx.state.ensembles:
         namespaces = sorted({part.namespace for part in ensemble.parts})
-        listed = [budget for namespace in namespaces for budget in turn.facts.budgets_in(namespace).value or ()]
-        covering = {b.uid: b for pod in turn.facts.members_pods(ensemble) for b in find_pod_budgets(pod, listed)}
+        budgets = [budget for namespace in namespaces for budget in ctx.snapshot.get_budgets(namespace).value or ()]
+        covering = {b.uid: b for pod in ctx.snapshot.get_member_pods(ensemble) for b in find_pod_budgets(pod, budgets)}
         for uid, budget in covering.items():
-            now = (budget.disruptions_allowed, budget.current_healthy, budget.desired_healthy, budget.expected_pods)
-            if figures.get(uid) != now:
-                figures[uid] = now
+            counts = (budget.disruptions_allowed, budget.current_healthy, budget.desired_healthy, budget.expected_pods)
+            if budget_counts.get(uid) != counts:
+                budget_counts[uid] = counts
                 text = f"{budget.name} allows {budget.disruptions_allowed}: {budget.current_healthy} healthy, {budget.desired_healthy} needed"
-                data = dict(zip(("allowed", "current", "desired", "expected"), now, strict=True))
-                turn.say("budget", f"{text}, {budget.expected_pods} expected", data={**data, "budget": budget.name})
-    turn.set(figures=figures)
+                data = dict(zip(("allowed", "current", "desired", "expected"), counts, strict=True))
+                ctx.record("budget", f"{text}, {budget.expected_pods} expected", data={**data, "budget": budget.name})
+    ctx.update(budget_counts=budget_counts)
 
 
-def _watch_cordon(turn: Turn) -> None:
-    """Once someone has undone our cordon, a later one is theirs, and not ours to undo; so with a node that is gone."""
-    node = turn.run.node
+def _track_cordon(ctx: StepContext) -> None:
+    """Disown the cordon once it is removed or the node is gone, so that a later cordon by others is not undone."""
+    node = ctx.run.node
     if node is None or not node.cordoned_by_us:
         return
-    if vanished(turn):
-        turn.say("note", f"{gone_words(turn)}: nothing to uncordon")
-        turn.set_node(cordoned_by_us=False, note=gone_words(turn))
+    if is_node_gone(ctx):
+        ctx.record("note", f"{describe_gone_node(ctx)}: nothing to uncordon")
+        ctx.update_node(cordoned_by_us=False, note=describe_gone_node(ctx))
         return
-    seen = node_seen(turn.facts, node.name)
-    on_its_way = node.step is NodeStep.CORDON or (node.step is NodeStep.CLAIM and node.name in turn.state.doubt)
-    if seen is None or on_its_way:
+    observed = find_node(ctx.snapshot, node.name)
+    in_flight = node.step is NodeStep.CORDON or (
+        node.step is NodeStep.ACQUIRE and node.name in ctx.state.unconfirmed_cordons
+    )
+    if observed is None or in_flight:
         return
-    if seen.uid == node.uid and not seen.unschedulable:
-        # Ours takes the run's id off in the same request; kubectl uncordon leaves it there.
-        ours = node.step is NodeStep.UNCORDON and turn.state.cordon_tries and RUN_ANNOTATION not in seen.annotations
-        who = "as this run has asked: the answer was lost" if ours else "by someone else"
-        turn.say("note", f"{node.name} was uncordoned {who}")
-        turn.set_node(cordoned_by_us=False)
+    if observed.uid == node.uid and not observed.unschedulable:
+        # This run's uncordon removes the run's id in the same request, while kubectl uncordon leaves it.
+        by_us = (
+            node.step is NodeStep.UNCORDON and ctx.state.cordon_attempts and RUN_ANNOTATION not in observed.annotations
+        )
+        author = "as this run has asked: the answer was lost" if by_us else "by someone else"
+        ctx.record("note", f"{node.name} was uncordoned {author}")
+        ctx.update_node(cordoned_by_us=False)
 
 
-def _follow(turn: Turn, pod: PodRun) -> None:
-    node = turn.node.name
-    here = turn.facts.on_node.get(node)
-    mine = turn.facts.pods.get(pod.ensemble) if pod.ensemble is not None else None
-    # Both lists: a pod whose labels were changed leaves the ensemble's list and still runs on the node.
-    known = here is not None and here.value is not None and (not pod.member or (mine is not None and bool(mine.value)))
-    seen = pod_seen(turn.facts, pod.pod.uid, node)
-    if pod.line is not None and seen is not None and not seen.is_terminating and mine is not None and mine.value:
-        pod = turn.set_pod(pod.pod.uid, line=learned(pod.line, pod.pod, mine.value))
-    if pod.step in (PodStep.PENDING, PodStep.GATE, PodStep.EVICT, PodStep.LEAVING):
-        if seen is None and known:
-            by_us = pod.pod.uid in turn.state.evicted
+def _track_pod(ctx: StepContext, pod: PodRun) -> None:
+    node = ctx.node.name
+    node_pods = ctx.snapshot.pods_by_node.get(node)
+    ensemble_pods = ctx.snapshot.pods.get(pod.ensemble) if pod.ensemble is not None else None
+    # Both lists are needed, because a relabeled pod leaves the ensemble's list but still runs on the node.
+    lists_known = (
+        node_pods is not None
+        and node_pods.value is not None
+        and (not pod.member or (ensemble_pods is not None and bool(ensemble_pods.value)))
+    )
+    observed = find_pod(ctx.snapshot, pod.pod.uid, node)
+    if (
+        pod.tracker is not None
+        and observed is not None
+        and not observed.is_terminating
+        and ensemble_pods is not None
+        and ensemble_pods.value
+    ):
+        pod = ctx.update_pod(pod.pod.uid, tracker=record_siblings(pod.tracker, pod.pod, ensemble_pods.value))
+    if pod.step in (PodStep.PENDING, PodStep.GATE, PodStep.EVICT, PodStep.TERMINATING):
+        if observed is None and lists_known:
+            by_us = pod.pod.uid in ctx.state.evicted
             text = f"{pod.pod.name} is gone" if by_us else f"{pod.pod.name} is gone, though not by an eviction of ours"
-            turn.say("gone", text, pod.pod)
-            pod = turn.set_pod(pod.pod.uid, step=PodStep.GONE, gone_at=turn.now, gates=(), note="")
-        elif seen is not None and seen.is_terminating and pod.step is not PodStep.LEAVING:
-            turn.say("note", f"{pod.pod.name} is terminating: no eviction is needed", pod.pod)
-            turn.set_pod(pod.pod.uid, step=PodStep.LEAVING, gates=(), note="terminating")
-    if pod.member and pod.step.left and pod.step is not PodStep.REJOINED:
-        _follow_successor(turn, pod)
+            ctx.record("gone", text, pod.pod)
+            pod = ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
+        elif observed is not None and observed.is_terminating and pod.step is not PodStep.TERMINATING:
+            ctx.record("note", f"{pod.pod.name} is terminating: no eviction is needed", pod.pod)
+            ctx.update_pod(pod.pod.uid, step=PodStep.TERMINATING, gates=(), note="terminating")
+    if pod.member and pod.step.is_deleted and pod.step is not PodStep.REJOINED:
+        _track_successor(ctx, pod)
 
 
-def _follow_successor(turn: Turn, pod: PodRun) -> None:
-    """The pod that its owner has made in its place, known by its UID: under the same name, or as `remaking` tells."""
-    ensemble = turn.state.ensemble(pod.ensemble)
-    if ensemble is None or turn.facts.pods[ensemble.key].value is None:
+def _track_successor(ctx: StepContext, pod: PodRun) -> None:
+    """Track the pod that replaces this member. It has a new UID, and the same name or a match with `tracker`."""
+    ensemble = ctx.state.get_ensemble(pod.ensemble)
+    if ensemble is None or ctx.snapshot.pods[ensemble.key].value is None:
         return
-    found = successors(pod.pod, pod.line, turn.facts.members_pods(ensemble))
-    # The one that was found stays the one, as long as it is there.
-    found.sort(
+    candidates = find_successors(pod.pod, pod.tracker, ctx.snapshot.get_member_pods(ensemble))
+    # Keep the previously chosen successor for as long as it exists.
+    candidates.sort(
         key=lambda p: (pod.successor is None or p.uid != pod.successor.uid, p.is_terminating, p.created_at or 0.0)
     )
-    if not found:
+    if not candidates:
         note = "not recreated yet"
-        turn.set_pod(pod.pod.uid, step=PodStep.GONE, successor=None, successor_node="", note=note)
+        ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, successor=None, successor_node="", note=note)
         return
-    # While one terminates under this name there can be no other.
-    successor = found[0]
+    # No other pod can have this name while one is terminating.
+    successor = candidates[0]
     if not successor.node:
-        _unscheduled(turn, pod, successor)
-    elif successor.node == turn.node.name and turn.node.step in _EMPTYING and not vanished(turn):
-        turn.say("note", f"{successor.name} was recreated on {successor.node}: it will be evicted again", successor.key)
-        again = PodRun(successor.key, True, PodStep.PENDING, pod.ensemble, tries=pod.tries, note="recreated here")
-        again = replace(again, line=line_of(successor))
-        pods = tuple(again if p.pod == pod.pod else p for p in turn.node.pods)
-        turn.set_node(pods=pods)
-        turn.enter(successor.uid)
-    else:
-        _placed(turn, pod, successor, ensemble)
-
-
-def _unscheduled(turn: Turn, pod: PodRun, successor: Pod) -> None:
-    planned = turn.state.planned(pod, turn.node.name)
-    expected = planned is not None and planned.landing.waits
-    step = pod.step if pod.step is PodStep.WAITS else PodStep.GONE
-    if expected or (successor.reason == "Unschedulable" and turn.waited(pod.pod.uid) >= UNSCHEDULED):
-        step = PodStep.WAITS
-    note = f"Pending{': ' + successor.message if successor.message else ''}"
-    if step is PodStep.WAITS and pod.step is not PodStep.WAITS:
-        turn.say("note", f"{successor.name} has nowhere to land and waits for an uncordon", successor.key)
-    turn.set_pod(pod.pod.uid, step=step, successor=successor.key, successor_node="", note=note)
-
-
-def _placed(turn: Turn, pod: PodRun, successor: Pod, ensemble: Ensemble) -> None:
-    if pod.successor_node != successor.node or pod.successor != successor.key or pod.step is not PodStep.PLACED:
-        where: dict[str, JsonValue] = {"node": successor.node, "was": pod.pod.uid}
-        turn.say("placed", f"{successor.name} is placed on {successor.node}", successor.key, where)
-        pod = turn.set_pod(
-            pod.pod.uid, step=PodStep.PLACED, successor=successor.key, successor_node=successor.node, note=""
+        _track_unscheduled(ctx, pod, successor)
+    elif successor.node == ctx.node.name and ctx.node.step in _EMPTYING_STEPS and not is_node_gone(ctx):
+        ctx.record(
+            "note", f"{successor.name} was recreated on {successor.node}: it will be evicted again", successor.key
         )
-    good, dwell = turn.state.good.get(successor.uid), dwell_of(turn, ensemble)
-    if is_back(turn.facts, turn.state.good, successor.uid, dwell, turn.now):
-        took = f" {turn.now - pod.gone_at:.0f} s after it was gone" if pod.gone_at is not None else ""
-        text = f"{successor.name} is Ready, serves and has caught up{took}"
-        turn.say("rejoined", text, successor.key, {"was": pod.pod.uid})
-        turn.set_pod(pod.pod.uid, step=PodStep.REJOINED, rejoined_at=turn.now, note="")
-    elif good is None or turn.now - good.since >= dwell:
-        turn.set_pod(pod.pod.uid, note=lacks(turn.facts, ensemble, successor, turn.now))
+        requeued = PodRun(
+            successor.key, True, PodStep.PENDING, pod.ensemble, attempts=pod.attempts, note="recreated here"
+        )
+        requeued = replace(requeued, tracker=build_replacement_tracker(successor))
+        pods = tuple(requeued if p.pod == pod.pod else p for p in ctx.node.pods)
+        ctx.update_node(pods=pods)
+        ctx.start_wait(successor.uid)
     else:
-        turn.set_pod(pod.pod.uid, note=f"serves for {turn.now - good.since:.0f} s of {dwell:.0f} s")
+        _track_scheduled(ctx, pod, successor, ensemble)
+
+
+def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
+    planned = ctx.state.find_planned_member(pod, ctx.node.name)
+    expected = planned is not None and planned.placement.needs_uncordon
+    step = pod.step if pod.step is PodStep.UNSCHEDULABLE else PodStep.DELETED
+    if expected or (successor.reason == "Unschedulable" and ctx.get_wait_time(pod.pod.uid) >= UNSCHEDULABLE_AFTER):
+        step = PodStep.UNSCHEDULABLE
+    note = f"Pending{': ' + successor.message if successor.message else ''}"
+    if step is PodStep.UNSCHEDULABLE and pod.step is not PodStep.UNSCHEDULABLE:
+        ctx.record("note", f"{successor.name} has nowhere to land and waits for an uncordon", successor.key)
+    ctx.update_pod(pod.pod.uid, step=step, successor=successor.key, successor_node="", note=note)
+
+
+def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: Ensemble) -> None:
+    if pod.successor_node != successor.node or pod.successor != successor.key or pod.step is not PodStep.SCHEDULED:
+        data: dict[str, JsonValue] = {"node": successor.node, "was": pod.pod.uid}
+        ctx.record("placed", f"{successor.name} is placed on {successor.node}", successor.key, data)
+        pod = ctx.update_pod(
+            pod.pod.uid, step=PodStep.SCHEDULED, successor=successor.key, successor_node=successor.node, note=""
+        )
+    period, stabilization = ctx.state.stable_periods.get(successor.uid), get_stabilization_period(ctx, ensemble)
+    if has_rejoined(ctx.snapshot, ctx.state.stable_periods, successor.uid, stabilization, ctx.now):
+        took = f" {ctx.now - pod.deleted_at:.0f} s after it was gone" if pod.deleted_at is not None else ""
+        text = f"{successor.name} is Ready, serves and has caught up{took}"
+        ctx.record("rejoined", text, successor.key, {"was": pod.pod.uid})
+        ctx.update_pod(pod.pod.uid, step=PodStep.REJOINED, rejoined_at=ctx.now, note="")
+    elif period is None or ctx.now - period.since >= stabilization:
+        ctx.update_pod(pod.pod.uid, note=not_rejoined_reason(ctx.snapshot, ensemble, successor, ctx.now))
+    else:
+        ctx.update_pod(pod.pod.uid, note=f"serves for {ctx.now - period.since:.0f} s of {stabilization:.0f} s")

@@ -1,7 +1,7 @@
-"""The pods of a node as the run is to move them, sorted again when it comes to the node and again after the cordon.
+"""The listing and classification of a node's pods, repeated when the run reaches the node and after the cordon.
 
-Like kubectl drain, which lists after it has cordoned: a pod may have come since the review, an evicted one from another
-node for instance. What the review did not name is told before it goes.
+As in kubectl drain, which lists after it cordons, this finds pods that arrived since the review, such as those evicted
+from another node. A pod that the review did not list is journaled before it is evicted.
 """
 
 from __future__ import annotations
@@ -11,94 +11,124 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.grace_period import once_begun
-from zktui.maintenance.model.run import NodeRun, Options, PodRun, PodStep, PodVerdict, Verdict
-from zktui.maintenance.model.unknown_servers import code_of, lineage_of, related
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Pods
-from zktui.maintenance.snapshot.collect import ensembles_in
-from zktui.maintenance.snapshot.drain_filters import select
-from zktui.maintenance.snapshot.recreation import line_of
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.model.grace_period import without_zero_grace
+from zktui.maintenance.model.run import DrainAction, NodeRun, Options, PodDrainVerdict, PodRun, PodStep
+from zktui.maintenance.model.unknown_servers import create_tracker, format_unknown_server_code, is_related
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
+from zktui.maintenance.snapshot.collect import discover_ensembles
+from zktui.maintenance.snapshot.drain_filters import classify_pods
+from zktui.maintenance.snapshot.recreation import build_replacement_tracker
+from zktui.maintenance.state.run_state import MachineState
 
 
-class Listing(Struct, frozen=True):
+class PodListing(Struct, frozen=True):
+    """The classified pods of a node, or the reason why they could not be listed."""
+
     pods: tuple[PodRun, ...] = ()
-    """Others first, members last."""
-    news: tuple[str, ...] = ()
-    problem: str = ""
-    """Why there is no list; `refused`: a person has to act; `final`: only a new review helps."""
-    refused: bool = False
+    """The pods in eviction order, with members last."""
+    new_pod_messages: tuple[str, ...] = ()
+    error: str = ""
+    """The reason why there is no list. `needs_user` means that the user must act, and `final` needs a new review."""
+    needs_user: bool = False
     final: bool = False
 
 
-def list_pods(state: State, facts: Facts, node: NodeRun) -> Listing:
-    """The node's pods with what the run has already done to them kept."""
-    listed = facts.on_node.get(node.name)
-    if listed is None or listed.value is None:
-        return Listing(problem=f"pods on {node.name} are not known: {listed.why if listed else 'not read'}")
-    selected = select(facts, node.name, state.ensembles, once_begun(_accepted(state, listed.value)))
-    known = {crew.key for ensemble in state.ensembles for crew in ensemble.parts}
-    strangers = {e.key for e in ensembles_in(facts)} - known
+def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> PodListing:
+    """List and classify the node's pods, keeping the progress that the run has already made on them."""
+    node_pods = snapshot.pods_by_node.get(node.name)
+    if node_pods is None or node_pods.value is None:
+        return PodListing(error=f"pods on {node.name} are not known: {node_pods.reason if node_pods else 'not read'}")
+    selected = classify_pods(
+        snapshot, node.name, state.ensembles, without_zero_grace(_acknowledge_successors(state, node_pods.value))
+    )
+    known_keys = {group.key for ensemble in state.ensembles for group in ensemble.parts}
+    unreviewed = {e.key for e in discover_ensembles(snapshot)} - known_keys
     for pod, verdict in selected.others:
-        if pod.owner is not None and any(key.uid == pod.owner.uid for key in strangers):
-            why = f"{pod.name} on {node.name} is a member of an ensemble that the review did not know: review again"
-            return Listing(problem=why, final=True)
-        unknown = pod.owner is not None and pod.owner.kind == "StatefulSet" and verdict.verdict is not Verdict.STAY
-        sets = facts.statefulsets.get(pod.namespace)
-        if unknown and (sets is None or sets.value is None):
-            why = sets.why if sets is not None else "not read"
-            return Listing(problem=f"whether {pod.name} belongs to an ensemble is not known: {why}")
-    refused = [v for _, v in selected.others if v.verdict is Verdict.REFUSE]
-    refused += [v for _, _, v in selected.members if v.verdict is Verdict.REFUSE]
+        if pod.owner is not None and any(key.uid == pod.owner.uid for key in unreviewed):
+            cause = f"{pod.name} on {node.name} is a member of an ensemble that the review did not know: review again"
+            return PodListing(error=cause, final=True)
+        maybe_member = (
+            pod.owner is not None and pod.owner.kind == "StatefulSet" and verdict.action is not DrainAction.SKIP
+        )
+        statefulsets = snapshot.statefulsets.get(pod.namespace)
+        if maybe_member and (statefulsets is None or statefulsets.value is None):
+            cause = statefulsets.reason if statefulsets is not None else "not read"
+            return PodListing(error=f"whether {pod.name} belongs to an ensemble is not known: {cause}")
+    refused = [v for _, v in selected.others if v.action is DrainAction.REFUSE]
+    refused += [v for _, _, v in selected.members if v.action is DrainAction.REFUSE]
     if refused:
-        why = refused[0].findings[0] if refused[0].findings else None
-        text = f"{refused[0].pod.name} on {node.name} can't be evicted: {why.text if why else 'refused'}"
-        # What could not be read this time may be the next: only what a person can change is for a person.
-        unread = why is not None and why.code == "daemonset-unknown"
-        return Listing(problem=text, refused=not unread or any(owner.denied for owner in facts.owners.values()))
-    old = {pod.pod.uid: pod for pod in node.pods}
-    others = [_other(old, pod, verdict) for pod, verdict in sorted(selected.others, key=lambda item: item[0].key)]
-    # What can wait for another to come back goes after what can't, and what never comes back goes last.
-    others.sort(key=lambda pod: (pod.lineage is not None, pod.lineage is not None and not pod.lineage.owner))
-    members = [_member(old, e.key, pod, verdict) for e, pod, verdict in selected.members]
-    now = {pod.pod.uid for pod in (*others, *members)}
-    left = [pod for pod in node.pods if pod.pod.uid not in now]  # gone meanwhile: what became of it is still followed
-    pods = (*(p for p in left if not p.member), *others, *(p for p in left if p.member), *members)
-    return Listing(tuple(pods), _news(state, node, (*others, *members), old))
+        cause = refused[0].findings[0] if refused[0].findings else None
+        text = f"{refused[0].pod.name} on {node.name} can't be evicted: {cause.text if cause else 'refused'}"
+        # A failed read may succeed next time, so involve the user only if they can change something.
+        read_failed = cause is not None and cause.code == "daemonset-unknown"
+        return PodListing(
+            error=text, needs_user=not read_failed or any(owner.denied for owner in snapshot.owners.values())
+        )
+    previous = {pod.pod.uid: pod for pod in node.pods}
+    others = [
+        _build_other_run(previous, pod, verdict)
+        for pod, verdict in sorted(selected.others, key=lambda item: item[0].key)
+    ]
+    # Unknown servers can wait for each other's successors, so they follow the other pods. Bare ones go last.
+    others.sort(
+        key=lambda pod: (
+            pod.unknown_server is not None,
+            pod.unknown_server is not None and not pod.unknown_server.owner_uid,
+        )
+    )
+    members = [_build_member_run(previous, e.key, pod, verdict) for e, pod, verdict in selected.members]
+    present = {pod.pod.uid for pod in (*others, *members)}
+    deleted = [pod for pod in node.pods if pod.pod.uid not in present]  # deleted in the meantime, but still tracked
+    pods = (*(p for p in deleted if not p.member), *others, *(p for p in deleted if p.member), *members)
+    return PodListing(tuple(pods), _describe_new_pods(state, node, (*others, *members), previous))
 
 
-def _accepted(state: State, pods: Pods) -> Options:
-    """An accepted eviction of a ZooKeeper server covers its successors too, whatever they are called."""
-    gone = [p for n in state.run.nodes for p in n.pods if p.lineage is not None and not p.step.open]
-    heirs = {
-        code_of(pod)
+def _acknowledge_successors(state: MachineState, pods: Pods) -> Options:
+    """Return the options with each evicted unknown server's acknowledgment extended to its successors of any name."""
+    evicted = [
+        p for n in state.run.nodes for p in n.pods if p.unknown_server is not None and not p.step.awaits_eviction
+    ]
+    successor_codes = {
+        format_unknown_server_code(pod)
         for pod in pods
-        for p in gone
-        if p.lineage is not None and pod.uid not in p.lineage.kin and related(p.pod, p.lineage, pod)
+        for p in evicted
+        if p.unknown_server is not None
+        and pod.uid not in p.unknown_server.siblings
+        and is_related(p.pod, p.unknown_server, pod)
     }
     options = state.run.plan.options
-    return replace(options, acknowledged=options.acknowledged | heirs)
+    return replace(options, acknowledged=options.acknowledged | successor_codes)
 
 
-def _other(old: dict[str, PodRun], pod: Pod, verdict: PodVerdict) -> PodRun:
-    run = old.get(pod.uid) or _fresh(PodRun(verdict.pod, member=False), verdict)
-    server = verdict.verdict is Verdict.EVICT and any(f.code == code_of(pod) for f in verdict.findings)
-    return replace(run, lineage=lineage_of(pod)) if server and run.lineage is None else run
+def _build_other_run(previous: dict[str, PodRun], pod: Pod, verdict: PodDrainVerdict) -> PodRun:
+    run = previous.get(pod.uid) or _apply_verdict(PodRun(verdict.pod, member=False), verdict)
+    is_server = verdict.action is DrainAction.EVICT and any(
+        f.code == format_unknown_server_code(pod) for f in verdict.findings
+    )
+    return replace(run, unknown_server=create_tracker(pod)) if is_server and run.unknown_server is None else run
 
 
-def _member(old: dict[str, PodRun], ensemble: EnsembleKey, pod: Pod, verdict: PodVerdict) -> PodRun:
-    return old.get(pod.uid) or _fresh(PodRun(verdict.pod, True, ensemble=ensemble, line=line_of(pod)), verdict)
+def _build_member_run(previous: dict[str, PodRun], ensemble: EnsembleKey, pod: Pod, verdict: PodDrainVerdict) -> PodRun:
+    return previous.get(pod.uid) or _apply_verdict(
+        PodRun(verdict.pod, True, ensemble=ensemble, tracker=build_replacement_tracker(pod)), verdict
+    )
 
 
-def _fresh(pod: PodRun, verdict: PodVerdict) -> PodRun:
-    if verdict.verdict is Verdict.STAY:
-        return replace(pod, step=PodStep.STAYS, note=verdict.findings[0].text if verdict.findings else "")
+def _apply_verdict(pod: PodRun, verdict: PodDrainVerdict) -> PodRun:
+    if verdict.action is DrainAction.SKIP:
+        return replace(pod, step=PodStep.IGNORED, note=verdict.findings[0].text if verdict.findings else "")
     return pod
 
 
-def _news(state: State, node: NodeRun, pods: tuple[PodRun, ...], old: dict[str, PodRun]) -> tuple[str, ...]:
-    """Pods that the review did not name, told once."""
+def _describe_new_pods(
+    state: MachineState, node: NodeRun, pods: tuple[PodRun, ...], previous: dict[str, PodRun]
+) -> tuple[str, ...]:
+    """Return a message for each pod that the review did not list and that has not been reported yet."""
     plan = next((p for p in state.run.plan.nodes if p.name == node.name), None)
-    named = {m.pod.uid for m in plan.members} | {o.pod.uid for o in plan.others} if plan is not None else set[str]()
-    fresh = [p for p in pods if p.pod.uid not in named and p.pod.uid not in old and p.step is not PodStep.STAYS]
-    return tuple(f"{p.pod.name} came to {node.name} since the review: it will be evicted too" for p in fresh)
+    planned_uids = (
+        {m.pod.uid for m in plan.members} | {o.pod.uid for o in plan.others} if plan is not None else set[str]()
+    )
+    new_pods = [
+        p for p in pods if p.pod.uid not in planned_uids and p.pod.uid not in previous and p.step is not PodStep.IGNORED
+    ]
+    return tuple(f"{p.pod.name} came to {node.name} since the review: it will be evicted too" for p in new_pods)

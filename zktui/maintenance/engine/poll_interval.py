@@ -1,52 +1,58 @@
-"""When to read next, where nothing was entered that needs a reading at once."""
+"""The delay before the next snapshot, when no new step needs one immediately."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.maintenance.engine.observe import dwell_of
+from zktui.maintenance.engine.observe import get_stabilization_period
 from zktui.maintenance.model.run import HoldKind, NodeStep, PodRun, PodStep, RunStatus
-from zktui.maintenance.state.run_state import BRISK, BRISK_FOR, IDLE, LIVE, Turn
+from zktui.maintenance.state.run_state import (
+    ACTIVE_POLL_INTERVAL,
+    FAST_POLL_DURATION,
+    FAST_POLL_INTERVAL,
+    IDLE_POLL_INTERVAL,
+    StepContext,
+)
 
-SOONEST = 0.05
-"""Seconds: what was due by now is read for after this much."""
-_ON_ITS_WAY = (PodStep.LEAVING, PodStep.GONE, PodStep.PLACED)
+MIN_POLL_DELAY = 0.05
+"""Seconds before a snapshot that is already due."""
+_MOVING_STEPS = (PodStep.TERMINATING, PodStep.DELETED, PodStep.SCHEDULED)
 
 
-def pace(turn: Turn) -> float:
-    """Seconds until the next reading: often while a member is away, and when a wait is over that is only time."""
-    if turn.run.status is RunStatus.PAUSED:
-        return IDLE
-    return max(SOONEST, min(_dues(turn)))
+def compute_poll_delay(ctx: StepContext) -> float:
+    """Return the seconds until the next snapshot. Poll fast while a member is down, and when a timed wait ends."""
+    if ctx.run.status is RunStatus.PAUSED:
+        return IDLE_POLL_INTERVAL
+    return max(MIN_POLL_DELAY, min(_iter_delays(ctx)))
 
 
-def _dues(turn: Turn) -> Iterator[float]:
-    node = turn.run.node
+def _iter_delays(ctx: StepContext) -> Iterator[float]:
+    node = ctx.run.node
     if node is not None and node.step is NodeStep.HOLD:
-        yield IDLE
-        hold = turn.run.plan.options.hold
+        yield IDLE_POLL_INTERVAL
+        hold = ctx.run.plan.options.hold
         if hold.kind is HoldKind.SECONDS and node.since is not None:
-            yield node.since + hold.seconds - turn.now
+            yield node.since + hold.seconds - ctx.now
         return
-    yield LIVE
+    yield ACTIVE_POLL_INTERVAL
     for pod in node.pods if node is not None else ():
         if pod.member:
-            yield from _due(turn, pod)
-    for gate in turn.run.gates:
-        if gate.progress is not None and not gate.open:
-            done, whole = gate.progress
-            yield whole - done
+            yield from _iter_member_delays(ctx, pod)
+    for gate in ctx.run.gates:
+        if gate.progress is not None and not gate.is_open:
+            elapsed, required = gate.progress
+            yield required - elapsed
 
 
-def _due(turn: Turn, pod: PodRun) -> Iterator[float]:
-    """Of a member of the node at work."""
-    good = turn.state.good.get(pod.successor.uid) if pod.successor is not None else None
-    ensemble = turn.state.ensemble(pod.ensemble)
-    waits = pod.step is PodStep.WAITS and turn.node.step is NodeStep.REJOIN
-    if pod.step not in _ON_ITS_WAY and not waits:
+def _iter_member_delays(ctx: StepContext, pod: PodRun) -> Iterator[float]:
+    """Yield the delay that one member of the current node calls for, if it is moving."""
+    period = ctx.state.stable_periods.get(pod.successor.uid) if pod.successor is not None else None
+    ensemble = ctx.state.get_ensemble(pod.ensemble)
+    awaits_scheduling = pod.step is PodStep.UNSCHEDULABLE and ctx.node.step is NodeStep.REJOIN
+    if pod.step not in _MOVING_STEPS and not awaits_scheduling:
         return
-    if good is not None and ensemble is not None:
-        left = good.since + dwell_of(turn, ensemble) - turn.now
-        yield left if left > 0 else BRISK
-    elif turn.waited(pod.pod.uid) < BRISK_FOR:
-        yield BRISK
+    if period is not None and ensemble is not None:
+        remaining = period.since + get_stabilization_period(ctx, ensemble) - ctx.now
+        yield remaining if remaining > 0 else FAST_POLL_INTERVAL
+    elif ctx.get_wait_time(pod.pod.uid) < FAST_POLL_DURATION:
+        yield FAST_POLL_INTERVAL

@@ -1,8 +1,8 @@
-"""Who serves, reading by reading: how many more voters may be lost, and since when the run itself exposes an ensemble.
+"""Quorum tracking: how many more voters can be lost, and since when the run has left an ensemble degraded.
 
-Each change goes to the journal with the moments of the readings around it, so that a report can say how long an outage
-was at least and at most, and not more exactly than was looked. While quorum is lost or unknown, the journal also
-records a poll every few seconds, so that the report of a killed run knows how long that lasted.
+Each change is journaled with the times of the polls around it, so that a report can give a lower and an upper bound for
+an outage instead of false precision. While quorum is lost or unknown, the journal also records a poll every few
+seconds, so that the report of a killed run shows how long that lasted.
 """
 
 from __future__ import annotations
@@ -13,65 +13,67 @@ from zktui.core.diagnosis.late_replies import describe_late_members, list_late_m
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import JsonValue
-from zktui.maintenance.state.run_state import Seen, Turn
+from zktui.maintenance.state.run_state import QuorumObservation, StepContext
 
-JOURNAL_POLL_EVERY = 2.0
+JOURNAL_POLL_INTERVAL = 2.0
 """Seconds between two `poll` entries in the journal while quorum is lost or unknown."""
 
 
-def watch_quorum(turn: Turn) -> None:
-    """Fold the newest reading into `Run.spare` and `Run.exposed_since`, and tell the journal what has changed."""
-    configs = {e.key: config for e in turn.state.ensembles if (config := turn.facts.config(e)) is not None}
-    turn.set(configs={**turn.state.configs, **configs})
-    quorums = [(ensemble, _quorum(turn, ensemble)) for ensemble in turn.state.ensembles]
+def track_quorum(ctx: StepContext) -> None:
+    """Fold the latest snapshot into `Run.spare` and `Run.degraded_since`, and journal any change."""
+    configs = {e.key: config for e in ctx.state.ensembles if (config := ctx.snapshot.get_config(e)) is not None}
+    ctx.update(configs={**ctx.state.configs, **configs})
+    quorums = [(ensemble, _evaluate_quorum(ctx, ensemble)) for ensemble in ctx.state.ensembles]
     for ensemble, quorum in quorums:
-        _tell(turn, ensemble, quorum)
-    exposed = any(_away(turn, ensemble) and not quorum.is_fully_serving for ensemble, quorum in quorums)
-    since = turn.run.exposed_since if turn.run.exposed_since is not None else turn.now
-    turn.set_run(spare=_spare([quorum for _, quorum in quorums]), exposed_since=since if exposed else None)
+        _record_quorum(ctx, ensemble, quorum)
+    degraded = any(_has_member_down(ctx, ensemble) and not quorum.is_fully_serving for ensemble, quorum in quorums)
+    since = ctx.run.degraded_since if ctx.run.degraded_since is not None else ctx.now
+    ctx.update_run(spare=_compute_spare([quorum for _, quorum in quorums]), degraded_since=since if degraded else None)
 
 
-def _quorum(turn: Turn, ensemble: Ensemble) -> QuorumStatus:
-    """As just read, by the newest configuration that was: it is not asked for while nothing is decided."""
-    listed = turn.facts.pods.get(ensemble.key)
-    config = turn.state.configs.get(ensemble.key)
-    if listed is None or listed.value is None:
+def _evaluate_quorum(ctx: StepContext, ensemble: Ensemble) -> QuorumStatus:
+    """Evaluate the quorum with the last known configuration, which is read only for snapshots that decide something."""
+    ensemble_pods = ctx.snapshot.pods.get(ensemble.key)
+    config = ctx.state.configs.get(ensemble.key)
+    if ensemble_pods is None or ensemble_pods.value is None:
         voters = len(config.voters) if config is not None else 0
-        return QuorumStatus(QuorumHealth.UNKNOWN, voters, 0, reason=listed.why if listed is not None else "not read")
-    pods = turn.facts.members_pods(ensemble)
-    return evaluate_quorum(assemble_members(pods, turn.facts.reports, config), config, turn.now)
+        return QuorumStatus(
+            QuorumHealth.UNKNOWN, voters, 0, reason=ensemble_pods.reason if ensemble_pods is not None else "not read"
+        )
+    pods = ctx.snapshot.get_member_pods(ensemble)
+    return evaluate_quorum(assemble_members(pods, ctx.snapshot.reports, config), config, ctx.now)
 
 
-def _spare(quorums: list[QuorumStatus]) -> int | None:
-    """Of the ensemble that can spare the fewest; below 0 when there is no quorum; None when one is not known."""
+def _compute_spare(quorums: list[QuorumStatus]) -> int | None:
+    """Return the smallest margin of all ensembles. It is negative without quorum, and None if any is unknown."""
     if not quorums or any(quorum.health is QuorumHealth.UNKNOWN for quorum in quorums):
         return None
     return min(quorum.margin for quorum in quorums)
 
 
-def _away(turn: Turn, ensemble: Ensemble) -> bool:
-    """A member is away, or on its way, because this run evicted it."""
-    pods = (pod for node in turn.run.nodes for pod in node.pods if pod.member and pod.ensemble == ensemble.key)
-    return any(pod.step.maybe_away for pod in pods)
+def _has_member_down(ctx: StepContext, ensemble: Ensemble) -> bool:
+    """Return whether a member is down, or may be, because this run evicted it."""
+    pods = (pod for node in ctx.run.nodes for pod in node.pods if pod.member and pod.ensemble == ensemble.key)
+    return any(pod.step.is_possibly_down for pod in pods)
 
 
-def _tell(turn: Turn, ensemble: Ensemble, quorum: QuorumStatus) -> None:
-    old = turn.state.seen.get(ensemble.key)
-    reading = (turn.facts.at, turn.now)
+def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus) -> None:
+    old = ctx.state.quorum_observations.get(ensemble.key)
+    poll_window = (ctx.snapshot.at, ctx.now)
     late: list[str] = []
     if quorum.health is QuorumHealth.NO_QUORUM:
-        config = turn.state.configs.get(ensemble.key)
-        members = assemble_members(turn.facts.members_pods(ensemble), turn.facts.reports, config)
-        late = list_late_members(members, config, turn.now)
-    new = Seen(quorum.health.value, quorum.serving, quorum.leader, reading, bool(late), turn.now)
-    if old is not None and replace(old, reading=reading, journaled_at=turn.now) == new:
-        if quorum.health is not QuorumHealth.QUORUM and turn.now - old.journaled_at >= JOURNAL_POLL_EVERY:
-            turn.say("poll", f"{ensemble.name}: no change since the last poll", data={"polled": [*reading]})
+        config = ctx.state.configs.get(ensemble.key)
+        members = assemble_members(ctx.snapshot.get_member_pods(ensemble), ctx.snapshot.reports, config)
+        late = list_late_members(members, config, ctx.now)
+    new = QuorumObservation(quorum.health.value, quorum.serving, quorum.leader, poll_window, bool(late), ctx.now)
+    if old is not None and replace(old, poll_window=poll_window, journaled_at=ctx.now) == new:
+        if quorum.health is not QuorumHealth.QUORUM and ctx.now - old.journaled_at >= JOURNAL_POLL_INTERVAL:
+            ctx.record("poll", f"{ensemble.name}: no change since the last poll", data={"polled": [*poll_window]})
         else:
             new = replace(new, journaled_at=old.journaled_at)
-        turn.set(seen={**turn.state.seen, ensemble.key: new})
+        ctx.update(quorum_observations={**ctx.state.quorum_observations, ensemble.key: new})
         return
-    turn.set(seen={**turn.state.seen, ensemble.key: new})
+    ctx.update(quorum_observations={**ctx.state.quorum_observations, ensemble.key: new})
     data: dict[str, JsonValue] = {
         "ensemble": f"{ensemble.namespace}/{ensemble.name}",
         "health": new.health,
@@ -81,18 +83,18 @@ def _tell(turn: Turn, ensemble: Ensemble, quorum: QuorumStatus) -> None:
         "late": new.late,
         "leader": quorum.leader,
         "epoch": quorum.epoch,
-        "reading": [*reading],
-        "before": [*old.reading] if old is not None else None,
+        "reading": [*poll_window],
+        "before": [*old.poll_window] if old is not None else None,
     }
-    text = describe_late_members(late) if late else who_serves(quorum)
-    turn.say("quorum", f"{ensemble.name}: {text}", data=data)
+    text = describe_late_members(late) if late else describe_quorum(quorum)
+    ctx.record("quorum", f"{ensemble.name}: {text}", data=data)
 
 
-def who_serves(quorum: QuorumStatus) -> str:
-    """What was counted is told only where it is an answer: of voters that were not heard, nobody knows."""
+def describe_quorum(quorum: QuorumStatus) -> str:
+    """Describe the quorum status. An unknown status has no counts, because the unreachable voters may be serving."""
     if quorum.health is QuorumHealth.UNKNOWN:
         return f"who serves is not known: {quorum.reason}"
-    counted = f"{quorum.serving} of {quorum.voters} voters serve" if quorum.voters else "voter count unknown"
+    counts = f"{quorum.serving} of {quorum.voters} voters serve" if quorum.voters else "voter count unknown"
     if quorum.health is QuorumHealth.NO_QUORUM:
-        return f"{counted}, no quorum: {quorum.reason}"
-    return f"{counted}, {quorum.leader} leads" if quorum.leader else f"{counted}, and a leader that answers late"
+        return f"{counts}, no quorum: {quorum.reason}"
+    return f"{counts}, {quorum.leader} leads" if quorum.leader else f"{counts}, and a leader that answers late"

@@ -1,6 +1,6 @@
-"""What a run leaves to be read by others: what clients felt, Events on what it touched, and the report at its end.
+"""The records that a run leaves for others: client impact, Kubernetes Events, and the data for its report.
 
-Nothing of it may hold the run up or stop it: what goes wrong here is a line of the journal.
+None of this may delay or stop the run. A failure here only becomes a journal line.
 """
 
 from __future__ import annotations
@@ -15,112 +15,116 @@ from msgspec import to_builtins
 
 from zktui.core.interfaces import ClientProbe, Clock, EventRecorder, EventSpec, ProbeSummary, Rejection, Success
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.engine.kube_events import notices
-from zktui.maintenance.model.run import Event, JsonValue
+from zktui.maintenance.engine.kube_events import build_events
+from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.state.run_state import MachineState
 
-PATIENCE = 3.0
-"""Seconds that the end of a run waits for Events that are still on their way, and for the probe to end."""
+SHUTDOWN_TIMEOUT = 3.0
+"""Seconds that the end of a run waits for pending Events, and for the probe to stop."""
 
 
-class Proof:
-    """Of one run; the Engine calls it. `append` takes a line of the journal."""
+class RunRecorder:
+    """Drives the client probe and writes the Events of one run for the `Engine`. `append` writes a journal event."""
 
     def __init__(
         self,
         clock: Clock,
-        append: Callable[[Event], object],
-        witness: ClientProbe | None = None,
-        announcer: EventRecorder | None = None,
+        append: Callable[[JournalEvent], object],
+        probe: ClientProbe | None = None,
+        event_recorder: EventRecorder | None = None,
     ) -> None:
         self._clock = clock
         self._append = append
-        self._witness = witness
-        self._announcer = announcer
-        self._writing: set[asyncio.Task[None]] = set()
-        self._told: set[str] = set()
-        """Reasons for which an Event could not be written: each is told once."""
-        self._readings = 0
-        self._read_at: float | None = None
-        self._widest = 0.0
+        self._probe = probe
+        self._event_recorder = event_recorder
+        self._event_tasks: set[asyncio.Task[None]] = set()
+        self._reported_errors: set[str] = set()
+        """The reasons why an Event could not be written. Each is journaled once."""
+        self._snapshot_count = 0
+        self._last_snapshot_at: float | None = None
+        self._longest_poll_gap = 0.0
         self._last_poll: tuple[float, float] | None = None
-        self._over = False
+        self._finished = False
         self._resumed = False
-        self._probe_off = ""
+        self._probe_off_reason = ""
 
     @property
-    def felt(self) -> ProbeSummary | None:
-        return self._witness.summarize() if self._witness is not None else None
+    def probe_summary(self) -> ProbeSummary | None:
+        return self._probe.summarize() if self._probe is not None else None
 
-    def read(self, facts: Facts, ensembles: Iterable[Ensemble]) -> None:
-        """A reading has come: tell the probe the pods as they are now; a list that could not be read stays."""
-        self._readings += 1
-        if self._read_at is not None:
-            self._widest = max(self._widest, facts.at - self._read_at)
-        self._read_at = facts.at
-        if self._witness is None or self._over:
+    def read(self, snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble]) -> None:
+        """Pass the current pods to the probe. If a pod list could not be read, the probe keeps the previous one."""
+        self._snapshot_count += 1
+        if self._last_snapshot_at is not None:
+            self._longest_poll_gap = max(self._longest_poll_gap, snapshot.at - self._last_snapshot_at)
+        self._last_snapshot_at = snapshot.at
+        if self._probe is None or self._finished:
             return
         for ensemble in ensembles:
-            listed = facts.pods.get(ensemble.key)
-            if listed is not None and listed.value is not None:
-                self._witness.start(ensemble, facts.members_pods(ensemble))
-        if not self._probe_off and (reason := self._witness.summarize().off):
-            self._probe_off = reason
-            self._append(Event(0, 0.0, "note", reason))
+            pods = snapshot.pods.get(ensemble.key)
+            if pods is not None and pods.value is not None:
+                self._probe.start(ensemble, snapshot.get_member_pods(ensemble))
+        if not self._probe_off_reason and (reason := self._probe.summarize().off):
+            self._probe_off_reason = reason
+            self._append(JournalEvent(0, 0.0, "note", reason))
 
-    def follow(self, before: State, after: State) -> None:
-        """The run has made a step: write what that means on the objects concerned, in the background."""
+    def follow(self, before: MachineState, after: MachineState) -> None:
+        """Write the Events for a state transition in the background."""
         self._resumed = after.part > 1
-        self._last_poll = max((seen.reading for seen in after.seen.values()), default=None)
-        if self._announcer is None:
+        self._last_poll = max(
+            (observation.poll_window for observation in after.quorum_observations.values()), default=None
+        )
+        if self._event_recorder is None:
             return
-        for notice in notices(before, after):
-            task = asyncio.get_running_loop().create_task(self._announce(self._announcer, notice))
-            self._writing.add(task)
-            task.add_done_callback(self._writing.discard)
+        for event in build_events(before, after):
+            task = asyncio.get_running_loop().create_task(self._write_event(self._event_recorder, event))
+            self._event_tasks.add(task)
+            task.add_done_callback(self._event_tasks.discard)
 
-    async def _announce(self, announcer: EventRecorder, notice: EventSpec) -> None:
+    async def _write_event(self, event_recorder: EventRecorder, event: EventSpec) -> None:
         try:
-            reply = await announcer.record(notice)
-        except Exception as error:  # noqa: BLE001 - nothing of this may stop a run, or fall silent
-            self._tell(f"{type(error).__name__}: {error}", notice)
+            reply = await event_recorder.record(event)
+        except Exception as error:  # noqa: BLE001 - report the failure, but never stop the run
+            self._report_failure(f"{type(error).__name__}: {error}", event)
             return
         if not isinstance(reply, Success):
-            self._tell(reply.message if isinstance(reply, Rejection) else reply.error, notice)
+            self._report_failure(reply.message if isinstance(reply, Rejection) else reply.error, event)
 
-    def _tell(self, why: str, notice: EventSpec) -> None:
-        if why not in self._told:
-            self._told.add(why)
-            where = f"{notice.kind} {notice.name}"
-            self._append(Event(0, 0.0, "note", f"the Event {notice.reason} could not be written on {where}: {why}"))
+    def _report_failure(self, reason: str, event: EventSpec) -> None:
+        if reason not in self._reported_errors:
+            self._reported_errors.add(reason)
+            target = f"{event.kind} {event.name}"
+            self._append(
+                JournalEvent(0, 0.0, "note", f"the Event {event.reason} could not be written on {target}: {reason}")
+            )
 
-    async def conclude(self) -> None:
-        """The run has ended, or is left: end the probe, and put into the journal what it felt. Raises nothing."""
-        self._over = True
-        felt = None
-        if self._witness is not None:
+    async def finish(self) -> None:
+        """Stop the probe and journal its results, once the run has ended or is left unattended. Never raises."""
+        self._finished = True
+        summary = None
+        if self._probe is not None:
             with contextlib.suppress(TimeoutError):
-                felt = await asyncio.wait_for(self._witness.stop(), PATIENCE)
-        if self._writing:
-            _, late = await asyncio.wait(self._writing, timeout=PATIENCE)
-            for task in late:
+                summary = await asyncio.wait_for(self._probe.stop(), SHUTDOWN_TIMEOUT)
+        if self._event_tasks:
+            _, pending = await asyncio.wait(self._event_tasks, timeout=SHUTDOWN_TIMEOUT)
+            for task in pending:
                 task.cancel()
-        data: dict[str, JsonValue] = {"readings": self._readings, "widest": round(self._widest, 3)}
+        data: dict[str, JsonValue] = {"readings": self._snapshot_count, "widest": round(self._longest_poll_gap, 3)}
         if self._last_poll is not None:
             data["polled"] = [*self._last_poll]
-        if felt is not None:
-            data["probe"] = cast(JsonValue, json.loads(json.dumps(to_builtins(felt))))
-        self._append(Event(0, 0.0, "proof", words(felt, resumed=self._resumed), data=data))
+        if summary is not None:
+            data["probe"] = cast(JsonValue, json.loads(json.dumps(to_builtins(summary))))
+        self._append(JournalEvent(0, 0.0, "proof", describe_client_impact(summary, resumed=self._resumed), data=data))
 
 
-def words(felt: ProbeSummary | None, *, resumed: bool = False) -> str:
-    """What the probe of this program felt, in one line; of a resumed run that is not the whole."""
-    if felt is not None and felt.off and not felt.sessions:
-        return f"client impact was not measured. {felt.off}"
-    if felt is None or not felt.sessions:
+def describe_client_impact(summary: ProbeSummary | None, *, resumed: bool = False) -> str:
+    """Describe this process's probe results in one line. They do not cover a resumed run's earlier parts."""
+    if summary is not None and summary.off and not summary.sessions:
+        return f"client impact was not measured. {summary.off}"
+    if summary is None or not summary.sessions:
         return "client impact was not measured"
-    failed = f"{felt.failures} of {felt.operations} operations failed"
+    failed = f"{summary.failures} of {summary.operations} operations failed"
     since = " since the run was resumed" if resumed else ""
-    return f"probe{since}: {len(felt.sessions)} sessions, {failed}, longest gap {describe_longest_gap(felt)}"
+    return f"probe{since}: {len(summary.sessions)} sessions, {failed}, longest gap {describe_longest_gap(summary)}"

@@ -1,4 +1,4 @@
-"""Carrying out what the operator asked for among the offers: in a run by its machine, and outside of one."""
+"""Execution of the remediations that the user requests, both within a run and outside one."""
 
 from __future__ import annotations
 
@@ -8,41 +8,52 @@ from msgspec.structs import replace
 
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, NoResponse, Rejection, Reply, Success
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.engine import lease_renewal as claim
+from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.engine.monitor import MemberMonitor
-from zktui.maintenance.gates.evaluate import Asked, judge_move
-from zktui.maintenance.gates.foreign_disruptions import tainted
-from zktui.maintenance.gates.remediations import NotNow, changes_for, find_member, words
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import Action, ActionKind, Command, Event, Gate, HoldKind, NodeStep
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.collect import survey
-from zktui.maintenance.snapshot.scope import Scope
-from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod, Mend, TaintNode
+from zktui.maintenance.gates.evaluate import GateInput, evaluate_shared_gates
+from zktui.maintenance.gates.foreign_disruptions import build_taint_reason
+from zktui.maintenance.gates.remediations import (
+    RemediationRejectedError,
+    describe_remediation,
+    find_member,
+    plan_remediation,
+)
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import Action, ActionKind, Gate, HoldKind, JournalEvent, NodeStep, RunCommand
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.collect import read_snapshot
+from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod, Remediation, TaintNode
 from zktui.maintenance.state.journal import Journal
-from zktui.maintenance.state.lease import Work, new_number, signed
-from zktui.maintenance.state.lease_lock import Holder
-from zktui.maintenance.state.out_of_service import to_put_back
-from zktui.maintenance.state.run_state import Reason, State, Turn, node_seen
+from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
+from zktui.maintenance.state.lease_lock import LeaseLock
+from zktui.maintenance.state.out_of_service import find_in_service_action
+from zktui.maintenance.state.run_state import MachineState, PauseReason, StepContext, find_node
 
-KINDS = (ActionKind.OUT_OF_SERVICE, ActionKind.IN_SERVICE, ActionKind.DISCARD_MEMBER, ActionKind.CREATE_BUDGET)
+REMEDIATION_KINDS = (
+    ActionKind.OUT_OF_SERVICE,
+    ActionKind.IN_SERVICE,
+    ActionKind.DISCARD_MEMBER,
+    ActionKind.CREATE_BUDGET,
+)
 
 
 def needs_quorum(action: Action | None) -> bool:
-    """A member's data is given up only while the others serve; all else can only give capacity back, or protect.
+    """Return whether the action requires a quorum. Only discarding a member's data does.
 
-    No configuration is asked for then: without a quorum that takes longer than a lease's renewal holds for a change.
+    The other actions only restore capacity or add protection. They skip the configuration query, which without a quorum
+    takes longer than a Lease renewal remains valid for a change.
     """
     return action is not None and action.kind is ActionKind.DISCARD_MEMBER
 
 
-def wants(state: State) -> bool:
-    """Something was asked for, or is not done to its end."""
-    return state.asked is not None or bool(state.acting)
+def has_pending_remediation(state: MachineState) -> bool:
+    """Return whether an action was requested or is partly done."""
+    return state.requested_action is not None or bool(state.pending_remediations)
 
 
-async def send(cluster: KubeClient, change: Mend) -> Reply[object]:
-    """One request."""
+async def send_remediation(cluster: KubeClient, change: Remediation) -> Reply[object]:
+    """Send the change as a single request."""
     match change:
         case TaintNode(node, taint, present, annotations):
             return await cluster.taint_node(node, taint, present=present, annotations=annotations)
@@ -54,175 +65,199 @@ async def send(cluster: KubeClient, change: Mend) -> Reply[object]:
             return await cluster.delete_pod(pod)
 
 
-def obey(turn: Turn, command: Command) -> None:
-    """Remember what the operator wants; it is prepared from the next reading."""
+def request_remediation(ctx: StepContext, command: RunCommand) -> None:
+    """Store the user's requested action, to be prepared from the next snapshot."""
     action = command.action
-    if action is None or action.kind not in KINDS:
-        turn.set_run(message="There is no such thing that zktui could do")
-    elif command.typed != action.typed:
-        turn.set_run(message=f"Not done: type “{action.typed}”")
+    if action is None or action.kind not in REMEDIATION_KINDS:
+        ctx.update_run(message="There is no such thing that zktui could do")
+    elif command.confirmation != action.confirmation:
+        ctx.update_run(message=f"Not done: type “{action.confirmation}”")
     else:
-        turn.say("act", f"the operator wants: {action.text}")
-        turn.set(asked=(action, command.typed))
+        ctx.record("act", f"the operator wants: {action.text}")
+        ctx.update(requested_action=(action, command.confirmation))
 
 
-def _comes_back(turn: Turn) -> Action | None:
-    """A node that this run took out of service, that is Ready again, and that is given back by itself after a while.
+def _find_automatic_untaint(ctx: StepContext) -> Action | None:
+    """Return the action that untaints a node that this run took out of service and that is Ready again.
 
-    Where the operator gives it back, that is asked for with the key. If the node only returns after its hold, it is
-    asked for once.
+    This applies during a timed hold. When the user ends the hold, the uncordon command requests the action instead. If
+    the node becomes Ready only after its hold, the action is requested once.
     """
-    node = turn.run.node
-    seen = node_seen(turn.facts, node.name) if node is not None else None
-    action = to_put_back(seen, turn.run.id) if seen is not None and seen.ready is True else None
+    node = ctx.run.node
+    observed = find_node(ctx.snapshot, node.name) if node is not None else None
+    action = find_in_service_action(observed, ctx.run.id) if observed is not None and observed.ready is True else None
     if node is None or action is None:
         return None
-    if turn.run.awaiting_node:
-        return action if turn.first_time(Reason("in-service", node.name, action.text)) else None
-    return action if node.step is NodeStep.HOLD and turn.run.plan.options.hold.kind is HoldKind.SECONDS else None
+    if ctx.run.awaiting_node:
+        return action if ctx.mark_reported(PauseReason("in-service", node.name, action.text)) else None
+    return action if node.step is NodeStep.HOLD and ctx.run.plan.options.hold.kind is HoldKind.SECONDS else None
 
 
-def go_on(turn: Turn, *, claimed: bool) -> bool:
-    """Do the next of what was asked for. True while there is something left of it.
+def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
+    """Send the next change of the requested action. Return True while any work remains.
 
-    A reading that was under way when it was asked for may not hold what it rests on: the next one does.
+    A snapshot that was in flight during the request may lack the necessary data, so the action waits for the next one.
     """
-    if turn.state.asked is None and not turn.state.acting and (back := _comes_back(turn)) is not None:
-        turn.set(asked=(back, back.typed))
-    scope = turn.state.scope
-    if turn.state.asked is not None and claimed and scope is not None and scope.decide:
-        action, typed = turn.state.asked
-        turn.set(asked=None)
+    if (
+        ctx.state.requested_action is None
+        and not ctx.state.pending_remediations
+        and (untaint := _find_automatic_untaint(ctx)) is not None
+    ):
+        ctx.update(requested_action=(untaint, untaint.confirmation))
+    scope = ctx.state.scope
+    if ctx.state.requested_action is not None and has_leases and scope is not None and scope.for_gates:
+        action, confirmation = ctx.state.requested_action
+        ctx.update(requested_action=None)
         try:
-            changes = changes_for(action, typed, turn.facts, turn.state.ensembles, turn.now, turn.state.holder)
+            changes = plan_remediation(
+                action, confirmation, ctx.snapshot, ctx.state.ensembles, ctx.now, ctx.state.holder
+            )
             if needs_quorum(action):
-                _require_open_gates(turn, action)
-        except NotNow as refused:
-            turn.say("act", f"not done: {refused}")
-            turn.tell(f"Not done: {refused}")
+                _require_open_gates(ctx, action)
+        except RemediationRejectedError as error:
+            ctx.record("act", f"not done: {error}")
+            ctx.set_message(f"Not done: {error}")
             return False
-        turn.set(acting=changes)
-    if not turn.state.acting or not claimed:
+        ctx.update(pending_remediations=changes)
+    if not ctx.state.pending_remediations or not has_leases:
         return False
-    change, *rest = turn.state.acting
-    if claim.ready(turn, "act", words(change)):
-        turn.set(acting=tuple(rest))
+    change, *rest = ctx.state.pending_remediations
+    if lease_renewal.announce_intent(ctx, "act", describe_remediation(change)):
+        ctx.update(pending_remediations=tuple(rest))
         if isinstance(change, TaintNode):
-            # What we have just done ourselves is no stranger's doing.
-            turn.first_time(tainted(change.node.name, change.taint.key))
-        turn.do(change, "act", words(change))
+            # Keep this run's own taint from being reported as a foreign disruption.
+            ctx.mark_reported(build_taint_reason(change.node.name, change.taint.key))
+        ctx.send(change, "act", describe_remediation(change))
     return True
 
 
-def _require_open_gates(turn: Turn, action: Action) -> None:
-    """Raise NotNow unless the member that this repair replaces passes the shared gates."""
-    state = turn.state
-    ensemble, pod = find_member(action.target, turn.facts, state.ensembles)
-    asked = Asked(
+def _require_open_gates(ctx: StepContext, action: Action) -> None:
+    """Raise `RemediationRejectedError` unless the member that this repair replaces passes the shared gates."""
+    state = ctx.state
+    ensemble, pod = find_member(action.target, ctx.snapshot, state.ensembles)
+    request = GateInput(
         ensemble,
         pod.key,
         "",
-        turn.run.plan.options,
+        ctx.run.plan.options,
         state.holder,
         state.leases,
-        good_since={uid: good.since for uid, good in state.good.items()},
+        stable_since={uid: period.since for uid, period in state.stable_periods.items()},
         evicted=state.evicted,
     )
-    for gate in judge_move(turn.facts, asked, pod, turn.now):
-        if not gate.open:
-            raise NotNow(f"the {gate.name} gate is closed ({gate.evidence}); ask again once it is open")
+    for gate in evaluate_shared_gates(ctx.snapshot, request, pod, ctx.now):
+        if not gate.is_open:
+            raise RemediationRejectedError(
+                f"the {gate.name} gate is closed ({gate.evidence}); ask again once it is open"
+            )
 
 
-def on_reply(turn: Turn, change: Mend, reply: Reply[object]) -> None:
-    """Whatever did not work ends it there: asked for again, it is prepared again from what is left."""
-    told, worked = outcome(reply)
-    turn.say("reply", f"{words(change)}: {told}")
-    if not worked:
-        turn.set(acting=())
-        turn.tell(f"{words(change)}: {told}")
+def on_reply(ctx: StepContext, change: Remediation, reply: Reply[object]) -> None:
+    """Record the reply. A failure ends the action, and a repeated request is prepared again from the new state."""
+    result, succeeded = interpret_reply(reply)
+    ctx.record("reply", f"{describe_remediation(change)}: {result}")
+    if not succeeded:
+        ctx.update(pending_remediations=())
+        ctx.set_message(f"{describe_remediation(change)}: {result}")
 
 
-def outcome(reply: Reply[object]) -> tuple[str, bool]:
-    """In words, and whether the way is free for what comes next: what is gone already is as good as deleted."""
+def interpret_reply(reply: Reply[object]) -> tuple[str, bool]:
+    """Return a description of the reply and whether the next change can follow. A 404 counts as already deleted."""
     match reply:
         case Success():
             return "done", True
         case Rejection(code=code, message=message):
             return f"{code}, {message}", code == 404
-        case NoResponse(error=why):
-            return f"no answer ({why})", False
+        case NoResponse(error=reason):
+            return f"no answer ({reason})", False
 
 
-async def act(
+async def run_remediation(
     cluster: KubeClient,
     members: MemberClient,
     clock: Clock,
     journal: Journal,
     ensembles: Sequence[Ensemble],
     action: Action,
-    typed: str,
-    who: str,
+    confirmation: str,
+    identity: str,
 ) -> str:
-    """Read afresh and do it, each change told to the journal before it is sent. What was done, in one sentence.
+    """Carry out an action outside a run, on a fresh snapshot, and return a one-sentence summary.
 
-    Where members go by it, `who` holds their lease meanwhile. Raises CannotBegin when it is not done, or not to the
-    end.
+    Each change is journaled before it is sent. If the action removes members, `identity` holds their Lease meanwhile.
+    Raise `RunStartError` if the action is not completed.
     """
-    scope = Scope(tuple(ensembles), decide=True, counts=needs_quorum(action))
-    facts = await survey(cluster, members, clock, scope)
-    mine = signed(who, Work.REPAIR, new_number(clock.timestamp()))
-    leases = {namespace: Holder(cluster, clock, namespace, mine) for namespace in moved_in(action, facts, ensembles)}
+    scope = SnapshotScope(tuple(ensembles), for_gates=True, configs=needs_quorum(action))
+    snapshot = await read_snapshot(cluster, members, clock, scope)
+    holder = format_holder(identity, OperationKind.REPAIR, generate_run_id(clock.timestamp()))
+    leases = {
+        namespace: LeaseLock(cluster, clock, namespace, holder)
+        for namespace in list_affected_namespaces(action, snapshot, ensembles)
+    }
     try:
         for lease in leases.values():
-            await lease.take()
+            await lease.acquire()
         if needs_quorum(action):
-            ensemble, _ = find_member(action.target, facts, ensembles)
+            ensemble, _ = find_member(action.target, snapshot, ensembles)
             monitor = MemberMonitor(cluster, members, clock, ensemble)
-            await _wait_for_gates(monitor, leases[ensemble.namespace], action, typed, clock)
-            facts = monitor.facts
+            await _wait_for_gates(monitor, leases[ensemble.namespace], action, confirmation, clock)
+            snapshot = monitor.snapshot
         elif leases:
-            facts = await survey(cluster, members, clock, scope)
-        facts = replace(facts, leases={n: reading for n, reading in facts.leases.items() if n in leases})
-        changes = changes_for(action, typed, facts, ensembles, clock.now(), mine)
-        return await _carry_out(cluster, clock, journal, changes)
-    except NotNow as refused:
-        raise CannotBegin(f"Not done: {refused}.") from refused
+            snapshot = await read_snapshot(cluster, members, clock, scope)
+        snapshot = replace(
+            snapshot, leases={n: observation for n, observation in snapshot.leases.items() if n in leases}
+        )
+        changes = plan_remediation(action, confirmation, snapshot, ensembles, clock.now(), holder)
+        return await _apply_changes(cluster, clock, journal, changes)
+    except RemediationRejectedError as error:
+        raise RunStartError(f"Not done: {error}.") from error
     finally:
         for lease in leases.values():
             await lease.release()
 
 
-async def _wait_for_gates(monitor: MemberMonitor, lease: Holder, action: Action, typed: str, clock: Clock) -> None:
-    """Wait until the member that this repair replaces passes the shared gates. Raises NotNow and CannotBegin."""
+async def _wait_for_gates(
+    monitor: MemberMonitor, lease: LeaseLock, action: Action, confirmation: str, clock: Clock
+) -> None:
+    """Wait until the member that this repair replaces passes the shared gates.
+
+    Raise `RemediationRejectedError` or `RunStartError` if it cannot.
+    """
 
     async def read_gates() -> Sequence[Gate]:
-        facts, ensembles = await monitor.poll(), (monitor.ensemble,)
-        changes_for(action, typed, facts, ensembles, clock.now())  # A repair that is refused anyway does not wait.
-        return monitor.judge(find_member(action.target, facts, ensembles)[1], None, lease)
+        snapshot, ensembles = await monitor.poll(), (monitor.ensemble,)
+        plan_remediation(action, confirmation, snapshot, ensembles, clock.now())  # fail now if it would be rejected
+        return monitor.evaluate_gates(find_member(action.target, snapshot, ensembles)[1], None, lease)
 
     await monitor.wait_for_gates(lease, read_gates)
 
 
-def moved_in(action: Action, facts: Facts, ensembles: Sequence[Ensemble]) -> tuple[str, ...]:
-    """Namespaces whose members go when this is done."""
+def list_affected_namespaces(
+    action: Action, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]
+) -> tuple[str, ...]:
+    """Return the namespaces whose members the action removes."""
     match action.kind:
         case ActionKind.OUT_OF_SERVICE:
-            found = {e.namespace for e in ensembles if any(p.node == action.target for p in facts.members_pods(e))}
-            return tuple(sorted(found))
+            namespaces = {
+                e.namespace for e in ensembles if any(p.node == action.target for p in snapshot.get_member_pods(e))
+            }
+            return tuple(sorted(namespaces))
         case ActionKind.DISCARD_MEMBER:
             return (action.target.partition("/")[0],)
         case _:
             return ()
 
 
-async def _carry_out(cluster: KubeClient, clock: Clock, journal: Journal, changes: Sequence[Mend]) -> str:
+async def _apply_changes(cluster: KubeClient, clock: Clock, journal: Journal, changes: Sequence[Remediation]) -> str:
     done: list[str] = []
     for change in changes:
-        journal.append(Event(0, clock.timestamp(), "act", words(change)))
-        told, worked = outcome(await send(cluster, change))
-        journal.append(Event(0, clock.timestamp(), "reply", f"{words(change)}: {told}"))
-        if not worked:
+        journal.append(JournalEvent(0, clock.timestamp(), "act", describe_remediation(change)))
+        result, succeeded = interpret_reply(await send_remediation(cluster, change))
+        journal.append(JournalEvent(0, clock.timestamp(), "reply", f"{describe_remediation(change)}: {result}"))
+        if not succeeded:
             before = f" Done before: {'; '.join(done)}." if done else ""
-            raise CannotBegin(f"{words(change)}: {told}.{before}", "Look again before you repeat it.")
-        done.append(words(change))
+            raise RunStartError(
+                f"{describe_remediation(change)}: {result}.{before}", "Look again before you repeat it."
+            )
+        done.append(describe_remediation(change))
     return f"Done: {'; '.join(done)}."

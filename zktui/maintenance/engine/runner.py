@@ -1,9 +1,9 @@
-"""The engine: carries out what the machine asks for through the ports, and tells it what came of it.
+"""The engine, which carries out the state machine's effects through the clients and feeds the results back.
 
-It runs beside whatever shows it. Readers come and go: they read `run`, `journal`, `timeline` and `members`, and are
-woken by an event. Time is only the Clock's, so that tests run it in virtual time.
+It runs independently of any front end. Readers can attach at any time, read `run`, `journal`, `timeline` and `members`,
+and wait on an event for changes. All time comes from the `Clock`, so that tests can use virtual time.
 
-What is watched wakes a run that waits. It is never decided upon: it is a reason to read, and nothing else.
+A change in the watch cache wakes a waiting run. Cached data is never the basis of a decision, only a reason to read.
 """
 
 from __future__ import annotations
@@ -30,124 +30,127 @@ from zktui.core.interfaces import (
 )
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey, Member
-from zktui.maintenance.engine.finish import words_left_behind
-from zktui.maintenance.engine.recorder import Proof
-from zktui.maintenance.engine.remediate import send
+from zktui.maintenance.engine.finish import describe_leftovers
+from zktui.maintenance.engine.recorder import RunRecorder
+from zktui.maintenance.engine.remediate import send_remediation
 from zktui.maintenance.engine.state_machine import step
-from zktui.maintenance.model.run import BudgetSample, Command, Event, Run, RunStatus
+from zktui.maintenance.model.run import BudgetSample, JournalEvent, Run, RunCommand, RunStatus
 from zktui.maintenance.report.archive import save_report
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.collect import survey
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.state.effects import (
     AnnotateNode,
-    Begin,
+    AppendEvent,
     Change,
+    CommandInput,
     CordonNode,
     CreateLease,
     Effect,
     EvictPod,
     Input,
-    Record,
-    Replied,
-    Survey,
-    Surveyed,
-    Told,
-    Unrecorded,
+    JournalFailureInput,
+    ReadSnapshot,
+    ReplyInput,
+    SetTimer,
+    SnapshotInput,
+    StartInput,
+    TimerInput,
     UpdateLease,
-    Wake,
-    Woken,
 )
 from zktui.maintenance.state.journal import FileJournal, Journal, JournalError
-from zktui.maintenance.state.pdb_timeline import Timeline
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.state.pdb_timeline import BudgetTimeline
+from zktui.maintenance.state.run_state import MachineState
 
 
-class Watched(Struct, frozen=True):
-    """The store, as far as a run needs it."""
+class StoreWatch(Struct, frozen=True):
+    """The part of the store that a run needs."""
 
     changes: Callable[[], AbstractAsyncContextManager[asyncio.Event]]
-    """An event that is set after each change of the view; anyone who waits for it clears it."""
+    """Provides an event that is set after each change of the view. The waiter clears it."""
     view: Callable[[], ClusterView]
 
 
-async def listen(watched: Watched, ensembles: Collection[EnsembleKey], stir: Callable[[], None]) -> None:
-    """Call `stir` whenever something that a run waits for may have come true. Until cancelled."""
-    seen = _gist(watched.view(), ensembles)
-    async with watched.changes() as changed:
+async def watch_store(
+    store_watch: StoreWatch, ensembles: Collection[EnsembleKey], on_change: Callable[[], None]
+) -> None:
+    """Call `on_change` whenever a condition that a run waits for may have changed. Runs until canceled."""
+    previous = _fingerprint(store_watch.view(), ensembles)
+    async with store_watch.changes() as changed:
         while True:
             await changed.wait()
             changed.clear()
-            now = _gist(watched.view(), ensembles)
-            if now != seen:
-                seen = now
-                stir()
+            current = _fingerprint(store_watch.view(), ensembles)
+            if current != previous:
+                previous = current
+                on_change()
 
 
-def _gist(view: ClusterView, ensembles: Collection[EnsembleKey]) -> Hashable:
-    """Of the ensembles' pods where and how they are, what their members say they are, and what budgets allow."""
-    mine = [each for each in view.ensembles if each.ensemble.key in ensembles]
+def _fingerprint(view: ClusterView, ensembles: Collection[EnsembleKey]) -> Hashable:
+    """Return a comparable summary of the ensembles' pod states, member modes and PDB counts."""
+    views = [ensemble_view for ensemble_view in view.ensembles if ensemble_view.ensemble.key in ensembles]
     members = [
         (m.pod.uid, m.pod.node, m.pod.phase, m.pod.ready, m.pod.is_terminating, m.pod.reason, m.report.mode)
-        for each in mine
-        for m in each.members
+        for ensemble_view in views
+        for m in ensemble_view.members
     ]
     budgets = [
         (b.uid, b.disruptions_allowed, b.current_healthy, b.desired_healthy, b.expected_pods)
-        for each in mine
-        for b in each.budgets
+        for ensemble_view in views
+        for b in ensemble_view.budgets
     ]
     return tuple(members), tuple(budgets)
 
 
-SPACING = 0.1
-"""Seconds until the next reading, at least, where what is watched changes while one is under way."""
+WATCH_WAKE_DELAY = 0.1
+"""Seconds until the next snapshot if the watch cache changed while one was being read."""
 
 
 class Engine:
-    """One run. Used from one event loop; readers come and go, the run does not depend on them."""
+    """Executes one run. It must be used from a single event loop, and does not depend on its readers."""
 
     def __init__(
         self,
-        state: State,
+        state: MachineState,
         cluster: KubeClient,
         members: MemberClient,
         clock: Clock,
         journal: Journal,
         *,
-        witness: ClientProbe | None = None,
-        announcer: EventRecorder | None = None,
-        watched: Watched | None = None,
+        probe: ClientProbe | None = None,
+        event_recorder: EventRecorder | None = None,
+        store_watch: StoreWatch | None = None,
         causes: CauseFinder | None = None,
     ) -> None:
-        """`witness` feels what clients feel while the run is under way; it is started and stopped here.
+        """Create the engine without starting the run.
 
-        `announcer` writes Events on what the run touches. `watched` tells when it is worth while to read again.
-        `causes` looks up why a member does not come back.
+        `probe` measures client impact during the run, and the engine starts and stops it. `event_recorder` writes
+        Events on the changed objects. `store_watch` signals when to read again. `causes` looks up why a member does not
+        rejoin.
         """
         self._state = state
         self._cluster = cluster
-        self._ask = members
+        self._member_client = members
         self._clock = clock
         self._journal = journal
-        self._proof = Proof(clock, self._append, witness, announcer)
-        self._concluding: asyncio.Task[None] | None = None
-        self._timeline = Timeline()
+        self._recorder = RunRecorder(clock, self._append, probe, event_recorder)
+        self._finish_task: asyncio.Task[None] | None = None
+        self._timeline = BudgetTimeline()
         self._members: tuple[Member, ...] = ()
         self._waiters: set[asyncio.Event] = set()
         self._ended = asyncio.Event()
-        self._begun = False
+        self._started = False
         self._task: asyncio.Task[None] | None = None
-        """The reading or the change under way."""
+        """The read or change in flight."""
         self._timer: asyncio.Task[None] | None = None
-        self._watched = watched
-        self._causes = CauseMonitor(causes, clock) if causes is not None else None
-        self._listening: asyncio.Task[None] | None = None
-        self._stirred = False
-        """What is watched has changed since the reading under way began."""
+        self._store_watch = store_watch
+        self._cause_monitor = CauseMonitor(causes, clock) if causes is not None else None
+        self._watch_task: asyncio.Task[None] | None = None
+        self._store_changed = False
+        """Whether the watch cache has changed since the current read began."""
 
     @property
     def run(self) -> Run:
-        """The newest snapshot."""
+        """The latest state of the run."""
         return self._state.run
 
     @property
@@ -156,27 +159,30 @@ class Engine:
 
     @property
     def timeline(self) -> tuple[BudgetSample, ...]:
-        """The budget's figures as the run went, oldest first; bounded."""
+        """A bounded history of PDB status during the run, oldest first."""
         return self._timeline.samples
 
     @property
     def members(self) -> tuple[Member, ...]:
-        """Members of the plan's ensembles as last read, with their newest answers."""
+        """The members of the plan's ensembles in the latest snapshot, with their reports."""
         return self._members
 
     @property
     def probe(self) -> ProbeSummary | None:
-        """What the probe's sessions have felt until now; None when there is no probe."""
-        return self._proof.felt
+        """The client impact measured so far, or None if there is no probe."""
+        return self._recorder.probe_summary
 
-    def command(self, command: Command) -> None:
-        """Acknowledged in `run` before this returns. A command that can't be followed is told in `run.message`."""
-        if self._begun:
-            self._feed(Told(command))
+    def command(self, command: RunCommand) -> None:
+        """Apply a command and update `run` before returning. If it is rejected, `run.message` gives the reason."""
+        if self._started:
+            self._feed(CommandInput(command))
 
     @asynccontextmanager
     async def changes(self) -> AsyncGenerator[asyncio.Event]:
-        """An event that is set after each change of `run`, `journal`, `timeline` or `members`; the reader clears it."""
+        """Provide an event that is set after each change of `run`, `journal`, `timeline` or `members`.
+
+        The reader clears the event.
+        """
         event = asyncio.Event()
         self._waiters.add(event)
         try:
@@ -185,154 +191,164 @@ class Engine:
             self._waiters.discard(event)
 
     async def drive(self) -> Run:
-        """Carry the run to its end and return it. Called again meanwhile, it waits for the same end.
+        """Execute the run and return its final state. Concurrent calls wait for the same end.
 
-        If it is cancelled, the change under way is still awaited, and the run is left unattended.
+        On cancellation, the change in flight is still awaited, and the run is left unattended.
         """
-        if not self._begun:
-            self._begun = True
-            if self._watched is not None:
+        if not self._started:
+            self._started = True
+            if self._store_watch is not None:
                 keys = frozenset(ensemble.key for ensemble in self._state.ensembles)
-                self._listening = asyncio.get_running_loop().create_task(listen(self._watched, keys, self._stir))
-            self._feed(Begin())
+                self._watch_task = asyncio.get_running_loop().create_task(
+                    watch_store(self._store_watch, keys, self._on_store_change)
+                )
+            self._feed(StartInput())
         try:
             await self._ended.wait()
         except asyncio.CancelledError:
-            await self._leave()
+            await self._detach()
             raise
-        await self._conclude()
+        await self._finish_once()
         return self.run
 
-    async def _conclude(self, last: Event | None = None) -> None:
-        """Once, whoever waits for the end: what clients felt, a last line, and the report."""
-        if self._concluding is None:
-            self._concluding = asyncio.get_running_loop().create_task(self._finish(last))
-        await asyncio.shield(self._concluding)
+    async def _finish_once(self, last_event: JournalEvent | None = None) -> None:
+        """Record the client impact, the last event and the report exactly once, however many callers wait."""
+        if self._finish_task is None:
+            self._finish_task = asyncio.get_running_loop().create_task(self._finish(last_event))
+        await asyncio.shield(self._finish_task)
 
-    async def _finish(self, last: Event | None) -> None:
-        if self._causes is not None:
-            await self._causes.close()
-        await self._proof.conclude()
-        if last is not None:
-            self._append(last)
+    async def _finish(self, last_event: JournalEvent | None) -> None:
+        if self._cause_monitor is not None:
+            await self._cause_monitor.close()
+        await self._recorder.finish()
+        if last_event is not None:
+            self._append(last_event)
         if isinstance(self._journal, FileJournal):
             try:
                 problem = save_report(self._journal.path)
-            except Exception as error:  # noqa: BLE001 - a defect in what is told about a run is none of the run
+            except Exception as error:  # noqa: BLE001 - a bug in the report must not fail the run
                 problem = f"A defect in zktui: the report could not be made ({type(error).__name__}: {error})."
             if problem:
-                self._append(Event(0, 0.0, "note", problem))
-        self._end()
+                self._append(JournalEvent(0, 0.0, "note", problem))
+        self._notify()
 
-    async def _leave(self) -> None:
-        """Take no further step; a change that is under way is awaited, so that its outcome is in the journal."""
+    async def _detach(self) -> None:
+        """Stop taking steps. A change in flight is awaited, so that its outcome reaches the journal."""
         self._stop_timer()
-        while self._task is not None and not self._task.done() and not isinstance(self._state.busy, Survey):
+        while (
+            self._task is not None
+            and not self._task.done()
+            and not isinstance(self._state.pending_effect, ReadSnapshot)
+        ):
             await asyncio.wait({self._task})
         self._ended.set()
-        for task in (self._task, self._timer, self._listening):
+        for task in (self._task, self._timer, self._watch_task):
             if task is not None:
                 task.cancel()
-        text = f"zktui quits: the run is unattended. {words_left_behind(self.run)}"
-        await self._conclude(Event(0, 0.0, "note", text, data={"cordoned": [*self.run.cordoned]}))
+        text = f"zktui quits: the run is unattended. {describe_leftovers(self.run)}"
+        await self._finish_once(JournalEvent(0, 0.0, "note", text, data={"cordoned": [*self.run.cordoned]}))
 
     def _feed(self, event: Input) -> None:
-        """One input: step, and start what it asks for. A defect ends the run and says what is cordoned."""
+        """Step the state machine with one input and start its effects. A bug fails the run and lists its cordons."""
         if self._ended.is_set():
             return
         before = self._state
         try:
             self._state, effects = step(self._state, event, self._clock.now())
-            refused = self._carry_out(effects)
-            if refused:
-                self._state, _ = step(self._state, Unrecorded(refused), self._clock.now())
-        except Exception as error:  # noqa: BLE001 - a defect must end as a run that says what it left, not as silence
-            self._defect(error)
-        self._proof.follow(before, self._state)
-        self._end()
+            journal_error = self._execute(effects)
+            if journal_error:
+                self._state, _ = step(self._state, JournalFailureInput(journal_error), self._clock.now())
+        except Exception as error:  # noqa: BLE001 - a bug must end the run with a list of its cordons
+            self._on_internal_error(error)
+        self._recorder.follow(before, self._state)
+        self._notify()
 
-    def _end(self) -> None:
-        """Wake the readers, and anyone who waits for the end if this is it."""
-        if self.run.status.ended:
+    def _notify(self) -> None:
+        """Wake the readers and, if the run has ended, the callers of `drive`."""
+        if self.run.status.has_ended:
             self._stop_timer()
             self._ended.set()
-            if self._listening is not None:
-                self._listening.cancel()
+            if self._watch_task is not None:
+                self._watch_task.cancel()
         for waiter in self._waiters:
             waiter.set()
 
-    def _carry_out(self, effects: tuple[Effect, ...]) -> str:
-        """In their order; why the journal refused a line, if it did: then what follows it is not done."""
+    def _execute(self, effects: tuple[Effect, ...]) -> str:
+        """Execute the effects in order. If a journal write fails, skip the rest and return the error, else ""."""
         for effect in effects:
             match effect:
-                case Record(event):
-                    refused = self._append(event)
-                    if refused:
-                        return refused
-                case Wake(at):
+                case AppendEvent(event):
+                    journal_error = self._append(event)
+                    if journal_error:
+                        return journal_error
+                case SetTimer(at):
                     self._stop_timer()
-                    if self._stirred:
-                        at, self._stirred = min(at, self._clock.now() + SPACING), False
-                    self._timer = asyncio.get_running_loop().create_task(self._wake(at))
-                case Survey():
-                    self._task = asyncio.get_running_loop().create_task(self._read(effect))
+                    if self._store_changed:
+                        at, self._store_changed = min(at, self._clock.now() + WATCH_WAKE_DELAY), False
+                    self._timer = asyncio.get_running_loop().create_task(self._run_timer(at))
+                case ReadSnapshot():
+                    self._task = asyncio.get_running_loop().create_task(self._read_snapshot(effect))
                 case _:
-                    self._task = asyncio.get_running_loop().create_task(self._change(effect))
+                    self._task = asyncio.get_running_loop().create_task(self._apply_change(effect))
         return ""
 
-    def _append(self, event: Event) -> str:
+    def _append(self, event: JournalEvent) -> str:
         try:
-            self._journal.append(replace(event, wall=self._clock.timestamp()))
+            self._journal.append(replace(event, timestamp=self._clock.timestamp()))
         except JournalError as error:
             return str(error)
         return ""
 
-    async def _wake(self, at: float) -> None:
+    async def _run_timer(self, at: float) -> None:
         await self._clock.sleep(max(0.0, at - self._clock.now()))
         self._timer = None
-        self._feed(Woken())
+        self._feed(TimerInput())
 
-    def _stir(self) -> None:
-        """What is waited for may have come true."""
+    def _on_store_change(self) -> None:
+        """Wake the run now or, if a read is in flight, soon after that read."""
         if self._timer is None:
-            self._stirred = True
+            self._store_changed = True
         else:
             self._stop_timer()
-            self._feed(Woken())
+            self._feed(TimerInput())
 
     def _stop_timer(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
 
-    async def _read(self, effect: Survey) -> None:
+    async def _read_snapshot(self, effect: ReadSnapshot) -> None:
         try:
-            facts = await survey(self._cluster, self._ask, self._clock, effect.scope, self._state.facts)
-        except Exception as error:  # noqa: BLE001 - ports promise not to raise: whatever does is a defect, told as one
-            self._defect(error)
-            self._end()
+            snapshot = await read_snapshot(
+                self._cluster, self._member_client, self._clock, effect.scope, self._state.snapshot
+            )
+        except Exception as error:  # noqa: BLE001 - the clients never raise, so this is a bug
+            self._on_internal_error(error)
+            self._notify()
             return
         ensembles = self._state.ensembles
-        self._timeline.sample(facts, ensembles)
-        self._members = tuple(member for e in ensembles for member in facts.members(e))
-        self._proof.read(facts, ensembles)
-        self._feed(Surveyed(facts, self._update_causes(facts)))
+        self._timeline.sample(snapshot, ensembles)
+        self._members = tuple(member for e in ensembles for member in snapshot.list_members(e))
+        self._recorder.read(snapshot, ensembles)
+        self._feed(SnapshotInput(snapshot, self._update_causes(snapshot)))
 
-    def _update_causes(self, facts: Facts) -> tuple[AbsenceCause, ...]:
-        """Return the causes that are known by now. Lookups run in the background, so no survey waits for them."""
-        if self._causes is None:
+    def _update_causes(self, snapshot: ClusterSnapshot) -> tuple[AbsenceCause, ...]:
+        """Return the causes known so far. Lookups run in the background, so no snapshot waits for them."""
+        if self._cause_monitor is None:
             return ()
-        listed = (e for e in self._state.ensembles if e.key in facts.pods and facts.pods[e.key].value is not None)
-        return self._causes.update(a for e in listed for a in find_absences(e, facts.members(e), facts.config(e)))
+        listed = (e for e in self._state.ensembles if e.key in snapshot.pods and snapshot.pods[e.key].value is not None)
+        return self._cause_monitor.update(
+            a for e in listed for a in find_absences(e, snapshot.list_members(e), snapshot.get_config(e))
+        )
 
-    async def _change(self, change: Change) -> None:
+    async def _apply_change(self, change: Change) -> None:
         sent_at = self._clock.now()
         reply: Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]
         try:
             reply = await self._send(change)
-        except Exception as error:  # noqa: BLE001 - whatever went wrong, it may have been carried out: unknown
+        except Exception as error:  # noqa: BLE001 - the change may have taken effect, so its outcome is unknown
             reply = NoResponse(f"{type(error).__name__}: {error}", sent_at)
-        self._feed(Replied(change, reply))
+        self._feed(ReplyInput(change, reply))
 
     async def _send(self, change: Change) -> Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]:
         match change:
@@ -347,11 +363,11 @@ class Engine:
             case AnnotateNode(node, annotations):
                 return await self._cluster.annotate_node(node, annotations)
             case _:
-                return await send(self._cluster, change)
+                return await send_remediation(self._cluster, change)
 
-    def _defect(self, error: Exception) -> None:
-        why = f"A defect in zktui stopped the run ({type(error).__name__}: {error})."
-        text = f"{why} {words_left_behind(self.run)}"
-        self._append(Event(0, 0.0, "failed", text, data={"cordoned": [*self.run.cordoned]}))
+    def _on_internal_error(self, error: Exception) -> None:
+        reason = f"A defect in zktui stopped the run ({type(error).__name__}: {error})."
+        text = f"{reason} {describe_leftovers(self.run)}"
+        self._append(JournalEvent(0, 0.0, "failed", text, data={"cordoned": [*self.run.cordoned]}))
         failed = replace(self.run, status=RunStatus.FAILED, message=text, ended_at=self._clock.now())
         self._state = replace(self._state, run=failed)

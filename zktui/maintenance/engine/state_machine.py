@@ -1,8 +1,8 @@
 """The pure state machine of a run: `step(state, input, now) -> (state, effects)`.
 
-Never more than one thing is under way: a reading, or a change. Every change is decided on a reading that came right
-before it (a node that the operator gives back: on the last one, while that is evidence), and followed by another, so
-that an outcome that nobody told is found out and never sent again blindly.
+At most one read or change is in flight. Every change is decided on the snapshot read right before it, and is followed
+by another snapshot. An unknown outcome is therefore resolved by reading, never by sending the change again blindly. An
+uncordon that the user requests may use the last snapshot while that is still valid evidence.
 """
 
 from __future__ import annotations
@@ -15,365 +15,406 @@ from zktui.core.kube.objects import Lease, Node, Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine import election_budget, evict, lease_renewal, node_steps, remediate, unknown_servers
-from zktui.maintenance.engine.commands import obey, pass_over
+from zktui.maintenance.engine.commands import advance_skip, apply_command
 from zktui.maintenance.engine.data_check import check_data
-from zktui.maintenance.engine.diagnosis import quote_causes
-from zktui.maintenance.engine.finish import close, end, left_behind, on_released, wind_up
-from zktui.maintenance.engine.node_heartbeat import find_node_to_watch, watch_heartbeat
-from zktui.maintenance.engine.observe import behind, observe
-from zktui.maintenance.engine.poll_interval import pace
-from zktui.maintenance.gates.foreign_disruptions import foreign_drains, strangers
+from zktui.maintenance.engine.diagnosis import report_causes
+from zktui.maintenance.engine.finish import close_run, describe_current_leftovers, end_run, on_released, release_leases
+from zktui.maintenance.engine.node_heartbeat import find_node_to_watch, track_heartbeat
+from zktui.maintenance.engine.observe import list_unproven_successors, observe
+from zktui.maintenance.engine.poll_interval import compute_poll_delay
+from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions, find_foreign_drains
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Plan, PodStep, Run, RunStatus
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
     AnnotateNode,
-    Begin,
+    CommandInput,
     CordonNode,
     CreateLease,
     Effect,
     EvictPod,
     Input,
-    Replied,
-    Survey,
-    Surveyed,
-    Told,
-    Unrecorded,
+    JournalFailureInput,
+    ReadSnapshot,
+    ReplyInput,
+    SnapshotInput,
+    StartInput,
+    TimerInput,
     UpdateLease,
-    Woken,
 )
-from zktui.maintenance.state.journal import IN_DOUBT
-from zktui.maintenance.state.journal_header import plan_data
-from zktui.maintenance.state.node_annotations import on_uncordon
-from zktui.maintenance.state.run_state import State, Turn, node_seen
+from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
+from zktui.maintenance.state.journal_header import plan_to_json
+from zktui.maintenance.state.node_annotations import build_uncordon_annotations
+from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
 from zktui.util.text import join_names
 
-DONE = "Done: every node of the plan"
-LAST_WORD = 10.0
-"""Seconds for which a run that is done reads on until every ensemble is seen with its quorum."""
-LOOKS_FOR_LONG = 75.0
-"""Seconds for which such a run waits for members that look for a leader: while they do, they ask each other less and
-less often, at last once a minute."""
-_AT_THE_END = "the end"
-HELD = (NodeStep.HOLD, NodeStep.UNCORDON)
-"""Steps in which nothing is taken away: all that can follow is that capacity is given back."""
+DONE_MESSAGE = "Done: every node of the plan"
+FINAL_QUORUM_TIMEOUT = 10.0
+"""Seconds that a completed run keeps polling until every ensemble is observed with a quorum."""
+FINAL_ELECTION_TIMEOUT = 75.0
+"""Seconds that a completed run waits for LOOKING members. Their election messages back off to once a minute."""
+_FINAL_WAIT_KEY = "the end"
+HELD_STEPS = (NodeStep.HOLD, NodeStep.UNCORDON)
+"""The steps that remove nothing from the cluster and can only lead to restored capacity."""
 
 
-def begin(run_id: str, plan: Plan, ensembles: Sequence[Ensemble], holder: str, note: str = "") -> State:
-    """The state before the first input, which is Begin. `holder` must be unique to this run."""
-    rows = tuple(NodeRun(node.name, node.uid) for node in plan.nodes)
-    return State(Run(run_id, plan, nodes=rows, note=note), tuple(ensembles), holder)
+def create_state(run_id: str, plan: Plan, ensembles: Sequence[Ensemble], holder: str, note: str = "") -> MachineState:
+    """Return the initial state, whose first input must be `StartInput`. `holder` must be unique to this run."""
+    nodes = tuple(NodeRun(node.name, node.uid) for node in plan.nodes)
+    return MachineState(Run(run_id, plan, nodes=nodes, note=note), tuple(ensembles), holder)
 
 
-def step(state: State, event: Input, now: float) -> tuple[State, tuple[Effect, ...]]:
-    """Take one input. Effects are to be carried out in their order; a change only once the Record before it is kept.
+def step(state: MachineState, event: Input, now: float) -> tuple[MachineState, tuple[Effect, ...]]:
+    """Apply one input, and return the next state and its effects. The function is pure, and `now` is monotonic.
 
-    `now` is monotonic. Pure: the same arguments give the same result, and nothing outside is touched.
+    The effects must be carried out in order, and a change only after the preceding `AppendEvent` is stored.
     """
-    turn = Turn(state, now)
-    if not state.run.status.ended:
-        _take(turn, event)
-    return turn.state, tuple(turn.effects)
+    ctx = StepContext(state, now)
+    if not state.run.status.has_ended:
+        _dispatch(ctx, event)
+    return ctx.state, tuple(ctx.effects)
 
 
-def _take(turn: Turn, event: Input) -> None:
+def _dispatch(ctx: StepContext, event: Input) -> None:
     match event:
-        case Begin():
-            _begin(turn)
-        case Surveyed(facts):
-            turn.set(busy=None, facts=facts, scope=_asked(turn.state.busy))
-            if not turn.state.started_wall and turn.run.started_at is not None:
-                turn.set(started_wall=turn.state.wall_of(turn.run.started_at))
-            check_data(turn)
-            watch_heartbeat(turn)
-            observe(turn)
-            quote_causes(turn, event.causes)
-            _proceed(turn)
-        case Replied():
-            _settle(turn, event)
-            _work_on(turn, event)
-        case Told(command):
-            obey(turn, command)
+        case StartInput():
+            _start(ctx)
+        case SnapshotInput(snapshot):
+            ctx.update(pending_effect=None, snapshot=snapshot, scope=_get_requested_scope(ctx.state.pending_effect))
+            if not ctx.state.start_timestamp and ctx.run.started_at is not None:
+                ctx.update(start_timestamp=ctx.state.to_timestamp(ctx.run.started_at))
+            check_data(ctx)
+            track_heartbeat(ctx)
+            observe(ctx)
+            report_causes(ctx, event.causes)
+            _on_snapshot(ctx)
+        case ReplyInput():
+            _on_reply(ctx, event)
+            _continue_after_reply(ctx, event)
+        case CommandInput(command):
+            apply_command(ctx, command)
             if command.kind is CommandKind.UNCORDON:
-                _give_back(turn)
-        case Woken():
+                _uncordon_now(ctx)
+        case TimerInput():
             pass
-        case Unrecorded(why):
-            _unrecorded(turn, why)
+        case JournalFailureInput(reason):
+            _on_journal_failure(ctx, reason)
             return
-    _go_on(turn, at_once=not isinstance(event, Surveyed) and not _only_said(turn, event))
+    _schedule_next(ctx, read_now=not isinstance(event, SnapshotInput) and not _is_hold_renewal(ctx, event))
 
 
-def _begin(turn: Turn) -> None:
-    """A new run, or one that is resumed where its lease says that it stands."""
-    run = turn.run
-    started = run.started_at if run.started_at is not None else turn.now
-    turn.set_run(status=RunStatus.RUNNING, started_at=started, message="reading everything again")
-    if turn.state.taken_up:
-        turn.say("note", turn.state.taken_up, data={"resumes": run.id, "part": turn.state.part})
+def _start(ctx: StepContext) -> None:
+    """Start a new run, or continue a resumed run from the state in its Lease."""
+    run = ctx.run
+    started = run.started_at if run.started_at is not None else ctx.now
+    ctx.update_run(status=RunStatus.RUNNING, started_at=started, message="reading everything again")
+    if ctx.state.resume_message:
+        ctx.record("note", ctx.state.resume_message, data={"resumes": run.id, "part": ctx.state.part})
         for pod in (p for n in run.nodes for p in n.pods if p.step is PodStep.EVICT):
-            turn.say("note", f"{pod.pod.name}: {pod.note}", pod.pod, {"outcome": IN_DOUBT})
+            ctx.record("note", f"{pod.pod.name}: {pod.note}", pod.pod, {"outcome": IN_DOUBT_OUTCOME})
     names = ", ".join(node.name for node in run.nodes)
-    turn.say("plan", f"maintenance of {names}", data=plan_data(turn.state))
+    ctx.record("plan", f"maintenance of {names}", data=plan_to_json(ctx.state))
     if run.note:
-        turn.say("note", f"the operator notes: {run.note}", data={"note": run.note})
+        ctx.record("note", f"the operator notes: {run.note}", data={"note": run.note})
 
 
-def _asked(busy: Effect | None) -> Scope | None:
-    return busy.scope if isinstance(busy, Survey) else None
+def _get_requested_scope(effect: Effect | None) -> SnapshotScope | None:
+    return effect.scope if isinstance(effect, ReadSnapshot) else None
 
 
-def _go_on(turn: Turn, *, at_once: bool) -> None:
-    """See to it that something follows: a change that was just decided, the end, a reading now, or one later."""
-    if turn.run.status.ended or turn.state.busy is not None:
+def _schedule_next(ctx: StepContext, *, read_now: bool) -> None:
+    """Ensure that the run continues with an effect in flight, its end, an immediate snapshot or a timer."""
+    if ctx.run.status.has_ended or ctx.state.pending_effect is not None:
         return
-    if turn.state.closing is None and turn.run.aborting:
-        close(turn, RunStatus.ABORTED, "Aborted")
-    if turn.state.closing is not None:
-        wind_up(turn)
-    elif at_once or _hurry(turn):
-        turn.survey(_scope(turn))
+    if ctx.state.closing is None and ctx.run.aborting:
+        close_run(ctx, RunStatus.ABORTED, "Aborted")
+    if ctx.state.closing is not None:
+        release_leases(ctx)
+    elif read_now or _needs_wider_snapshot(ctx):
+        ctx.request_snapshot(_build_scope(ctx))
     else:
-        turn.wake(pace(turn))
+        ctx.set_timer(compute_poll_delay(ctx))
 
 
-def _hurry(turn: Turn) -> bool:
-    """A step was entered that needs what this reading did not ask for."""
-    scope, wanted = turn.state.scope, _scope(turn)
+def _needs_wider_snapshot(ctx: StepContext) -> bool:
+    """Return whether the current step needs data that the latest snapshot's scope did not include."""
+    scope, needed = ctx.state.scope, _build_scope(ctx)
     if scope is None:
         return True
-    counts = wanted.decide and wanted.counts and not scope.counts
-    lacks = (wanted.select and not scope.select) or (wanted.decide and not scope.decide) or counts
-    lacks = lacks or (wanted.decide and wanted.exact and not scope.exact)
-    return wanted.nodes != scope.nodes or lacks
+    lacks_configs = needed.for_gates and needed.configs and not scope.configs
+    lacks_data = (
+        (needed.for_drain_filters and not scope.for_drain_filters)
+        or (needed.for_gates and not scope.for_gates)
+        or lacks_configs
+    )
+    lacks_data = lacks_data or (needed.for_gates and needed.uncached and not scope.uncached)
+    return needed.nodes != scope.nodes or lacks_data
 
 
-def _only_said(turn: Turn, event: Input) -> bool:
-    """The Lease says now that a node is held, and nothing else has changed since the last reading: a key that gives the
-    node back is not to find another one under way."""
-    kept = isinstance(event, Replied) and isinstance(event.change, UpdateLease) and isinstance(event.reply, Success)
-    return kept and _holding(turn) and turn.run.status is RunStatus.RUNNING and not _hurry(turn)
+def _is_hold_renewal(ctx: StepContext, event: Input) -> bool:
+    """Return whether the input only confirms a Lease write during a hold.
+
+    No snapshot follows immediately, so that the user's uncordon command does not find a read in flight.
+    """
+    renewed = (
+        isinstance(event, ReplyInput) and isinstance(event.change, UpdateLease) and isinstance(event.reply, Success)
+    )
+    return renewed and _is_holding(ctx) and ctx.run.status is RunStatus.RUNNING and not _needs_wider_snapshot(ctx)
 
 
-def _holding(turn: Turn) -> bool:
-    node = turn.run.node
+def _is_holding(ctx: StepContext) -> bool:
+    node = ctx.run.node
     return node is not None and node.step is NodeStep.HOLD
 
 
-def _scope(turn: Turn) -> Scope:
-    """What the next reading must ask for, by what the run is at."""
-    state, node = turn.state, turn.run.node
-    missing = any(namespace not in state.leases for namespace in state.namespaces)
-    others = frozenset(p.pod.namespace for p in node.pods if not p.member) if node is not None else frozenset[str]()
-    sorting = node is not None and (node.step.untouched or (node.step is NodeStep.DRAIN and not state.listed))
-    told = remediate.wants(state)
-    # A held node's member waits for its uncordon alone: no configuration is asked for, which takes seconds without a
-    # quorum, and the uncordon with it.
-    stuck = node is not None and node.step not in HELD and any(p.member and p.step is PodStep.WAITS for p in node.pods)
-    scope = Scope(
+def _build_scope(ctx: StepContext) -> SnapshotScope:
+    """Return the scope of the next snapshot, based on the run's current step."""
+    state, node = ctx.state, ctx.run.node
+    lacks_lease = any(namespace not in state.leases for namespace in state.namespaces)
+    other_namespaces = (
+        frozenset(p.pod.namespace for p in node.pods if not p.member) if node is not None else frozenset[str]()
+    )
+    needs_pod_list = node is not None and (
+        node.step.is_untouched or (node.step is NodeStep.DRAIN and not state.pods_listed)
+    )
+    remediating = remediate.has_pending_remediation(state)
+    # A held node's member waits only for the uncordon. Skip the configuration query, which takes seconds without a
+    # quorum and would delay the uncordon.
+    stuck = (
+        node is not None
+        and node.step not in HELD_STEPS
+        and any(p.member and p.step is PodStep.UNSCHEDULABLE for p in node.pods)
+    )
+    scope = SnapshotScope(
         state.ensembles,
-        tuple(dict.fromkeys(name for name in (node.name if node is not None else "", state.uncordon_also) if name)),
-        decide=missing or told or stuck or (node is not None and _deciding(state, node)),
-        exact=missing or told or evict.about_to_go(turn),
-        hopeful=_hopeful(state, node),
-        counts=not told or remediate.needs_quorum(state.asked[0] if state.asked is not None else None),
-        select=sorting,
-        namespaces=others if node is not None and node.step is NodeStep.DRAIN else frozenset(),
+        tuple(dict.fromkeys(name for name in (node.name if node is not None else "", state.extra_uncordon) if name)),
+        for_gates=lacks_lease or remediating or stuck or (node is not None and _has_gate_ahead(state, node)),
+        uncached=lacks_lease or remediating or evict.is_eviction_imminent(ctx),
+        preferred_nodes=_list_preferred_nodes(state, node),
+        configs=not remediating
+        or remediate.needs_quorum(state.requested_action[0] if state.requested_action is not None else None),
+        for_drain_filters=needs_pod_list,
+        namespaces=other_namespaces if node is not None and node.step is NodeStep.DRAIN else frozenset(),
         leaders=frozenset(leader.uid for leader in state.leaders.values()),
-        proven=frozenset(state.good),
-        sync=behind(turn) if state.facts is not None else frozenset(),
+        caught_up=frozenset(state.stable_periods),
+        sync_uids=list_unproven_successors(ctx) if state.snapshot is not None else frozenset(),
         count_znodes=node is not None and any(pod.watermark is not None for pod in node.pods),
         node_lease=find_node_to_watch(state),
     )
-    return unknown_servers.widened(state, scope)
+    return unknown_servers.widen_scope(state, scope)
 
 
-def _hopeful(state: State, node: NodeRun | None) -> tuple[str, ...]:
-    """Where the plan has found room for the node's members."""
-    planned = (state.planned(pod, node.name) for pod in node.pods if pod.member) if node is not None else ()
-    return tuple(dict.fromkeys(name for member in planned if member is not None for name in member.landing.nodes))
+def _list_preferred_nodes(state: MachineState, node: NodeRun | None) -> tuple[str, ...]:
+    """Return the nodes on which the plan found capacity for this node's members."""
+    planned = (state.find_planned_member(pod, node.name) for pod in node.pods if pod.member) if node is not None else ()
+    return tuple(dict.fromkeys(name for member in planned if member is not None for name in member.placement.nodes))
 
 
-def _deciding(state: State, node: NodeRun) -> bool:
-    """A gate is ahead. While what was granted leaves there is none, and no configuration is asked of a dying leader."""
+def _has_gate_ahead(state: MachineState, node: NodeRun) -> bool:
+    """Return whether a gate must be evaluated next.
+
+    None is due while an evicted pod terminates, so a dying leader is not queried for its configuration.
+    """
     if node.step is NodeStep.DRAIN:
-        ahead = any(pod.step.open or pod.step is PodStep.EVICT for pod in node.pods)
-        return not state.listed or (ahead and not unknown_servers.goes_first(state))
-    return node.step in (NodeStep.PENDING, NodeStep.CLAIM, NodeStep.CORDON)
+        has_pending = any(pod.step.awaits_eviction or pod.step is PodStep.EVICT for pod in node.pods)
+        return not state.pods_listed or (has_pending and not unknown_servers.has_pending_servers(state))
+    return node.step in (NodeStep.PENDING, NodeStep.ACQUIRE, NodeStep.CORDON)
 
 
-def _proceed(turn: Turn) -> None:
-    """After a reading: keep the leases, do the next thing, and where that is no change, write down what is new."""
-    if turn.state.closing is not None:
-        lease_renewal.last_look(turn)
+def _on_snapshot(ctx: StepContext) -> None:
+    """Maintain the Leases and take the next step. If that sends no change, save the progress in the Lease."""
+    if ctx.state.closing is not None:
+        lease_renewal.resolve_unconfirmed_leases(ctx)
         return
-    if turn.run.aborting:
+    if ctx.run.aborting:
         return
-    claimed = lease_renewal.keep(turn)
-    if turn.state.busy is None and turn.state.closing is None:
-        _work(turn, claimed=claimed)
-    if claimed and turn.state.busy is None and turn.state.closing is None:
-        lease_renewal.report(turn)
+    has_leases = lease_renewal.ensure_leases(ctx)
+    if ctx.state.pending_effect is None and ctx.state.closing is None:
+        _advance(ctx, has_leases=has_leases)
+    if has_leases and ctx.state.pending_effect is None and ctx.state.closing is None:
+        lease_renewal.save_progress(ctx)
 
 
-def _work(turn: Turn, *, claimed: bool) -> None:
-    """Stop for strangers, and do the next thing of the node at work."""
-    if turn.state.winding_up:
-        if claimed:
-            close(turn, RunStatus.ABORTED, "Abandoned: nothing was changed")
+def _advance(ctx: StepContext, *, has_leases: bool) -> None:
+    """Pause for foreign disruptions, or else advance the current node."""
+    if ctx.state.abandoning:
+        if has_leases:
+            close_run(ctx, RunStatus.ABORTED, "Abandoned: nothing was changed")
         return
-    if turn.state.taken_up and not turn.state.held:
-        return  # anyone else who resumes it at the same time may be faster
-    if turn.run.status is RunStatus.PAUSED or pass_over(turn):
+    if ctx.state.resume_message and not ctx.state.acquired_namespaces:
+        return  # another process that resumes the run at the same time may acquire the Lease first
+    if ctx.run.status is RunStatus.PAUSED or advance_skip(ctx):
         return
-    if remediate.go_on(turn, claimed=claimed) or _uncordon_also(turn, claimed=claimed) or _stranger(turn):
+    if (
+        remediate.advance_remediation(ctx, has_leases=has_leases)
+        or _uncordon_extra_node(ctx, has_leases=has_leases)
+        or _pause_for_disruption(ctx)
+    ):
         return
-    if turn.run.node is not None:
-        node_steps.work(turn, claimed=claimed)
-    idle = turn.state.busy is None and turn.state.closing is None
-    if idle and turn.run.node is None:
-        _finish(turn)
+    if ctx.run.node is not None:
+        node_steps.advance_node(ctx, has_leases=has_leases)
+    idle = ctx.state.pending_effect is None and ctx.state.closing is None
+    if idle and ctx.run.node is None:
+        _finish(ctx)
 
 
-def _finish(turn: Turn) -> None:
-    """Done. But a slow reading, or an election right now, would be the last that the report says of an ensemble."""
-    if _AT_THE_END not in turn.state.entered:
-        turn.enter(_AT_THE_END)
-    unseen = [
+def _finish(ctx: StepContext) -> None:
+    """Complete the run, but first wait for quorum, so that its report does not end on a slow read or an election."""
+    if _FINAL_WAIT_KEY not in ctx.state.wait_started:
+        ctx.start_wait(_FINAL_WAIT_KEY)
+    unconfirmed = [
         e.name
-        for e in turn.state.ensembles
-        if (seen := turn.state.seen.get(e.key)) is None or seen.health != QuorumHealth.QUORUM
+        for e in ctx.state.ensembles
+        if (observation := ctx.state.quorum_observations.get(e.key)) is None
+        or observation.health != QuorumHealth.QUORUM
     ]
-    if unseen and turn.waited(_AT_THE_END) < LAST_WORD:
-        turn.tell(f"every node is done; who serves in {', '.join(unseen)} is looked at once more")
+    if unconfirmed and ctx.get_wait_time(_FINAL_WAIT_KEY) < FINAL_QUORUM_TIMEOUT:
+        ctx.set_message(f"every node is done; who serves in {', '.join(unconfirmed)} is looked at once more")
         return
-    looking = [pod.name for e in turn.state.ensembles for pod in turn.facts.members_pods(e) if _looks(turn, pod)]
-    if looking and turn.waited(_AT_THE_END) < LOOKS_FOR_LONG:
-        turn.tell(f"every node is done; {join_names(looking)} still look{'s' * (not looking[1:])} for a leader")
+    looking = [
+        pod.name for e in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(e) if _is_looking(ctx, pod)
+    ]
+    if looking and ctx.get_wait_time(_FINAL_WAIT_KEY) < FINAL_ELECTION_TIMEOUT:
+        ctx.set_message(f"every node is done; {join_names(looking)} still look{'s' * (not looking[1:])} for a leader")
         return
-    skipped = [node.name for node in turn.run.nodes if node.step is NodeStep.SKIPPED]
-    close(turn, RunStatus.DONE, f"{DONE} but {', '.join(skipped)}, skipped" if skipped else DONE)
+    skipped = [node.name for node in ctx.run.nodes if node.step is NodeStep.SKIPPED]
+    close_run(ctx, RunStatus.DONE, f"{DONE_MESSAGE} but {', '.join(skipped)}, skipped" if skipped else DONE_MESSAGE)
 
 
-def _looks(turn: Turn, pod: Pod) -> bool:
-    """It runs, and is no part of its ensemble yet: an outage ends for one member after another."""
-    report = turn.facts.reports.get(pod.uid)
+def _is_looking(ctx: StepContext, pod: Pod) -> bool:
+    """Return whether the server is running but has not joined its ensemble. Members rejoin one by one."""
+    report = ctx.snapshot.reports.get(pod.uid)
     return report is not None and report.mode is ServerMode.LOOKING and not pod.is_terminating
 
 
-def _stranger(turn: Turn) -> bool:
-    """Pause once for each disruption by others; once resumed, the gate "alone" goes on saying it.
+def _pause_for_disruption(ctx: StepContext) -> bool:
+    """Pause once for each foreign disruption, and return whether the run was paused.
 
-    Not before a held node is given back: that harms none of them, and its members may be missed.
+    After a resume, the ALONE gate keeps reporting the disruption. The run does not pause before it uncordons a held
+    node, because that is harmless and the node's members may be needed.
     """
-    if turn.run.node is not None and turn.run.node.step in HELD:
+    if ctx.run.node is not None and ctx.run.node.step in HELD_STEPS:
         return False
-    theirs = [reason for e in turn.state.ensembles for reason in strangers(turn.facts, e, turn.state.evicted)]
-    for reason in (*theirs, *foreign_drains(turn)):
-        if turn.first_time(reason):
-            node_steps.pause(turn, reason.text, "Resume when that disruption is over")
+    disruptions = [
+        reason for e in ctx.state.ensembles for reason in find_foreign_disruptions(ctx.snapshot, e, ctx.state.evicted)
+    ]
+    for reason in (*disruptions, *find_foreign_drains(ctx)):
+        if ctx.mark_reported(reason):
+            node_steps.pause_run(ctx, reason.text, "Resume when that disruption is over")
             return True
     return False
 
 
-SAME_READING = 1.0
-"""Seconds for which a reading that a renewal of our Lease came behind serves for what the Lease now announces."""
-_STANDS = (NodeStep.CLAIM, NodeStep.DRAINED, NodeStep.HOLD)
+SNAPSHOT_REUSE_WINDOW = 1.0
+"""Seconds for which a snapshot read before a Lease renewal can still decide the change that the renewal announces."""
+_SNAPSHOT_REUSE_STEPS = (NodeStep.ACQUIRE, NodeStep.DRAINED, NodeStep.HOLD)
 
 
-def _work_on(turn: Turn, replied: Replied) -> None:
-    """Go on with what was read right before, where a Lease says now what is to be done, or a node is given back.
+def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
+    """Continue with the previous snapshot once the Lease announces the next change, or the last node is uncordoned.
 
-    Never to an eviction: budget, pod and members are read between its Lease and itself.
+    This never leads to an eviction. The PDB, pod and members are always read between an eviction's announcement and the
+    eviction itself.
     """
-    state, run = turn.state, turn.run
-    if not _may_go_on(turn) or not isinstance(replied.reply, Success):
+    state, run = ctx.state, ctx.run
+    if not _can_continue(ctx) or not isinstance(event.reply, Success):
         return
-    if state.uncordon_also:
-        if isinstance(replied.change, UpdateLease) and _all_ours(turn):
-            _uncordon_also(turn, claimed=True)
+    if state.extra_uncordon:
+        if isinstance(event.change, UpdateLease) and _holds_all_leases(ctx):
+            _uncordon_extra_node(ctx, has_leases=True)
         return
     if run.node is None:
-        _finish(turn)
+        _finish(ctx)
         return
-    young = state.facts is not None and turn.now - state.facts.at <= SAME_READING
-    # What gives a node back looks at the age of that node's reading by itself.
-    stands = run.node.step is NodeStep.UNCORDON or (young and run.node.step in _STANDS)
-    if isinstance(replied.change, UpdateLease) and _all_ours(turn) and stands:
-        node_steps.work(turn, claimed=True)
+    is_recent = state.snapshot is not None and ctx.now - state.snapshot.at <= SNAPSHOT_REUSE_WINDOW
+    # The uncordon step applies its own rule to the age of the node's data.
+    reusable = run.node.step is NodeStep.UNCORDON or (is_recent and run.node.step in _SNAPSHOT_REUSE_STEPS)
+    if isinstance(event.change, UpdateLease) and _holds_all_leases(ctx) and reusable:
+        node_steps.advance_node(ctx, has_leases=True)
 
 
-def _may_go_on(turn: Turn) -> bool:
-    """The run goes, nothing is under way, and nothing was asked for that has to be read for first."""
-    state, run = turn.state, turn.run
-    busy = state.busy is not None or state.closing is not None or run.aborting or run.status is not RunStatus.RUNNING
-    asked = state.acting or state.asked is not None or state.skipping or state.winding_up
-    return not (busy or asked)
+def _can_continue(ctx: StepContext) -> bool:
+    """Return whether the run is active, with no effect in flight and no request that needs a new snapshot."""
+    state, run = ctx.state, ctx.run
+    busy = (
+        state.pending_effect is not None
+        or state.closing is not None
+        or run.aborting
+        or run.status is not RunStatus.RUNNING
+    )
+    has_request = state.pending_remediations or state.requested_action is not None or state.skipping or state.abandoning
+    return not (busy or has_request)
 
 
-def _all_ours(turn: Turn) -> bool:
-    return all(namespace in turn.state.renewed for namespace in turn.state.namespaces)
+def _holds_all_leases(ctx: StepContext) -> bool:
+    return all(namespace in ctx.state.renewed_at for namespace in ctx.state.namespaces)
 
 
-def _give_back(turn: Turn) -> None:
-    """The operator is done with the node: anyone who waits for a key's effect does not wait for one more reading.
+def _uncordon_now(ctx: StepContext) -> None:
+    """Start the uncordon that the user requested without waiting for another snapshot.
 
-    What was read last serves while it is evidence. The Lease is renewed before the change, and the node's own version
-    goes with it, so that neither another run nor another's cordon is overtaken.
+    The last snapshot is used while it is valid evidence. The Lease is renewed before the change, and the request
+    carries the node's resourceVersion, so that it overrides neither another run nor someone else's cordon.
     """
-    node = turn.run.node
-    if node is None or node.step is not NodeStep.UNCORDON or turn.state.facts is None or not _may_go_on(turn):
+    node = ctx.run.node
+    if node is None or node.step is not NodeStep.UNCORDON or ctx.state.snapshot is None or not _can_continue(ctx):
         return
-    if _all_ours(turn) and not _stranger(turn):
-        node_steps.work(turn, claimed=True)
+    if _holds_all_leases(ctx) and not _pause_for_disruption(ctx):
+        node_steps.advance_node(ctx, has_leases=True)
 
 
-def _uncordon_also(turn: Turn, *, claimed: bool) -> bool:
-    """A node outside this run that the operator named by typing it."""
-    name = turn.state.uncordon_also
-    found = node_seen(turn.facts, name) if name else None
-    if found is None or not claimed:
+def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
+    """Uncordon the other node that the user named. Return True while that is in progress."""
+    name = ctx.state.extra_uncordon
+    node = find_node(ctx.snapshot, name) if name else None
+    if node is None or not has_leases:
         return False
-    if not found.unschedulable:
-        turn.set(uncordon_also="")
+    if not node.unschedulable:
+        ctx.update(extra_uncordon="")
         return False
-    if lease_renewal.ready(turn, "uncordon", name):
-        turn.do(CordonNode(found, False, on_uncordon(found)), "uncordon", f"uncordon {name}, as the operator asked")
+    if lease_renewal.announce_intent(ctx, "uncordon", name):
+        ctx.send(
+            CordonNode(node, False, build_uncordon_annotations(node)),
+            "uncordon",
+            f"uncordon {name}, as the operator asked",
+        )
     return True
 
 
-def _settle(turn: Turn, replied: Replied) -> None:
-    """A change has been answered, or nobody knows: keep what it says; the next reading comes first."""
-    turn.set(busy=None)
-    turn.set_run(in_flight="")
-    change = replied.change
-    if turn.state.closing is not None and isinstance(change, UpdateLease):
-        on_released(turn, change, cast(Reply[Lease], replied.reply))
+def _on_reply(ctx: StepContext, event: ReplyInput) -> None:
+    """Apply the reply to a change, including a missing response. The next change waits for a snapshot."""
+    ctx.update(pending_effect=None)
+    ctx.update_run(in_flight="")
+    change = event.change
+    if ctx.state.closing is not None and isinstance(change, UpdateLease):
+        on_released(ctx, change, cast(Reply[Lease], event.reply))
         return
     match change:
         case EvictPod():
-            election_budget.reckon(turn, change, replied.reply)
-            evict.on_reply(turn, change, cast(Reply[EvictionReceipt], replied.reply))
+            election_budget.add_election_cost(ctx, change, event.reply)
+            evict.on_reply(ctx, change, cast(Reply[EvictionReceipt], event.reply))
         case CordonNode():
-            node_steps.on_cordoned(turn, change, cast(Reply[Node], replied.reply))
+            node_steps.on_cordon_reply(ctx, change, cast(Reply[Node], event.reply))
         case CreateLease() | UpdateLease():
-            lease_renewal.on_reply(turn, change, cast(Reply[Lease], replied.reply))
+            lease_renewal.on_reply(ctx, change, cast(Reply[Lease], event.reply))
         case AnnotateNode():
-            node_steps.on_annotated(turn, change, cast(Reply[Node], replied.reply))
+            node_steps.on_annotate_reply(ctx, change, cast(Reply[Node], event.reply))
         case _:
-            remediate.on_reply(turn, change, replied.reply)
+            remediate.on_reply(ctx, change, event.reply)
     if not isinstance(change, CreateLease | UpdateLease):
-        turn.set(intent=None)
-        going = turn.run.status is RunStatus.RUNNING and not turn.run.pausing and not turn.run.aborting
-        if isinstance(change, CordonNode) and going and turn.state.closing is None:
-            node_steps.announce(turn)
-    if turn.run.pausing:
-        turn.set_run(pausing=False, status=RunStatus.PAUSED, message="Paused", why="")
+        ctx.update(intent=None)
+        is_active = ctx.run.status is RunStatus.RUNNING and not ctx.run.pausing and not ctx.run.aborting
+        if isinstance(change, CordonNode) and is_active and ctx.state.closing is None:
+            node_steps.announce_first_eviction(ctx)
+    if ctx.run.pausing:
+        ctx.update_run(pausing=False, status=RunStatus.PAUSED, message="Paused", reason="")
 
 
-def _unrecorded(turn: Turn, why: str) -> None:
-    """Without its journal a run changes nothing more, not even its lease, which expires by itself."""
-    # What it was about to end with names more than it holds itself: whoever took it over has its cordons.
-    told = turn.run.message if turn.state.closing is not None and not turn.run.cordoned else left_behind(turn)
-    turn.set(closing=RunStatus.FAILED, busy=None)
-    turn.set_run(message=f"{why} {told}", why=why.rstrip("."))
-    end(turn)
+def _on_journal_failure(ctx: StepContext, reason: str) -> None:
+    """End the run. Without a journal it makes no more changes, even to its Lease, which expires."""
+    # A closing run without cordons keeps its message, which may name the cordons of the process that took it over.
+    leftovers = (
+        ctx.run.message if ctx.state.closing is not None and not ctx.run.cordoned else describe_current_leftovers(ctx)
+    )
+    ctx.update(closing=RunStatus.FAILED, pending_effect=None)
+    ctx.update_run(message=f"{reason} {leftovers}", reason=reason.rstrip("."))
+    end_run(ctx)

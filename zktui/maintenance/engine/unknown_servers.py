@@ -1,7 +1,8 @@
-"""ZooKeeper servers of no known ensemble go one at a time over the whole run: the next once the last one is replaced.
+"""Eviction of ZooKeeper servers of no known ensemble, one at a time across the run, each after the last is replaced.
 
-A successor serves when it is Ready and its own `srvr` says so. Where none of its kind can be asked, because it serves
-clients by TLS only for instance, it must have been Ready for `DWELL`, and the operator is told.
+A successor counts as serving when it is Ready and its own `srvr` confirms that. If none of the related servers can be
+queried, for example because they accept only TLS clients, it must have been Ready for `MIN_READY_SECONDS`, and the user
+is told.
 """
 
 from __future__ import annotations
@@ -14,280 +15,321 @@ from msgspec.structs import replace
 from zktui.core.discovery.workloads import build_pod_ensemble
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, ServerMode
-from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, NodeRun, PodRun, PodStep, Standing
-from zktui.maintenance.model.unknown_servers import Lineage, related
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Pods, Reading
-from zktui.maintenance.snapshot.scope import Scope
-from zktui.maintenance.state.run_state import State, Turn
+from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, GateStatus, NodeRun, PodRun, PodStep
+from zktui.maintenance.model.unknown_servers import ReplacementTracker, is_related
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
+from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.run_state import MachineState, StepContext
 
-DWELL = 10.0
-"""Seconds for which a successor that can't be asked must have been Ready."""
-REMADE = 10.0
-"""Seconds within which an owner makes a pod again: one that is gone for longer is not to come back."""
-LONGEST_GAP = 5.0
-"""Seconds between two readings after which "without a break" can't be said any more."""
-_AWAY = (PodStep.EVICT, PodStep.LEAVING, PodStep.GONE, PodStep.SKIPPED)
-_WENT = (*_AWAY, PodStep.REJOINED)
-_UNASKED = (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
+MIN_READY_SECONDS = 10.0
+"""The time for which a successor that cannot be queried must have been Ready."""
+RECREATE_TIMEOUT = 10.0
+"""Seconds within which a controller recreates a pod. A pod deleted for longer is not expected to be replaced."""
+MAX_SNAPSHOT_GAP = 5.0
+"""The longest time between two snapshots, in seconds, that still counts as continuous observation."""
+_DOWN_STEPS = (PodStep.EVICT, PodStep.TERMINATING, PodStep.DELETED, PodStep.SKIPPED)
+_DEPARTED_STEPS = (*_DOWN_STEPS, PodStep.REJOINED)
+_UNREACHABLE_MODES = (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
 
-Server = tuple[NodeRun, PodRun, Lineage]
+UnknownServer = tuple[NodeRun, PodRun, ReplacementTracker]
 
 
-def _servers(state: State) -> Iterator[Server]:
+def _iter_servers(state: MachineState) -> Iterator[UnknownServer]:
     for node in state.run.nodes:
-        yield from ((node, pod, pod.lineage) for pod in node.pods if pod.lineage is not None)
+        yield from ((node, pod, pod.unknown_server) for pod in node.pods if pod.unknown_server is not None)
 
 
-def _concerned(state: State) -> Iterator[Server]:
-    """Those that the node at work has to give, and those that went before, whose successors they or the run need."""
-    at_work = state.run.node
-    waiting = [s for s in _servers(state) if s[1].step.open and at_work is not None and s[0] is at_work]
+def _iter_relevant_servers(state: MachineState) -> Iterator[UnknownServer]:
+    """Yield the servers still to be evicted from the current node, and the evicted ones whose successors matter."""
+    current_node = state.run.node
+    waiting = [
+        s
+        for s in _iter_servers(state)
+        if s[1].step.awaits_eviction and current_node is not None and s[0] is current_node
+    ]
     yield from waiting
-    yield from (s for s in _servers(state) if s[1].step in _WENT and (waiting or comes_back(s[1])))
+    yield from (s for s in _iter_servers(state) if s[1].step in _DEPARTED_STEPS and (waiting or awaits_successor(s[1])))
 
 
-def goes_first(state: State) -> bool:
-    """The node at work has such servers to give before any member: nothing else is decided meanwhile."""
+def has_pending_servers(state: MachineState) -> bool:
+    """Return whether the current node has unknown servers to evict. No member's gates are due until they are gone."""
     node = state.run.node
     return node is not None and any(
-        pod.lineage is not None and (pod.step.open or pod.step is PodStep.EVICT) for pod in node.pods
+        pod.unknown_server is not None and (pod.step.awaits_eviction or pod.step is PodStep.EVICT) for pod in node.pods
     )
 
 
 # --- reading ----------------------------------------------------------------------------------------------------------
 
 
-def widened(state: State, scope: Scope) -> Scope:
-    """With the pods that such servers are known by, and what each one answers, while no gate of a member is judged.
+def widen_scope(state: MachineState, scope: SnapshotScope) -> SnapshotScope:
+    """Add the unknown servers' related pods and their reports to the scope, unless a member's gates are due.
 
-    What their owners make is asked as an ensemble would be. Beside a member's gates it is not: their configuration
-    would be read as well, which may take longer than the members' answers are evidence.
+    Each owner's pods are queried like an ensemble. That is skipped alongside a member's gates, because their
+    configuration would be read too, which may take longer than the members' reports stay valid.
     """
-    if scope.decide and _lost(state) is None:
+    if scope.for_gates and _find_deadlock(state) is None:
         return scope
-    wanted: dict[tuple[str, str], Ensemble] = {}
-    for _, pod, lineage in _concerned(state):
+    extra: dict[tuple[str, str], Ensemble] = {}
+    for _, pod, tracker in _iter_relevant_servers(state):
         namespace = pod.pod.namespace
-        wanted.setdefault((namespace, ""), _whole(namespace))
-        if scope.decide:
+        extra.setdefault((namespace, ""), _build_namespace_ensemble(namespace))
+        if scope.for_gates:
             continue
-        kin = _kin(state.facts, pod, lineage) if state.facts is not None else ()
-        for each in kin:
-            if each.owner is not None:
-                wanted.setdefault((namespace, each.owner.uid), build_pod_ensemble(each))
-    return replace(scope, ensembles=(*scope.ensembles, *wanted.values())) if wanted else scope
+        siblings = _list_siblings(state.snapshot, pod, tracker) if state.snapshot is not None else ()
+        for sibling in siblings:
+            if sibling.owner is not None:
+                extra.setdefault((namespace, sibling.owner.uid), build_pod_ensemble(sibling))
+    return replace(scope, ensembles=(*scope.ensembles, *extra.values())) if extra else scope
 
 
-def _whole(namespace: str) -> Ensemble:
-    """All pods of the namespace, and nobody to ask."""
+def _build_namespace_ensemble(namespace: str) -> Ensemble:
+    """Return a placeholder ensemble that lists all pods of the namespace and queries none."""
     return Ensemble(StatefulSet(namespace, "", ""), "")
 
 
-def _listed(facts: Facts, namespace: str) -> Reading[Pods]:
-    return facts.pods.get(_whole(namespace).key, Reading[Pods](why=f"pods of {namespace} are not read yet"))
+def _get_namespace_pods(snapshot: ClusterSnapshot, namespace: str) -> Observation[Pods]:
+    return snapshot.pods.get(
+        _build_namespace_ensemble(namespace).key, Observation[Pods](reason=f"pods of {namespace} are not read yet")
+    )
 
 
-def _kin(facts: Facts, pod: PodRun, lineage: Lineage) -> Pods:
-    return tuple(p for p in _listed(facts, pod.pod.namespace).value or () if related(pod.pod, lineage, p))
+def _list_siblings(snapshot: ClusterSnapshot, pod: PodRun, tracker: ReplacementTracker) -> Pods:
+    return tuple(
+        p for p in _get_namespace_pods(snapshot, pod.pod.namespace).value or () if is_related(pod.pod, tracker, p)
+    )
 
 
-# --- following --------------------------------------------------------------------------------------------------------
+# --- tracking ---------------------------------------------------------------------------------------------------------
 
 
-def watch(turn: Turn) -> None:
-    """Learn who there is before one goes, and see when its successor serves. Sends nothing."""
-    _note_steady(turn)
-    for node, pod, lineage in tuple(_concerned(turn.state)):
-        if not _listed(turn.facts, pod.pod.namespace).fresh(turn.now):
+def track_servers(ctx: StepContext) -> None:
+    """Record each server's siblings before its eviction, and detect when its successor serves. Sends nothing."""
+    _track_sibling_periods(ctx)
+    for node, pod, tracker in tuple(_iter_relevant_servers(ctx.state)):
+        if not _get_namespace_pods(ctx.snapshot, pod.pod.namespace).is_fresh(ctx.now):
             continue
-        if pod.step.open:
-            _put(turn, node, pod, lineage=_learned(turn, pod, lineage))
-        elif pod.step is PodStep.GONE:
-            _look_for_successor(turn, node, pod, lineage)
+        if pod.step.awaits_eviction:
+            _update_pod(ctx, node, pod, unknown_server=_update_tracker(ctx, pod, tracker))
+        elif pod.step is PodStep.DELETED:
+            _track_successor(ctx, node, pod, tracker)
 
 
-def _note_steady(turn: Turn) -> None:
-    """Since when each is Ready, or gone, seen so without a break."""
-    steady: dict[str, tuple[float, float]] = {}
-    beside: dict[str, set[str]] = {}
-    for _, pod, lineage in _concerned(turn.state):
-        beside.setdefault(pod.pod.namespace, set()).update(lineage.kin)
-    for namespace, kin in beside.items():
-        listed = _listed(turn.facts, namespace)
-        if listed.value is None:
+def _track_sibling_periods(ctx: StepContext) -> None:
+    """Record since when each pod has been continuously Ready, or deleted."""
+    periods: dict[str, tuple[float, float]] = {}
+    siblings_by_namespace: dict[str, set[str]] = {}
+    for _, pod, tracker in _iter_relevant_servers(ctx.state):
+        siblings_by_namespace.setdefault(pod.pod.namespace, set()).update(tracker.siblings)
+    for namespace, siblings in siblings_by_namespace.items():
+        pods = _get_namespace_pods(ctx.snapshot, namespace)
+        if pods.value is None:
             continue
-        ready = {pod.uid for pod in listed.value if pod.ready and not pod.is_terminating}
-        for uid in ready | (kin - {pod.uid for pod in listed.value}):
-            since, last = turn.state.steady.get(uid, (listed.at, listed.at))
-            steady[uid] = (since if listed.at - last <= LONGEST_GAP else listed.at, listed.at)
-    turn.set(steady=steady)
+        ready = {pod.uid for pod in pods.value if pod.ready and not pod.is_terminating}
+        for uid in ready | (siblings - {pod.uid for pod in pods.value}):
+            since, last = ctx.state.sibling_periods.get(uid, (pods.at, pods.at))
+            periods[uid] = (since if pods.at - last <= MAX_SNAPSHOT_GAP else pods.at, pods.at)
+    ctx.update(sibling_periods=periods)
 
 
-def _learned(turn: Turn, pod: PodRun, lineage: Lineage) -> Lineage:
-    """Who there is of its kind, and who is still to be recreated: others may have deleted one a moment ago."""
-    listed = _kin(turn.facts, pod, lineage)
-    kin = [p for p in listed if not p.is_terminating]
-    there = {p.uid for p in kin}
-    if pod.pod.uid not in there:
-        return lineage
-    reports = [turn.facts.reports[p.uid] for p in kin if p.uid in turn.facts.reports]
-    answers = lineage.answers or any(report.mode not in _UNASKED for report in reports)
-    lost = (lineage.kin or {p.uid for p in listed}) - there
-    made = len(there - lineage.kin) if lineage.kin else 0
-    awaited = sorted(uid for uid in lost if _gone_for(turn, uid) < REMADE)[: max(0, len(lost) - made)]
-    return replace(lineage, kin=frozenset((*there, *awaited)), answers=answers)
+def _update_tracker(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) -> ReplacementTracker:
+    """Return the tracker with the current siblings, plus recently deleted ones that have yet to be recreated."""
+    related_pods = _list_siblings(ctx.snapshot, pod, tracker)
+    siblings = [p for p in related_pods if not p.is_terminating]
+    present = {p.uid for p in siblings}
+    if pod.pod.uid not in present:
+        return tracker
+    reports = [ctx.snapshot.reports[p.uid] for p in siblings if p.uid in ctx.snapshot.reports]
+    responds = tracker.responds or any(report.mode not in _UNREACHABLE_MODES for report in reports)
+    lost = (tracker.siblings or {p.uid for p in related_pods}) - present
+    new_count = len(present - tracker.siblings) if tracker.siblings else 0
+    awaited = sorted(uid for uid in lost if _get_time_since_deletion(ctx, uid) < RECREATE_TIMEOUT)[
+        : max(0, len(lost) - new_count)
+    ]
+    return replace(tracker, siblings=frozenset((*present, *awaited)), responds=responds)
 
 
-def _gone_for(turn: Turn, uid: str) -> float:
-    since, _ = turn.state.steady.get(uid, (turn.now, turn.now))
-    return turn.now - since
+def _get_time_since_deletion(ctx: StepContext, uid: str) -> float:
+    since, _ = ctx.state.sibling_periods.get(uid, (ctx.now, ctx.now))
+    return ctx.now - since
 
 
-def _look_for_successor(turn: Turn, node: NodeRun, pod: PodRun, lineage: Lineage) -> None:
-    lacking = _missing(turn, pod, lineage)
-    if lacking is not None:
-        _put(turn, node, pod, note=lacking.why if lacking.name == pod.pod.name else str(lacking))
+def _track_successor(ctx: StepContext, node: NodeRun, pod: PodRun, tracker: ReplacementTracker) -> None:
+    shortfall = _find_shortfall(ctx, pod, tracker)
+    if shortfall is not None:
+        _update_pod(ctx, node, pod, note=shortfall.reason if shortfall.name == pod.pod.name else str(shortfall))
         return
-    new = [p for p in _kin(turn.facts, pod, lineage) if p.uid not in lineage.kin and p.uid != pod.pod.uid]
-    who = f"{new[0].name} on {new[0].node}" if new else "its successor"
-    asked = [turn.facts.reports[p.uid] for p in new if p.uid in turn.facts.reports]
-    told = any(report.mode.is_serving for report in asked)
-    how = "is Ready and serves" if told else f"is Ready for {DWELL:.0f} s; whether it serves can't be asked"
-    turn.say("note", f"{pod.pod.name} is replaced: {who} {how}", pod.pod)
-    key = new[0].key if new else None
-    _put(turn, node, pod, step=PodStep.REJOINED, successor=key, successor_node=new[0].node if new else "", note="")
+    successors = [
+        p for p in _list_siblings(ctx.snapshot, pod, tracker) if p.uid not in tracker.siblings and p.uid != pod.pod.uid
+    ]
+    successor = f"{successors[0].name} on {successors[0].node}" if successors else "its successor"
+    reports = [ctx.snapshot.reports[p.uid] for p in successors if p.uid in ctx.snapshot.reports]
+    confirmed = any(report.mode.is_serving for report in reports)
+    evidence = (
+        "is Ready and serves"
+        if confirmed
+        else f"is Ready for {MIN_READY_SECONDS:.0f} s; whether it serves can't be asked"
+    )
+    ctx.record("note", f"{pod.pod.name} is replaced: {successor} {evidence}", pod.pod)
+    key = successors[0].key if successors else None
+    _update_pod(
+        ctx,
+        node,
+        pod,
+        step=PodStep.REJOINED,
+        successor=key,
+        successor_node=successors[0].node if successors else "",
+        note="",
+    )
 
 
-def _put(turn: Turn, node: NodeRun, pod: PodRun, **fields: object) -> None:
-    now = next(n for n in turn.run.nodes if n.name == node.name)
-    changed = replace(pod, **fields)  # pyright: ignore[reportArgumentType]  # checked by the dataclass
-    turn.set_named(node.name, pods=tuple(changed if p.pod == pod.pod else p for p in now.pods))
+def _update_pod(ctx: StepContext, node: NodeRun, pod: PodRun, **fields: object) -> None:
+    current = next(n for n in ctx.run.nodes if n.name == node.name)
+    changed = replace(pod, **fields)  # pyright: ignore[reportArgumentType]  # checked by the struct
+    ctx.update_named_node(node.name, pods=tuple(changed if p.pod == pod.pod else p for p in current.pods))
 
 
-class _Lacking(Struct, frozen=True):
-    """A pod that does not serve, and why not."""
+class _Shortfall(Struct, frozen=True):
+    """A pod that is not serving, and the reason."""
 
     name: str
-    why: str
+    reason: str
 
     def __str__(self) -> str:
-        return f"{self.name} {self.why}"
+        return f"{self.name} {self.reason}"
 
 
-def _missing(turn: Turn, pod: PodRun, lineage: Lineage) -> _Lacking | None:
-    """Why there are not as many that serve as before it went; None when there are."""
-    kin = _kin(turn.facts, pod, lineage)
-    dwell = DWELL if pod.step is not PodStep.REJOINED else 0.0
-    lacking = {p.name: why for p in kin if (why := _lacks(turn, p, lineage, dwell))}
-    if len(kin) - len(lacking) >= max(1, len(lineage.kin)):
+def _find_shortfall(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) -> _Shortfall | None:
+    """Return why fewer related servers are serving than before the eviction, or None if as many are."""
+    siblings = _list_siblings(ctx.snapshot, pod, tracker)
+    min_ready = MIN_READY_SECONDS if pod.step is not PodStep.REJOINED else 0.0
+    reasons = {p.name: reason for p in siblings if (reason := _not_serving_reason(ctx, p, tracker, min_ready))}
+    if len(siblings) - len(reasons) >= max(1, len(tracker.siblings)):
         return None
-    if lacking:
-        return _Lacking(*next(iter(lacking.items())))
-    why = "is not recreated yet" if lineage.owner else "had no controller: it will not be recreated"
-    return _Lacking(pod.pod.name, why)
+    if reasons:
+        return _Shortfall(*next(iter(reasons.items())))
+    reason = "is not recreated yet" if tracker.owner_uid else "had no controller: it will not be recreated"
+    return _Shortfall(pod.pod.name, reason)
 
 
-def _lacks(turn: Turn, pod: Pod, lineage: Lineage, dwell: float) -> str:
-    """What this one lacks to serve, in words; empty when it does."""
+def _not_serving_reason(ctx: StepContext, pod: Pod, tracker: ReplacementTracker, min_ready: float) -> str:
+    """Return why the pod does not count as serving, or "" if it does."""
     if pod.is_terminating:
         return "terminates"
     if not pod.node:
         return f"has no node yet{f': {pod.message}' if pod.message else ''}"
     if not pod.ready:
         return "is not Ready"
-    report = turn.facts.reports.get(pod.uid)
-    if report is not None and report.mode not in _UNASKED:
-        return "" if report.is_serving(turn.now) else f"is Ready, and says that it does not serve ({report.mode})"
-    if lineage.answers:
+    report = ctx.snapshot.reports.get(pod.uid)
+    if report is not None and report.mode not in _UNREACHABLE_MODES:
+        return "" if report.is_serving(ctx.now) else f"is Ready, and says that it does not serve ({report.mode})"
+    if tracker.responds:
         return f"is Ready, and does not answer srvr{f': {report.error}' if report is not None else ' yet'}"
-    since, _ = turn.state.steady.get(pod.uid, (turn.now, turn.now))
-    ready = turn.now - since
-    return "" if ready >= dwell else f"is Ready for {ready:.0f} s of {dwell:.0f} s: it can't be asked whether it serves"
+    since, _ = ctx.state.sibling_periods.get(pod.uid, (ctx.now, ctx.now))
+    ready_for = ctx.now - since
+    return (
+        ""
+        if ready_for >= min_ready
+        else f"is Ready for {ready_for:.0f} s of {min_ready:.0f} s: it can't be asked whether it serves"
+    )
 
 
-def comes_back(pod: PodRun) -> bool:
-    """Its owner recreates it, and that is still to be seen."""
-    return pod.lineage is not None and bool(pod.lineage.owner) and pod.step in (PodStep.LEAVING, PodStep.GONE)
+def awaits_successor(pod: PodRun) -> bool:
+    """Return whether the pod is an evicted unknown server whose controller has yet to provide a serving successor."""
+    return (
+        pod.unknown_server is not None
+        and bool(pod.unknown_server.owner_uid)
+        and pod.step in (PodStep.TERMINATING, PodStep.DELETED)
+    )
 
 
-# --- who may go -------------------------------------------------------------------------------------------------------
+# --- gates ------------------------------------------------------------------------------------------------------------
 
 
-def _for_good(pod: PodRun, lineage: Lineage) -> bool:
-    """A bare pod is gone, and nobody recreates it."""
-    return pod.step is PodStep.GONE and not lineage.owner
+def _is_permanently_deleted(pod: PodRun, tracker: ReplacementTracker) -> bool:
+    """Return whether the server was a bare pod that is deleted and will not be recreated."""
+    return pod.step is PodStep.DELETED and not tracker.owner_uid
 
 
-def _lost(state: State) -> tuple[PodRun, Server] | None:
-    """A server that the node still to be cordoned has to give, and a bare one, gone for good, that keeps it there."""
+def _find_deadlock(state: MachineState) -> tuple[PodRun, UnknownServer] | None:
+    """Return a server on the node about to be cordoned, and the permanently deleted bare server that blocks it."""
     node = state.run.node
-    if node is None or not node.step.untouched:
+    if node is None or not node.step.is_untouched:
         return None
-    waits = next((pod for pod in node.pods if pod.lineage is not None and pod.step.open), None)
-    lost = next((s for s in _servers(state) if _for_good(s[1], s[2])), None)
-    return (waits, lost) if waits is not None and lost is not None else None
+    waiting = next((pod for pod in node.pods if pod.unknown_server is not None and pod.step.awaits_eviction), None)
+    lost = next((s for s in _iter_servers(state) if _is_permanently_deleted(s[1], s[2])), None)
+    return (waiting, lost) if waiting is not None and lost is not None else None
 
 
-def may_begin(turn: Turn) -> bool:
-    """Whether the node may be cordoned: not where it could never be drained."""
-    found = _lost(turn.state)
-    if found is None:
+def can_start_drain(ctx: StepContext) -> bool:
+    """Return whether the node can be cordoned. It cannot if a deadlock would keep it from ever being drained."""
+    deadlock = _find_deadlock(ctx.state)
+    if deadlock is None:
         return True
-    waits, (_, lost, lineage) = found
-    closed = _gate(turn, waits, lost, str(_missing(turn, lost, lineage) or ""), for_good=True)
-    if closed.open:
+    waiting, (_, lost, tracker) = deadlock
+    gate = _build_gate(ctx, waiting, lost, str(_find_shortfall(ctx, lost, tracker) or ""), permanent=True)
+    if gate.is_open:
         return True
-    turn.set_pod(waits.pod.uid, step=PodStep.GATE, gates=(closed,), note=closed.evidence)
-    turn.tell(f"{waits.pod.name} waits: {closed.evidence}")
+    ctx.update_pod(waiting.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
+    ctx.set_message(f"{waiting.pod.name} waits: {gate.evidence}")
     return False
 
 
-def gate(turn: Turn, pod: PodRun) -> Gate | None:
-    """Closed while another such server of this run is away, or has no successor that serves, or one beside it does not
-    serve. None for other pods."""
-    if pod.lineage is None:
+def check_gate(ctx: StepContext, pod: PodRun) -> Gate | None:
+    """Return a closed gate for an unknown server that cannot be evicted yet, else None.
+
+    The gate is closed while another unknown server of this run is down or lacks a serving successor, or a sibling is
+    not serving.
+    """
+    if pod.unknown_server is None:
         return None
-    for _, other, lineage in _servers(turn.state):
-        if other.pod == pod.pod or other.step not in _WENT:
+    for _, other, tracker in _iter_servers(ctx.state):
+        if other.pod == pod.pod or other.step not in _DEPARTED_STEPS:
             continue
-        listed = _listed(turn.facts, other.pod.namespace)
-        if not listed.fresh(turn.now):
-            return _gate(turn, pod, other, listed.why or f"pods of {other.pod.namespace} were read too long ago")
-        why = _missing(turn, other, lineage)
-        if why or other.step not in (PodStep.SKIPPED, PodStep.REJOINED):
-            return _gate(turn, pod, other, str(why or f"{other.pod.name} leaves"), for_good=_for_good(other, lineage))
-    listed = _listed(turn.facts, pod.pod.namespace)
-    if not listed.fresh(turn.now) or not pod.lineage.kin:
-        return _gate(turn, pod, pod, listed.why or f"pods of {pod.pod.namespace} were read too long ago")
-    if pod.lineage.owner and pod.pod.uid not in turn.facts.reports:
-        # Whether its kind answers decides what is asked of its successor.
-        return _gate(turn, pod, pod, f"{pod.pod.name} is not asked yet whether it serves")
-    kin = _kin(turn.facts, pod, pod.lineage)
-    for other in kin:
-        why = _lacks(turn, other, pod.lineage, 0.0) if other.uid != pod.pod.uid else ""
-        if why:
-            return _gate(turn, pod, pod, f"{other.name}, of the same owner, {why}")
-    if len(kin) < len(pod.lineage.kin):
-        return _gate(turn, pod, pod, "another one of the same owner is gone, and not recreated yet")
+        pods = _get_namespace_pods(ctx.snapshot, other.pod.namespace)
+        if not pods.is_fresh(ctx.now):
+            return _build_gate(ctx, pod, other, pods.reason or f"pods of {other.pod.namespace} were read too long ago")
+        reason = _find_shortfall(ctx, other, tracker)
+        if reason or other.step not in (PodStep.SKIPPED, PodStep.REJOINED):
+            return _build_gate(
+                ctx,
+                pod,
+                other,
+                str(reason or f"{other.pod.name} leaves"),
+                permanent=_is_permanently_deleted(other, tracker),
+            )
+    pods = _get_namespace_pods(ctx.snapshot, pod.pod.namespace)
+    if not pods.is_fresh(ctx.now) or not pod.unknown_server.siblings:
+        return _build_gate(ctx, pod, pod, pods.reason or f"pods of {pod.pod.namespace} were read too long ago")
+    if pod.unknown_server.owner_uid and pod.pod.uid not in ctx.snapshot.reports:
+        # The check on its successor depends on whether these servers respond to `srvr`.
+        return _build_gate(ctx, pod, pod, f"{pod.pod.name} is not asked yet whether it serves")
+    siblings = _list_siblings(ctx.snapshot, pod, pod.unknown_server)
+    for other in siblings:
+        reason = _not_serving_reason(ctx, other, pod.unknown_server, 0.0) if other.uid != pod.pod.uid else ""
+        if reason:
+            return _build_gate(ctx, pod, pod, f"{other.name}, of the same owner, {reason}")
+    if len(siblings) < len(pod.unknown_server.siblings):
+        return _build_gate(ctx, pod, pod, "another one of the same owner is gone, and not recreated yet")
     return None
 
 
-def _gate(turn: Turn, pod: PodRun, whose: PodRun, why: str, *, for_good: bool = False) -> Gate:
+def _build_gate(ctx: StepContext, pod: PodRun, blocker: PodRun, reason: str, *, permanent: bool = False) -> Gate:
     name = GateName.SETTLED
-    since = next((gate.since for gate in pod.gates if gate.name is name), None)
-    typed = (pod.pod.uid, name) in turn.state.overrides
-    standing = Standing.BLOCKED if for_good else Standing.WAITING
+    since = next((gate.closed_since for gate in pod.gates if gate.name is name), None)
+    overridden = (pod.pod.uid, name) in ctx.state.overrides
+    status = GateStatus.BLOCKED if permanent else GateStatus.WAITING
     action = Action(ActionKind.OVERRIDE, pod.pod.name, f"type {pod.pod.name} to evict it anyway")
-    offered = for_good or whose.step is PodStep.REJOINED  # it was back: nobody says that it will be again
-    serves = f"make {whose.pod.name} again" if for_good else "it serves"
-    unblock = f"{serves}; or {action.text}" if offered else serves
+    offered = permanent or blocker.step is PodStep.REJOINED  # it was serving again, and may not recover a second time
+    condition = f"make {blocker.pod.name} again" if permanent else "it serves"
+    remedy = f"{condition}; or {action.text}" if offered else condition
     return Gate(
         name,
-        standing,
-        why,
-        turn.facts.at,
-        unblock=unblock,
+        status,
+        reason,
+        ctx.snapshot.at,
+        remedy=remedy,
         action=action if offered else None,
-        since=since if since is not None else turn.now,
-        overridden=typed,
+        closed_since=since if since is not None else ctx.now,
+        overridden=overridden,
     )

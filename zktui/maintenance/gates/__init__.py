@@ -1,1 +1,1 @@
-"""The conditions before a member may go, and what opens one that is closed."""
+"""The preconditions for stopping a member, and the remedies for a closed gate."""

@@ -1,4 +1,4 @@
-"""Whether replacing a member's pod loses data that no other voter holds.
+"""The check for whether replacing a member's pod loses data that no other voter holds.
 
 Every command that replaces or restarts a member uses this check. Only the pod's own `--acknowledge` code accepts the
 loss.
@@ -12,30 +12,32 @@ from zktui.core.discovery.data_volumes import VolatileDir, VolumeKind, find_vola
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode, ServerRole
-from zktui.maintenance.model.run import Finding, Level, Needs, Options, PlannedMember
-from zktui.maintenance.model.unknown_servers import DATA_LOSS
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
+from zktui.maintenance.model.run import Finding, FindingLevel, Options, PlannedMember, RemedyKind
+from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 
 
 def format_data_loss_code(pod: Pod | PodKey) -> str:
-    return f"{DATA_LOSS}:{pod.namespace}/{pod.name}"
+    return f"{DATA_LOSS_CODE}:{pod.namespace}/{pod.name}"
 
 
-def find_volatile_data(facts: Facts, ensemble: Ensemble, pod: Pod, *, leaves_node: bool) -> tuple[VolatileDir, ...]:
+def find_volatile_data(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, *, leaves_node: bool
+) -> tuple[VolatileDir, ...]:
     """Return the member's data directories that do not follow its pod."""
     container = ensemble.get_owner_group(pod).container
-    return find_volatile_dirs(pod, container, facts.data_dirs.get(pod.uid), leaves_node=leaves_node)
+    return find_volatile_dirs(pod, container, snapshot.data_dirs.get(pod.uid), leaves_node=leaves_node)
 
 
-def is_only_copy(facts: Facts, ensemble: Ensemble, pod: Pod) -> bool:
+def is_only_copy(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> bool:
     """Return whether no other voter holds this member's data. Observers do not count: they cannot lead."""
-    members = facts.members(ensemble)
+    members = snapshot.list_members(ensemble)
     if any(member.pod.uid == pod.uid and not _is_voter(member) for member in members):
         return False
-    if (config := facts.config(ensemble)) is not None and len(config.voters) == 1:
+    if (config := snapshot.get_config(ensemble)) is not None and len(config.voters) == 1:
         return True
     others = (member for member in members if member.pod.uid != pod.uid and _is_voter(member))
-    return not any(_holds_data(facts, ensemble, member) for member in others)
+    return not any(_holds_data(snapshot, ensemble, member) for member in others)
 
 
 def _is_voter(member: Member) -> bool:
@@ -44,41 +46,41 @@ def _is_voter(member: Member) -> bool:
     return member.role is not ServerMode.OBSERVER
 
 
-def _holds_data(facts: Facts, ensemble: Ensemble, voter: Member) -> bool:
-    """A voter that is down still holds its data if that is on a persistent volume."""
+def _holds_data(snapshot: ClusterSnapshot, ensemble: Ensemble, voter: Member) -> bool:
+    """Return whether the voter holds the data. A voter that is down still does if it uses a persistent volume."""
     if voter.role is ServerMode.STANDALONE:
         return False
     if voter.role.is_serving and not voter.pod.is_terminating:
         return True
-    return not find_volatile_data(facts, ensemble, voter.pod, leaves_node=False)
+    return not find_volatile_data(snapshot, ensemble, voter.pod, leaves_node=False)
 
 
 def data_loss_reason(
-    facts: Facts, ensemble: Ensemble, pod: Pod, *, replaces_pod: bool = True, leaves_node: bool = True
+    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, *, replaces_pod: bool = True, leaves_node: bool = True
 ) -> str:
-    """Return why stopping this member loses data for good, or "" if it does not.
+    """Return why stopping this member loses data permanently, or "" if it does not.
 
-    Without `replaces_pod` only the container restarts, and keeps its volumes. `leaves_node` says whether the
+    Without `replaces_pod`, only the container restarts, and it keeps its volumes. `leaves_node` means that the
     replacement pod may be scheduled on another node.
     """
-    if _is_separate(facts, ensemble, pod):
+    if _is_stray_standalone(snapshot, ensemble, pod):
         return (
             f"{pod.name} runs in standalone mode and holds separate data. "
             "A restart makes it join the ensemble, which discards that data"
         )
-    volatile = find_volatile_data(facts, ensemble, pod, leaves_node=leaves_node and replaces_pod)
-    lost = [item for item in volatile if replaces_pod or item.storage.kind is VolumeKind.NONE]
-    if not lost or not is_only_copy(facts, ensemble, pod):
+    volatile = find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node and replaces_pod)
+    lost = [directory for directory in volatile if replaces_pod or directory.storage.kind is VolumeKind.NONE]
+    if not lost or not is_only_copy(snapshot, ensemble, pod):
         return ""
     return f"{pod.name} would lose its data: {describe_dirs(lost)}, and no other voter holds a copy"
 
 
 def describe_dirs(dirs: Collection[VolatileDir]) -> str:
-    return " and ".join(item.describe() for item in dirs)
+    return " and ".join(directory.describe() for directory in dirs)
 
 
 def check_data_loss(
-    facts: Facts,
+    snapshot: ClusterSnapshot,
     ensemble: Ensemble,
     pod: Pod,
     acknowledged: Collection[str],
@@ -87,19 +89,19 @@ def check_data_loss(
     leaves_node: bool = True,
 ) -> Finding | None:
     """Return the data-loss stop for this member, which becomes a warning once its code is acknowledged."""
-    reason = data_loss_reason(facts, ensemble, pod, replaces_pod=replaces_pod, leaves_node=leaves_node)
+    reason = data_loss_reason(snapshot, ensemble, pod, replaces_pod=replaces_pod, leaves_node=leaves_node)
     if not reason:
         return None
     code = format_data_loss_code(pod)
     if code in acknowledged:
-        return Finding(Level.WARN, reason, code=code, acknowledge=True)
+        return Finding(FindingLevel.WARN, reason, code=code, needs_acknowledgment=True)
     remedy = f"back it up first (zktui znode export); to accept the loss, --acknowledge {code}"
-    return Finding(Level.STOP, reason, remedy, code, acknowledge=True, needs=Needs.OPTION)
+    return Finding(FindingLevel.STOP, reason, remedy, code, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION)
 
 
 def is_on_scratch_volume(volatile: Collection[VolatileDir]) -> bool:
     """Return whether one of the directories is on an emptyDir or a generic ephemeral volume."""
-    return any(item.storage.kind in (VolumeKind.EMPTY_DIR, VolumeKind.EPHEMERAL) for item in volatile)
+    return any(directory.storage.kind in (VolumeKind.EMPTY_DIR, VolumeKind.EPHEMERAL) for directory in volatile)
 
 
 def is_emptydir_deletion_accepted(
@@ -117,24 +119,26 @@ def is_emptydir_deletion_accepted(
 
 
 def is_loss_accepted(
-    facts: Facts, ensemble: Ensemble, pod: Pod, options: Options, planned: PlannedMember | None = None
+    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, options: Options, planned: PlannedMember | None = None
 ) -> bool:
-    """Return whether a maintenance may lose this member's data. `planned` may know the member by an earlier name."""
+    """Return whether a maintenance may lose this member's data. `planned` may list the member under an earlier name."""
     keys = (pod.key,) if planned is None else (pod.key, planned.pod)
     if any(format_data_loss_code(key) in options.acknowledged for key in keys):
         return True
-    volatile = find_volatile_data(facts, ensemble, pod, leaves_node=False)
-    return not _is_separate(facts, ensemble, pod) and is_emptydir_deletion_accepted(volatile, ensemble, pod, options)
+    volatile = find_volatile_data(snapshot, ensemble, pod, leaves_node=False)
+    return not _is_stray_standalone(snapshot, ensemble, pod) and is_emptydir_deletion_accepted(
+        volatile, ensemble, pod, options
+    )
 
 
-def _is_separate(facts: Facts, ensemble: Ensemble, pod: Pod) -> bool:
-    return any(member.pod.uid == pod.uid for member in find_standalone_members(facts.members(ensemble)))
+def _is_stray_standalone(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> bool:
+    return any(member.pod.uid == pod.uid for member in find_standalone_members(snapshot.list_members(ensemble)))
 
 
-def check_data_dirs_known(facts: Facts, ensemble: Ensemble, pod: Pod) -> Finding | None:
+def check_data_dirs_known(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> Finding | None:
     """Warn if this member holds the only copy of the data and its data directories are unknown."""
-    dirs = resolve_data_dirs(pod, ensemble.get_owner_group(pod).container, facts.data_dirs.get(pod.uid))
-    if (dirs.data and dirs.log) or not is_only_copy(facts, ensemble, pod):
+    dirs = resolve_data_dirs(pod, ensemble.get_owner_group(pod).container, snapshot.data_dirs.get(pod.uid))
+    if (dirs.data and dirs.log) or not is_only_copy(snapshot, ensemble, pod):
         return None
     text = f"{pod.name} holds the only copy of the data, and its dataDir or dataLogDir could not be read"
-    return Finding(Level.WARN, text, "check that both are on persistent volumes", "data-dirs-unknown")
+    return Finding(FindingLevel.WARN, text, "check that both are on persistent volumes", "data-dirs-unknown")

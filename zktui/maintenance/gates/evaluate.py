@@ -1,7 +1,7 @@
-"""The conditions before one member may go: pure functions from fresh facts to a gate with its evidence.
+"""The gates for stopping one member, as pure functions from a fresh snapshot to a `Gate` with its evidence.
 
-Complete on `srvr` alone. Evidence older than 2 s is unknown, and unknown is no: such a gate waits. The rules and where
-they come from are in docs/maintenance.md; each function names its own.
+The gates need only `srvr`. Evidence older than 2 s counts as unknown, and a gate with unknown evidence waits.
+docs/maintenance.md has the rules and their sources, and each function states its own rule.
 """
 
 from __future__ import annotations
@@ -23,250 +23,281 @@ from zktui.core.zookeeper.quorum import (
 from zktui.core.zookeeper.quorum_verifier import compute_margin, majority_size
 from zktui.core.zookeeper.separate_data import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, ServerMode, VoterView
-from zktui.maintenance.gates.foreign_disruptions import strangers
-from zktui.maintenance.gates.recovery import landing_gate, return_gate
-from zktui.maintenance.gates.rejoin import lacks
-from zktui.maintenance.gates.remediations import discard_offer
+from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
+from zktui.maintenance.gates.recovery import evaluate_placement_gate, evaluate_recovery_gate
+from zktui.maintenance.gates.rejoin import not_rejoined_reason
+from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.run import (
     Action,
     ActionKind,
     Gate,
     GateName,
-    Needs,
+    GateStatus,
     Options,
     PlannedMember,
     PodStep,
-    Standing,
+    RemedyKind,
 )
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
-from zktui.maintenance.snapshot.placement import openings
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.maintenance.snapshot.placement import find_uncordon_candidates
 from zktui.util.text import format_count
 
-RECENT = 60.0
-"""Seconds after which a Ready member is no newcomer: readiness came up to 40 s before serving (docs/maintenance.md)."""
+RECENT_START_WINDOW = 60.0
+"""Seconds for which a Ready member counts as newly started.
+
+Readiness has been observed up to 40 s before serving (docs/maintenance.md).
+"""
 
 
-class Moved(Struct, frozen=True):
-    """A member that this run has moved, as far as it has come."""
+class MovedMember(Struct, frozen=True):
+    """A member that this run has moved, and its progress."""
 
     name: str
-    ensemble: str
-    """UID of the StatefulSet."""
+    ensemble_uid: str
+    """The UID of the ensemble's StatefulSet."""
     step: PodStep
-    successor: str = ""
-    """UID."""
+    successor_uid: str = ""
 
 
-class Asked(Struct, frozen=True):
-    """Who would go, and what the run knows beside the facts."""
+class GateInput(Struct, frozen=True):
+    """The member to be stopped, and the run's state that the gates need besides the snapshot."""
 
     ensemble: Ensemble
     pod: PodKey
     node: str
     options: Options
     holder: str
-    """This run's name on the lease."""
+    """This run's holder string for the Lease."""
     leases: Mapping[str, Lease]
-    """By namespace, as the server last gave them to this run."""
+    """The Leases that this run holds, by namespace, as the server last returned them."""
     planned: PlannedMember | None = None
-    moved: tuple[Moved, ...] = ()
-    good_since: Mapping[str, float] = {}
-    """Pod UID to since when, without a break, it was seen serving and caught up."""
+    moved: tuple[MovedMember, ...] = ()
+    stable_since: Mapping[str, float] = {}
+    """By pod UID, the time since which the member was continuously observed serving and caught up."""
     evicted: frozenset[str] = frozenset()
-    """UIDs whose eviction this run has sent."""
-    refused: tuple[str, str] = ("", "")
-    """The server's words on this pod's last refused eviction, and the budget's resourceVersion then."""
+    """The UIDs of the pods whose eviction this run has sent."""
+    last_rejection: tuple[str, str] = ("", "")
+    """The message of this pod's last rejected eviction, and the PDB's resourceVersion at that time."""
     stays_cordoned: bool = False
-    """This node will be left cordoned."""
+    """Whether the node will be left cordoned."""
     accepted_disruptions: frozenset[str] = frozenset()
     """Descriptions of disruptions by others that the user has overridden."""
     has_options: bool = True
     """Whether the command takes --spare and --accept-outage, so that a closed gate may recommend them."""
 
 
-def judge(facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
-    """All six gates, in the order in which people read them."""
-    pod = _pod(facts, asked)
+def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) -> tuple[Gate, ...]:
+    """Evaluate all six gates, and return them in display order."""
+    pod = _find_pod(snapshot, request)
     if pod is None:
         names = tuple(GateName)
-        return tuple(Gate(name, Standing.WAITING, f"{asked.pod.name} can't be seen", facts.at) for name in names)
-    quorum, settled, alone = judge_move(facts, asked, pod, now)
+        return tuple(Gate(name, GateStatus.WAITING, f"{request.pod.name} can't be seen", snapshot.at) for name in names)
+    quorum, settled, alone = evaluate_shared_gates(snapshot, request, pod, now)
     gates = (
-        budget_gate(facts, asked, pod, now),
+        evaluate_budget_gate(snapshot, request, pod, now),
         quorum,
-        return_gate(facts, asked.ensemble, pod, now, recovering=_is_recovering(asked)),
-        landing_gate(
-            facts,
-            asked.ensemble,
+        evaluate_recovery_gate(snapshot, request.ensemble, pod, now, recovering=_is_recovering(request)),
+        evaluate_placement_gate(
+            snapshot,
+            request.ensemble,
             pod,
-            asked.node,
-            asked.planned,
+            request.node,
+            request.planned,
             now,
-            stays_cordoned=asked.stays_cordoned,
-            options=asked.options,
+            stays_cordoned=request.stays_cordoned,
+            options=request.options,
         ),
         settled,
         alone,
     )
-    return _require_fresh_pods(gates, facts, asked, now)
+    return _require_fresh_pods(gates, snapshot, request, now)
 
 
-def _is_recovering(asked: Asked) -> bool:
-    """Return whether a member of this ensemble that the run has moved is not back yet."""
-    return any(moved.ensemble == asked.ensemble.key.uid and moved.step is not PodStep.REJOINED for moved in asked.moved)
+def _is_recovering(request: GateInput) -> bool:
+    """Return whether a member of this ensemble that the run has moved has not rejoined yet."""
+    return any(
+        moved.ensemble_uid == request.ensemble.key.uid and moved.step is not PodStep.REJOINED for moved in request.moved
+    )
 
 
-def judge_move(facts: Facts, asked: Asked, pod: Pod, now: float) -> tuple[Gate, ...]:
+def evaluate_shared_gates(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> tuple[Gate, ...]:
     """Evaluate the quorum, settled and alone gates, which everything that stops a member must pass."""
-    gates = (quorum_gate(facts, asked, pod, now), settled_gate(facts, asked, pod, now), alone_gate(facts, asked, now))
-    return _require_fresh_pods(gates, facts, asked, now)
+    gates = (
+        evaluate_quorum_gate(snapshot, request, pod, now),
+        evaluate_settled_gate(snapshot, request, pod, now),
+        evaluate_alone_gate(snapshot, request, now),
+    )
+    return _require_fresh_pods(gates, snapshot, request, now)
 
 
-def _require_fresh_pods(gates: tuple[Gate, ...], facts: Facts, asked: Asked, now: float) -> tuple[Gate, ...]:
-    listed = facts.pods[asked.ensemble.key]
-    return gates if listed.fresh(now) else tuple(_old(gate, listed, now) for gate in gates)
+def _require_fresh_pods(
+    gates: tuple[Gate, ...], snapshot: ClusterSnapshot, request: GateInput, now: float
+) -> tuple[Gate, ...]:
+    pods = snapshot.pods[request.ensemble.key]
+    return gates if pods.is_fresh(now) else tuple(_mark_stale(gate, pods, now) for gate in gates)
 
 
-def _pod(facts: Facts, asked: Asked) -> Pod | None:
-    return next((p for p in facts.members_pods(asked.ensemble) if p.uid == asked.pod.uid), None)
+def _find_pod(snapshot: ClusterSnapshot, request: GateInput) -> Pod | None:
+    return next((p for p in snapshot.get_member_pods(request.ensemble) if p.uid == request.pod.uid), None)
 
 
-def _old(gate: Gate, listed: Reading[tuple[Pod, ...]], now: float) -> Gate:
-    """Pods that were read too long ago leave nothing to judge by."""
-    if gate.standing is not Standing.OK:
+def _mark_stale(gate: Gate, pods: Observation[tuple[Pod, ...]], now: float) -> Gate:
+    """Turn an OK gate into a waiting one, because the pod list is too old to decide on."""
+    if gate.status is not GateStatus.OK:
         return gate
-    return replace(gate, standing=Standing.WAITING, evidence=f"the pods were read {now - listed.at:.1f} s ago")
+    return replace(gate, status=GateStatus.WAITING, evidence=f"the pods were read {now - pods.at:.1f} s ago")
 
 
-def _unknown(name: GateName, reading: Reading[object], what: str, now: float) -> Gate:
-    if reading.denied:
+def _build_unknown_gate(name: GateName, observation: Observation[object], subject: str, now: float) -> Gate:
+    if observation.denied:
         return Gate(
-            name, Standing.BLOCKED, reading.why, reading.at, unblock="the permission to read it", needs=Needs.RIGHT
+            name,
+            GateStatus.BLOCKED,
+            observation.reason,
+            observation.at,
+            remedy="the permission to read it",
+            remedy_kind=RemedyKind.PERMISSION,
         )
-    why = reading.why or f"{what} read {now - reading.at:.1f} s ago: too old to decide on"
-    return Gate(name, Standing.WAITING, why, reading.at)
+    reason = observation.reason or f"{subject} read {now - observation.at:.1f} s ago: too old to decide on"
+    return Gate(name, GateStatus.WAITING, reason, observation.at)
 
 
-def uncordon_for(facts: Facts, ensemble: Ensemble, besides: str) -> Action | None:
-    """The one uncordon that would let a member schedule that has nowhere to go; `besides` is the node at work."""
-    for pod in facts.members_pods(ensemble):
+def find_uncordon_action(snapshot: ClusterSnapshot, ensemble: Ensemble, current_node: str) -> Action | None:
+    """Return an uncordon that would let a Pending member be scheduled, ignoring `current_node`."""
+    for pod in snapshot.get_member_pods(ensemble):
         if pod.phase == "Pending" and not pod.node and not pod.is_terminating:
-            for node in openings(pod, facts):
-                if node != besides:
+            for node in find_uncordon_candidates(pod, snapshot):
+                if node != current_node:
                     return Action(ActionKind.UNCORDON, node, f"uncordon {node} so that {pod.name} can schedule")
     return None
 
 
-def override_for(pod: Pod, what: str) -> Action:
-    return Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to {what}")
+def build_override_action(pod: Pod, purpose: str) -> Action:
+    return Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to {purpose}")
 
 
-def budget_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
-    """As the server would judge this very pod: its status current, one budget only, one disruption allowed."""
+def evaluate_budget_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> Gate:
+    """Predict the API server's decision: the pod needs a single PDB with a current status that allows a disruption."""
     name = GateName.BUDGET
-    listed = facts.budgets_in(pod.namespace)
-    if not listed.fresh(now):
-        return _unknown(name, listed, "budgets", now)
-    verdict = predict_eviction(pod, listed.value or ())
-    at, why = listed.at, verdict.reason
-    words, version = asked.refused
-    if words and verdict.budget is not None and verdict.budget.resource_version == version:
-        why = f"{why}; the server said: {words}"
+    budgets = snapshot.get_budgets(pod.namespace)
+    if not budgets.is_fresh(now):
+        return _build_unknown_gate(name, budgets, "budgets", now)
+    verdict = predict_eviction(pod, budgets.value or ())
+    at, reason = budgets.at, verdict.reason
+    message, version = request.last_rejection
+    if message and verdict.budget is not None and verdict.budget.resource_version == version:
+        reason = f"{reason}; the server said: {message}"
     if verdict.allowance is EvictionAllowance.YES:
-        return Gate(name, Standing.OK, why, at)
+        return Gate(name, GateStatus.OK, reason, at)
     if verdict.allowance is EvictionAllowance.MULTIPLE_BUDGETS:
-        return Gate(name, Standing.BLOCKED, why, at, unblock="let one budget cover this pod")
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy="let one budget cover this pod")
     if verdict.allowance is EvictionAllowance.STALE:
-        return Gate(name, Standing.WAITING, why, at, unblock="the disruption controller sees the change")
+        return Gate(name, GateStatus.WAITING, reason, at, remedy="the disruption controller sees the change")
     budget = verdict.budget
     if budget is not None and budget.error:
-        return Gate(name, Standing.BLOCKED, why, at, unblock=f"{budget.name} gets minAvailable as a number")
-    if budget is not None and pod.name in budget.disrupted_pods and pod.uid not in asked.evicted:
-        held = budget.disrupted_pods[pod.name] + 120 - facts.wall
-        if held > 0:
-            why = f"{why}; held by our refused eviction for up to {held:.0f} s more"
-            return Gate(name, Standing.WAITING, why, at)
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=f"{budget.name} gets minAvailable as a number")
+    if budget is not None and pod.name in budget.disrupted_pods and pod.uid not in request.evicted:
+        remaining = budget.disrupted_pods[pod.name] + 120 - snapshot.timestamp
+        if remaining > 0:
+            reason = f"{reason}; held by our refused eviction for up to {remaining:.0f} s more"
+            return Gate(name, GateStatus.WAITING, reason, at)
     if budget is not None and budget.expected_pods and budget.desired_healthy >= budget.expected_pods:
-        return Gate(name, Standing.BLOCKED, why, at, unblock=f"{budget.name} never allows a disruption: change it")
-    action = uncordon_for(facts, asked.ensemble, asked.node)
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=f"{budget.name} never allows a disruption: change it")
+    action = find_uncordon_action(snapshot, request.ensemble, request.node)
     if action is not None:
-        return Gate(name, Standing.BLOCKED, why, at, unblock=action.text, action=action)
-    return Gate(name, Standing.WAITING, why, at, unblock="more of its pods become Ready")
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action)
+    return Gate(name, GateStatus.WAITING, reason, at, remedy="more of its pods become Ready")
 
 
-def _staying(facts: Facts, ensemble: Ensemble, pod: Pod) -> tuple[Member, ...]:
-    """Members other than this one that are not on their way out."""
-    budgets = (budget for part in ensemble.parts for budget in facts.budgets_in(part.namespace).value or ())
-    leaving = {(budget.namespace, name): at for budget in budgets for name, at in budget.disrupted_pods.items()}
+def _list_remaining_members(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> tuple[Member, ...]:
+    """Return the other members, except those that are terminating or about to be."""
+    budgets = (budget for part in ensemble.parts for budget in snapshot.get_budgets(part.namespace).value or ())
+    disrupted = {(budget.namespace, name): at for budget in budgets for name, at in budget.disrupted_pods.items()}
 
-    def goes(member: Member) -> bool:
-        # An eviction that was granted and whose deletion is still to come; a later pod of that name is not meant.
-        granted = leaving.get((member.pod.namespace, member.pod.name))
-        return member.pod.is_terminating or (granted is not None and (member.pod.created_at or 0.0) <= granted)
+    def is_leaving(member: Member) -> bool:
+        # The eviction was granted, but the deletion is still to come. This does not apply to a newer pod of that name.
+        granted_at = disrupted.get((member.pod.namespace, member.pod.name))
+        return member.pod.is_terminating or (granted_at is not None and (member.pod.created_at or 0.0) <= granted_at)
 
-    return tuple(m for m in facts.members(ensemble) if m.pod.uid != pod.uid and not goes(m))
+    return tuple(m for m in snapshot.list_members(ensemble) if m.pod.uid != pod.uid and not is_leaving(m))
 
 
-def quorum_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
-    """Those who stay and serve must be a quorum by the count of each of them (`core.zookeeper.quorum.may_go`).
+def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> Gate:
+    """Require the remaining serving members to form a quorum under each one's voter list (see `core.zookeeper.quorum`).
 
-    With five or more voters one to spare beyond that, by default, where the whole ensemble could give it. The others
-    are counted, so that a broken member costs nothing. A voter that could not be spared even if all served is an
-    outage, and needs --accept-outage.
+    With five or more voters, the default also requires one spare voter if the healthy ensemble could provide it. Only
+    the other members are counted, so evicting a broken member costs nothing. Evicting a voter that is needed even when
+    all voters serve is an outage, and requires --accept-outage.
     """
     name = GateName.QUORUM
-    ensemble = asked.ensemble
-    reading = facts.configs.get(ensemble.key)
-    alone = reading is not None and reading.value is None and len(facts.members_pods(ensemble)) == 1
-    members = facts.members(ensemble)
+    ensemble = request.ensemble
+    observation = snapshot.configs.get(ensemble.key)
+    is_single = observation is not None and observation.value is None and len(snapshot.get_member_pods(ensemble)) == 1
+    members = snapshot.list_members(ensemble)
     if separate := describe_separate_servers(members):
-        return Gate(name, Standing.BLOCKED, separate, facts.at, unblock="server.N lines in zoo.cfg")
-    if not alone and (reading is None or not reading.fresh(now)):
-        return _unknown(name, reading or Reading(facts.at), "the running configuration", now)
-    at = min((m.report.at for m in members if m.report.at > float("-inf")), default=facts.at)
-    config = facts.config(ensemble)
-    me = next((m for m in members if m.pod.uid == pod.uid), None)
-    myid = me.myid if me is not None else None
-    if alone or (config is not None and is_indispensable(config, myid)):
-        return _outage(asked, pod, config, at)
+        return Gate(name, GateStatus.BLOCKED, separate, snapshot.at, remedy="server.N lines in zoo.cfg")
+    if not is_single and (observation is None or not observation.is_fresh(now)):
+        return _build_unknown_gate(name, observation or Observation(snapshot.at), "the running configuration", now)
+    at = min((m.report.at for m in members if m.report.at > float("-inf")), default=snapshot.at)
+    config = snapshot.get_config(ensemble)
+    target = next((m for m in members if m.pod.uid == pod.uid), None)
+    myid = target.myid if target is not None else None
+    if is_single or (config is not None and is_indispensable(config, myid)):
+        return _build_outage_gate(request, pod, config, at)
     assert config is not None, "a single pod without one is judged above"
-    ids = {server.myid for server in config.voters}
-    stay = _staying(facts, ensemble, pod)
+    voter_ids = {server.myid for server in config.voters}
+    remaining = _list_remaining_members(snapshot, ensemble, pod)
     serving = {
-        m.myid for m in stay if m.myid in ids and m.report.is_serving(now) and m.report.mode is not ServerMode.OBSERVER
+        m.myid
+        for m in remaining
+        if m.myid in voter_ids and m.report.is_serving(now) and m.report.mode is not ServerMode.OBSERVER
     }
-    parting = check_removal(members, config, pod.uid, now, {m.pod.uid for m in members} - {m.pod.uid for m in stay})
-    voters, remain = len(ids), len(serving)
-    costs = me is not None and myid in ids and _may_serve(me)
-    spare = min(_spare(asked.options, voters), compute_max_margin_without(config, myid)) if costs else 0
-    margin = compute_margin(VoterView(config.servers), serving)
-    figures = f"{remain} of {voters} serve without {pod.name}, {_measure(config, margin, spare)}"
-    if parting.margin >= spare:
-        veto = _unsynced(facts, ensemble, ids, now)
-        if veto:
-            return Gate(name, Standing.WAITING, f"{figures}, but {veto}", at)
-        return Gate(name, Standing.OK, figures, at)
-    quorum = facts.quorum(ensemble, now)
-    why = f"{figures}, but {parting.reason}" if margin >= spare else figures
-    if quorum.health is QuorumHealth.UNKNOWN:
-        why = f"quorum is unknown: {quorum.reason}"
-    action = uncordon_for(facts, ensemble, asked.node)
-    if action is not None:
-        return Gate(name, Standing.BLOCKED, why, at, unblock=action.text, action=action)
-    if parting.unreported_pod:
-        return Gate(name, Standing.BLOCKED, why, at, unblock=_telling(parting.unreported_pod, facts, ensemble))
-    standing = Standing.WAITING if quorum.health is not QuorumHealth.QUORUM else Standing.BLOCKED
-    if _coming(facts, ensemble, pod, now):
-        standing = Standing.WAITING
-    more = max(1, spare - (parting.margin if parting.margin >= 0 else margin))
-    unblock = f"{more} more of the others serve" + (
-        f"; or --spare {parting.margin}" if parting.ok and asked.has_options else ""
+    verdict = check_removal(
+        members, config, pod.uid, now, {m.pod.uid for m in members} - {m.pod.uid for m in remaining}
     )
-    return Gate(name, standing, f"{why}{_missing(facts, ensemble, pod, now)}", at, unblock=unblock)
+    voter_count, serving_count = len(voter_ids), len(serving)
+    loses_voter = target is not None and myid in voter_ids and _is_possibly_serving(target)
+    spare = (
+        min(_resolve_spare(request.options, voter_count), compute_max_margin_without(config, myid))
+        if loses_voter
+        else 0
+    )
+    margin = compute_margin(VoterView(config.servers), serving)
+    summary = (
+        f"{serving_count} of {voter_count} serve without {pod.name}, {_describe_requirement(config, margin, spare)}"
+    )
+    if verdict.margin >= spare:
+        veto = _unsynced_followers_reason(snapshot, ensemble, voter_ids, now)
+        if veto:
+            return Gate(name, GateStatus.WAITING, f"{summary}, but {veto}", at)
+        return Gate(name, GateStatus.OK, summary, at)
+    quorum = snapshot.evaluate_quorum(ensemble, now)
+    reason = f"{summary}, but {verdict.reason}" if margin >= spare else summary
+    if quorum.health is QuorumHealth.UNKNOWN:
+        reason = f"quorum is unknown: {quorum.reason}"
+    action = find_uncordon_action(snapshot, ensemble, request.node)
+    if action is not None:
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action)
+    if verdict.unreported_pod:
+        return Gate(
+            name,
+            GateStatus.BLOCKED,
+            reason,
+            at,
+            remedy=_describe_voter_list_remedy(verdict.unreported_pod, snapshot, ensemble),
+        )
+    status = GateStatus.WAITING if quorum.health is not QuorumHealth.QUORUM else GateStatus.BLOCKED
+    if _is_member_expected(snapshot, ensemble, pod, now):
+        status = GateStatus.WAITING
+    shortfall = max(1, spare - (verdict.margin if verdict.margin >= 0 else margin))
+    remedy = f"{shortfall} more of the others serve" + (
+        f"; or --spare {verdict.margin}" if verdict.ok and request.has_options else ""
+    )
+    return Gate(name, status, f"{reason}{_describe_missing_members(snapshot, ensemble, pod, now)}", at, remedy=remedy)
 
 
-def _measure(config: EnsembleConfig, margin: int, spare: int) -> str:
-    """What those who stay are measured by, in words."""
+def _describe_requirement(config: EnsembleConfig, margin: int, spare: int) -> str:
+    """Describe the quorum requirement that the remaining voters must meet."""
     if not config.is_hierarchical:
         return f"majority is {majority_size(len(config.voters))}" + (f" and {spare} to spare" if spare else "")
     if margin < 0:
@@ -274,155 +305,183 @@ def _measure(config: EnsembleConfig, margin: int, spare: int) -> str:
     return "a quorum by groups and weights" + (f", {margin} to spare, {spare} wanted" if spare else "")
 
 
-def _outage(asked: Asked, pod: Pod, config: EnsembleConfig | None, at: float) -> Gate:
-    """No order and no patience spares this member: its move is an outage, and someone has to want it."""
-    name, everyone = GateName.QUORUM, format_count(len(config.voters) if config is not None else 1, "voter")
+def _build_outage_gate(request: GateInput, pod: Pod, config: EnsembleConfig | None, at: float) -> Gate:
+    """Return the gate for a member whose eviction is an unavoidable outage, which the user must accept."""
+    name, summary = GateName.QUORUM, format_count(len(config.voters) if config is not None else 1, "voter")
     if config is not None and config.is_hierarchical:
-        everyone += f", and no quorum without {pod.name} by groups and weights"
-    if asked.options.accept_outage:
-        return Gate(name, Standing.OK, f"{everyone}: the outage until it is back is accepted", at)
+        summary += f", and no quorum without {pod.name} by groups and weights"
+    if request.options.accept_outage:
+        return Gate(name, GateStatus.OK, f"{summary}: the outage until it is back is accepted", at)
     which = "its" if config is not None and config.is_hierarchical else "any"
-    why = f"{everyone}: {which} eviction is an outage until the member is back (5 to 40 s as a rule)"
-    if not asked.has_options:
-        return Gate(name, Standing.BLOCKED, why, at)
-    action = override_for(pod, "accept it")
-    return Gate(name, Standing.BLOCKED, why, at, unblock="--accept-outage", action=action, needs=Needs.OPTION)
+    reason = f"{summary}: {which} eviction is an outage until the member is back (5 to 40 s as a rule)"
+    if not request.has_options:
+        return Gate(name, GateStatus.BLOCKED, reason, at)
+    action = build_override_action(pod, "accept it")
+    return Gate(
+        name, GateStatus.BLOCKED, reason, at, remedy="--accept-outage", action=action, remedy_kind=RemedyKind.OPTION
+    )
 
 
-def _telling(name: str, facts: Facts, ensemble: Ensemble) -> str:
-    """What would make a member tell which voters it counts."""
-    leader = facts.leader(ensemble)
+def _describe_voter_list_remedy(name: str, snapshot: ClusterSnapshot, ensemble: Ensemble) -> str:
+    """Describe how to get a member to report its voter list."""
+    leader = snapshot.find_leader(ensemble)
     if leader is not None and leader.pod.name == name:
         return f"{name} is evicted first; or it answers conf (4lw.commands.whitelist)"
     return f"{name} answers conf (4lw.commands.whitelist)"
 
 
-def _unsynced(facts: Facts, ensemble: Ensemble, voters: set[int], now: float) -> str:
-    """What the leader's `mntr`, where it is open, has against it: fewer synced followers than say that they follow.
+def _unsynced_followers_reason(snapshot: ClusterSnapshot, ensemble: Ensemble, voter_ids: set[int], now: float) -> str:
+    """Return a reason if the leader's `mntr` counts fewer synced followers than claim to follow, else "".
 
-    Only a veto: with a follower frozen in mid-sync it went on saying 2 for 14 s (seen on ZooKeeper 3.9.4).
+    The count is only a veto, and only if `mntr` is enabled. With a follower frozen in mid-sync, ZooKeeper 3.9.4 kept
+    reporting 2 for 14 s.
     """
-    leader = facts.leader(ensemble)
+    leader = snapshot.find_leader(ensemble)
     synced = leader.detail.synced_followers if leader is not None and leader.detail is not None else None
     if leader is None or synced is None or synced < 0:
         return ""
-    mine = [m for m in facts.members(ensemble) if m.myid in voters and m.pod.uid != leader.pod.uid]
-    follow = sum(1 for m in mine if m.report.mode is ServerMode.FOLLOWER and m.report.is_serving(now))
-    return f"{leader.pod.name} counts {synced} of {follow} followers as synced" if synced < follow else ""
+    other_voters = [m for m in snapshot.list_members(ensemble) if m.myid in voter_ids and m.pod.uid != leader.pod.uid]
+    followers = sum(1 for m in other_voters if m.report.mode is ServerMode.FOLLOWER and m.report.is_serving(now))
+    return f"{leader.pod.name} counts {synced} of {followers} followers as synced" if synced < followers else ""
 
 
-def _may_serve(member: Member) -> bool:
-    """It says so; or we can't hear it, and its kubelet can: the others may well hear it, too."""
+def _is_possibly_serving(member: Member) -> bool:
+    """Return whether the member reports serving, or is Ready but unreachable from here, so its peers may reach it."""
     mode = member.report.mode
     return member.report.has_serving_role or (mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN) and member.pod.ready)
 
 
-def _spare(options: Options, voters: int) -> int:
-    return options.spare if options.spare is not None else (1 if voters >= 5 else 0)
+def _resolve_spare(options: Options, voter_count: int) -> int:
+    return options.spare if options.spare is not None else (1 if voter_count >= 5 else 0)
 
 
-def _missing(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> str:
-    """Who does not serve or will not for long, in words; and voters outside this cluster, which nobody asks."""
-    stay = {m.pod.uid for m in _staying(facts, ensemble, pod)}
-    out: list[str] = []
-    for member in facts.members(ensemble):
+def _describe_missing_members(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> str:
+    """Describe the other members that are not serving or are leaving, and the unqueried voters outside this cluster."""
+    remaining = {m.pod.uid for m in _list_remaining_members(snapshot, ensemble, pod)}
+    problems: list[str] = []
+    for member in snapshot.list_members(ensemble):
         if member.pod.uid == pod.uid:
             continue
-        if member.pod.uid not in stay:
-            out.append(f"{member.pod.name} is leaving")
+        if member.pod.uid not in remaining:
+            problems.append(f"{member.pod.name} is leaving")
         elif not member.report.is_serving(now):
-            out.append(f"{member.pod.name} {member.report.mode if member.report.is_fresh(now) else 'silent for 2 s'}")
-    absent = find_voters_without_pod(facts.members(ensemble), facts.config(ensemble))
-    out += [f"{server.host} has no pod here" for server in absent]
-    return f": {', '.join(out)}" if out else ""
+            problems.append(
+                f"{member.pod.name} {member.report.mode if member.report.is_fresh(now) else 'silent for 2 s'}"
+            )
+    absent = find_voters_without_pod(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
+    problems += [f"{server.host} has no pod here" for server in absent]
+    return f": {', '.join(problems)}" if problems else ""
 
 
-def _coming(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> bool:
-    """Whether a member is on its way: it starts on a node, makes room for its successor, or is yet to be made."""
-    others = [m for m in facts.members(ensemble) if m.pod.uid != pod.uid]
-    leaving = len(others) > len(_staying(facts, ensemble, pod))
+def _is_member_expected(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> bool:
+    """Return whether another member is starting on a node, is being replaced, or has yet to be created."""
+    others = [m for m in snapshot.list_members(ensemble) if m.pod.uid != pod.uid]
+    leaving = len(others) > len(_list_remaining_members(snapshot, ensemble, pod))
     starting = any(not m.report.is_serving(now) and not m.report.separate and m.pod.node for m in others)
     return leaving or starting or len(others) < ensemble.statefulset.replicas - 1
 
 
-def settled_gate(facts: Facts, asked: Asked, pod: Pod, now: float) -> Gate:
-    """The member moved last has come back: new UID, serving and caught up for a dwell of syncLimit x tickTime, Ready.
+def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> Gate:
+    """Require the last moved member to have a new UID, be Ready, and be stable for the stabilization period.
 
-    A budget opens up to 40 s before that with a readiness that only says alive. Members that started recently by
-    themselves are waited for in the same way, unless the member to be moved is already down.
+    Stable means serving and caught up, and the period defaults to syncLimit x tickTime. With a readiness probe that
+    only checks liveness, a PDB opens up to 40 s earlier. Members that recently started for other reasons are awaited in
+    the same way, unless the member to be moved is already down.
     """
     name = GateName.SETTLED
-    dwell = asked.options.dwell if asked.options.dwell is not None else asked.ensemble.stabilization_period
-    for moved in asked.moved:
-        if moved.ensemble == asked.ensemble.key.uid and moved.step is not PodStep.REJOINED:
-            return _unsettled(facts, asked, moved, dwell, now)
+    period = request.options.dwell if request.options.dwell is not None else request.ensemble.stabilization_period
+    for moved in request.moved:
+        if moved.ensemble_uid == request.ensemble.key.uid and moved.step is not PodStep.REJOINED:
+            return _build_unsettled_gate(snapshot, request, moved, period, now)
     waiting: list[tuple[float, str]] = []
-    is_down = any(member.pod.uid == pod.uid and not _may_serve(member) for member in facts.members(asked.ensemble))
-    for member in () if is_down else _staying(facts, asked.ensemble, pod):
-        since = asked.good_since.get(member.pod.uid)
-        ready = member.pod.ready_since
-        lately = ready is None or facts.wall - ready < RECENT
-        if since is not None and lately and now - since < dwell:
+    is_down = any(
+        member.pod.uid == pod.uid and not _is_possibly_serving(member)
+        for member in snapshot.list_members(request.ensemble)
+    )
+    for member in () if is_down else _list_remaining_members(snapshot, request.ensemble, pod):
+        since = request.stable_since.get(member.pod.uid)
+        ready_since = member.pod.ready_since
+        is_recent = ready_since is None or snapshot.timestamp - ready_since < RECENT_START_WINDOW
+        if since is not None and is_recent and now - since < period:
             waiting.append((now - since, member.pod.name))
     if waiting:
-        done, who = min(waiting)
-        why = f"{who} started recently and has served for {done:.0f} s of {dwell:.0f} s"
-        return Gate(name, Standing.WAITING, why, facts.at, progress=(done, dwell))
-    count = sum(1 for m in asked.moved if m.ensemble == asked.ensemble.key.uid)
-    return Gate(name, Standing.OK, f"all {count} moved so far are back" if count else "none moved yet", facts.at)
+        elapsed, pod_name = min(waiting)
+        reason = f"{pod_name} started recently and has served for {elapsed:.0f} s of {period:.0f} s"
+        return Gate(name, GateStatus.WAITING, reason, snapshot.at, progress=(elapsed, period))
+    moved_count = sum(1 for m in request.moved if m.ensemble_uid == request.ensemble.key.uid)
+    return Gate(
+        name,
+        GateStatus.OK,
+        f"all {moved_count} moved so far are back" if moved_count else "none moved yet",
+        snapshot.at,
+    )
 
 
-def _unsettled(facts: Facts, asked: Asked, moved: Moved, dwell: float, now: float) -> Gate:
+def _build_unsettled_gate(
+    snapshot: ClusterSnapshot, request: GateInput, moved: MovedMember, period: float, now: float
+) -> Gate:
     name = GateName.SETTLED
-    successor = next((p for p in facts.members_pods(asked.ensemble) if p.uid == moved.successor), None)
+    successor = next((p for p in snapshot.get_member_pods(request.ensemble) if p.uid == moved.successor_uid), None)
     if successor is None:
-        return Gate(name, Standing.WAITING, f"{moved.name} is not back yet", facts.at)
+        return Gate(name, GateStatus.WAITING, f"{moved.name} is not back yet", snapshot.at)
     if not successor.node:
-        action = uncordon_for(facts, asked.ensemble, asked.node) or discard_offer(successor, facts)
-        why = f"{moved.name} is Pending{': ' + successor.message if successor.message else ''}"
-        needs = Needs.WORD if action is not None and action.typed else Needs.CHANGE
-        unblock = action.text if action is not None else "room"
-        return Gate(name, Standing.BLOCKED, why, facts.at, unblock=unblock, action=action, needs=needs)
-    since = asked.good_since.get(successor.uid)
-    if since is None or (now - since >= dwell and not successor.ready):
-        why = f"{moved.name} on {successor.node}: {lacks(facts, asked.ensemble, successor, now)}"
-        return Gate(name, Standing.WAITING, why, facts.at)
-    done = min(now - since, dwell)
-    why = f"{moved.name} rejoined {done:.0f} s ago, waiting {dwell:.0f} s"
-    return Gate(name, Standing.WAITING, why, facts.at, progress=(done, dwell))
+        action = find_uncordon_action(snapshot, request.ensemble, request.node) or find_discard_action(
+            successor, snapshot
+        )
+        reason = f"{moved.name} is Pending{': ' + successor.message if successor.message else ''}"
+        remedy_kind = (
+            RemedyKind.CONFIRMATION if action is not None and action.confirmation else RemedyKind.CLUSTER_CHANGE
+        )
+        remedy = action.text if action is not None else "room"
+        return Gate(
+            name, GateStatus.BLOCKED, reason, snapshot.at, remedy=remedy, action=action, remedy_kind=remedy_kind
+        )
+    since = request.stable_since.get(successor.uid)
+    if since is None or (now - since >= period and not successor.ready):
+        reason = f"{moved.name} on {successor.node}: {not_rejoined_reason(snapshot, request.ensemble, successor, now)}"
+        return Gate(name, GateStatus.WAITING, reason, snapshot.at)
+    elapsed = min(now - since, period)
+    reason = f"{moved.name} rejoined {elapsed:.0f} s ago, waiting {period:.0f} s"
+    return Gate(name, GateStatus.WAITING, reason, snapshot.at, progress=(elapsed, period))
 
 
-def alone_gate(facts: Facts, asked: Asked, now: float) -> Gate:
-    """Our lease, read fresh and still as the server gave it to us; and nobody else is disrupting members."""
+def evaluate_alone_gate(snapshot: ClusterSnapshot, request: GateInput, now: float) -> Gate:
+    """Require a fresh read to show that this run holds every Lease, and that nobody else is disrupting members."""
     name = GateName.ALONE
-    at = facts.at
-    for namespace in sorted(facts.leases):
-        reading = facts.leases[namespace]
-        if not reading.fresh(now):
-            return replace(_unknown(name, reading, "the lease", now), final=True)
-        lease, mine = reading.value, asked.leases.get(namespace)
-        if lease is not None and lease.holder and lease.holder != asked.holder:
-            return _held(lease, facts.wall, reading.at)
-        if lease is None or mine is None or lease.holder != asked.holder:
-            return Gate(name, Standing.WAITING, f"the lease in {namespace} is to be taken", reading.at, final=True)
-        at = min(at, reading.at)
-    found = [r for r in strangers(facts, asked.ensemble, asked.evicted) if r.text not in asked.accepted_disruptions]
-    if found:
+    at = snapshot.at
+    for namespace in sorted(snapshot.leases):
+        observation = snapshot.leases[namespace]
+        if not observation.is_fresh(now):
+            return replace(_build_unknown_gate(name, observation, "the lease", now), final=True)
+        lease, own_lease = observation.value, request.leases.get(namespace)
+        if lease is not None and lease.holder and lease.holder != request.holder:
+            return _build_lease_held_gate(lease, snapshot.timestamp, observation.at)
+        if lease is None or own_lease is None or lease.holder != request.holder:
+            return Gate(
+                name, GateStatus.WAITING, f"the lease in {namespace} is to be taken", observation.at, final=True
+            )
+        at = min(at, observation.at)
+    disruptions = [
+        r
+        for r in find_foreign_disruptions(snapshot, request.ensemble, request.evicted)
+        if r.text not in request.accepted_disruptions
+    ]
+    if disruptions:
         return Gate(
             name,
-            Standing.BLOCKED,
-            "; ".join(reason.text for reason in found),
+            GateStatus.BLOCKED,
+            "; ".join(reason.text for reason in disruptions),
             at,
-            unblock="the other disruption is over",
+            remedy="the other disruption is over",
         )
-    return Gate(name, Standing.OK, f"{'lease held, ' if facts.leases else ''}no other disruption", at)
+    return Gate(name, GateStatus.OK, f"{'lease held, ' if snapshot.leases else ''}no other disruption", at)
 
 
-def _held(lease: Lease, wall: float, at: float) -> Gate:
-    ago = f"{wall - lease.renewed_at:.0f} s ago" if lease.renewed_at is not None else "at an unknown time"
-    where = f"{lease.namespace}/{lease.name}"
-    if lease.is_expired(wall):
-        why = f"{lease.holder} held {where} and renewed it last {ago}: it has expired and is being taken"
-        return Gate(GateName.ALONE, Standing.WAITING, why, at, final=True)
-    why = f"{lease.holder} holds {where}, renewed {ago}"
-    return Gate(GateName.ALONE, Standing.BLOCKED, why, at, unblock=f"{lease.holder} ends", final=True)
+def _build_lease_held_gate(lease: Lease, timestamp: float, at: float) -> Gate:
+    ago = f"{timestamp - lease.renewed_at:.0f} s ago" if lease.renewed_at is not None else "at an unknown time"
+    lease_name = f"{lease.namespace}/{lease.name}"
+    if lease.is_expired(timestamp):
+        reason = f"{lease.holder} held {lease_name} and renewed it last {ago}: it has expired and is being taken"
+        return Gate(GateName.ALONE, GateStatus.WAITING, reason, at, final=True)
+    reason = f"{lease.holder} holds {lease_name}, renewed {ago}"
+    return Gate(GateName.ALONE, GateStatus.BLOCKED, reason, at, remedy=f"{lease.holder} ends", final=True)

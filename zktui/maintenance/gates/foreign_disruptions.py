@@ -1,4 +1,4 @@
-"""Disruptions by others: their taints, their cordons, and pods that somebody else has condemned."""
+"""Detection of disruptions by others: their taints, their cordons, and pods that they have marked for disruption."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from zktui.core.kube.objects import Node, Taint
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import NodeStep
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.state.run_state import Reason, Turn
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.state.run_state import PauseReason, StepContext
 
 KURED_TAINT = "weave.works/kured-node-reboot"
 DISRUPTION_TAINTS = frozenset(
@@ -24,7 +24,7 @@ DISRUPTION_TAINTS = frozenset(
         KURED_TAINT,
     }
 )
-"""Taint keys by which other programs announce that they take a node away."""
+"""The taint keys with which other programs announce that they are removing a node."""
 
 
 def _describe_notice(taint: Taint) -> str:
@@ -36,80 +36,84 @@ def _describe_notice(taint: Taint) -> str:
     return ""
 
 
-def candidates(facts: Facts, nodes: Iterable[str]) -> tuple[Reason, ...]:
-    """Of these nodes the ones that somebody may take away later."""
-    found: list[Reason] = []
+def find_disruption_notices(snapshot: ClusterSnapshot, nodes: Iterable[str]) -> tuple[PauseReason, ...]:
+    """Return a notice for each of these nodes that another program may disrupt later."""
+    reasons: list[PauseReason] = []
     for name in sorted(set(nodes)):
-        node = _node(facts, name)
+        node = _find_node(snapshot, name)
         for taint in node.taints if node is not None else ():
             if notice := _describe_notice(taint):
                 code = "kured" if taint.key == KURED_TAINT else "candidate"
-                found.append(Reason(code, name, f"{tainted(name, taint.key).text}: {notice}"))
-    return tuple(found)
+                reasons.append(PauseReason(code, name, f"{build_taint_reason(name, taint.key).text}: {notice}"))
+    return tuple(reasons)
 
 
-def strangers(facts: Facts, ensemble: Ensemble, evicted: frozenset[str]) -> tuple[Reason, ...]:
-    """What others are doing to this ensemble; pods in `evicted` (UIDs) are ours."""
-    found: list[Reason] = []
-    pods = facts.members_pods(ensemble)
+def find_foreign_disruptions(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, evicted: frozenset[str]
+) -> tuple[PauseReason, ...]:
+    """Return the disruptions of this ensemble by others. `evicted` has the UIDs of the pods that this run evicted."""
+    reasons: list[PauseReason] = []
+    pods = snapshot.get_member_pods(ensemble)
     for pod in pods:
         if pod.disruption_target and pod.uid not in evicted:
             text = f"{pod.name} is being disrupted by someone else ({pod.disruption_target})"
-            found.append(Reason("disrupted", f"{pod.uid} {pod.disruption_target}", text))
-    homes = {pod.node for pod in pods if pod.node} | set(facts.node)
-    for name in sorted(homes):
-        node = _node(facts, name)
+            reasons.append(PauseReason("disrupted", f"{pod.uid} {pod.disruption_target}", text))
+    member_nodes = {pod.node for pod in pods if pod.node} | set(snapshot.target_nodes)
+    for name in sorted(member_nodes):
+        node = _find_node(snapshot, name)
         taints = node.taints if node is not None else ()
         keys = sorted({taint.key for taint in taints if not _describe_notice(taint)} & DISRUPTION_TAINTS)
         if keys:
-            found.append(tainted(name, keys[0]))
-    return tuple(found)
+            reasons.append(build_taint_reason(name, keys[0]))
+    return tuple(reasons)
 
 
-def tainted(node: str, key: str) -> Reason:
-    return Reason("taint", f"{node} {key}", f"{node} carries the taint {key}")
+def build_taint_reason(node: str, key: str) -> PauseReason:
+    return PauseReason("taint", f"{node} {key}", f"{node} carries the taint {key}")
 
 
-def _node(facts: Facts, name: str) -> Node | None:
-    read = facts.node.get(name)
-    if read is not None and read.value is not None:
-        return read.value
-    return next((node for node in facts.nodes.value or () if node.name == name), None)
+def _find_node(snapshot: ClusterSnapshot, name: str) -> Node | None:
+    observation = snapshot.target_nodes.get(name)
+    if observation is not None and observation.value is not None:
+        return observation.value
+    return next((node for node in snapshot.nodes.value or () if node.name == name), None)
 
 
-def watch_foreign(turn: Turn) -> None:
-    """Keep which nodes others have cordoned since the run began. Those that concern nobody here are only noted."""
-    _note_candidates(turn)
-    listed = turn.facts.nodes
-    if not listed.fresh(turn.now) or turn.state.closing is not None:
+def track_foreign_cordons(ctx: StepContext) -> None:
+    """Track the nodes that others have cordoned since the run started. Unrelated cordons are only journaled."""
+    _record_notices(ctx)
+    nodes = ctx.snapshot.nodes
+    if not nodes.is_fresh(ctx.now) or ctx.state.closing is not None:
         return
-    mine = {n.name for n in turn.run.nodes if n.cordoned_by_us} | turn.state.doubt
-    now = frozenset(n.name for n in listed.value or () if n.unschedulable and n.name not in mine)
-    before = turn.state.cordoned_before
-    if before is None:
-        turn.set(cordoned_before=now)
+    own_cordons = {n.name for n in ctx.run.nodes if n.cordoned_by_us} | ctx.state.unconfirmed_cordons
+    cordoned = frozenset(n.name for n in nodes.value or () if n.unschedulable and n.name not in own_cordons)
+    initial = ctx.state.initial_cordons
+    if initial is None:
+        ctx.update(initial_cordons=cordoned)
         return
-    foreign = now - before
-    for name in sorted(foreign - turn.state.foreign):
-        turn.say("note", _cordoned(name).text)
-    # One that was open in between and is cordoned again counts as new.
-    turn.set(foreign=foreign, cordoned_before=before & now)
+    foreign = cordoned - initial
+    for name in sorted(foreign - ctx.state.foreign_cordons):
+        ctx.record("note", _build_cordon_reason(name).text)
+    # A node that was uncordoned and then cordoned again counts as a new cordon.
+    ctx.update(foreign_cordons=foreign, initial_cordons=initial & cordoned)
 
 
-def _note_candidates(turn: Turn) -> None:
-    homes = {pod.node for e in turn.state.ensembles for pod in turn.facts.members_pods(e)}
-    for reason in candidates(turn.facts, homes | {n.name for n in turn.run.nodes[turn.run.current :]}):
-        if turn.first_time(reason):
-            turn.say("note", reason.text)
+def _record_notices(ctx: StepContext) -> None:
+    member_nodes = {pod.node for e in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(e)}
+    for reason in find_disruption_notices(
+        ctx.snapshot, member_nodes | {n.name for n in ctx.run.nodes[ctx.run.current :]}
+    ):
+        if ctx.mark_reported(reason):
+            ctx.record("note", reason.text)
 
 
-def _cordoned(name: str) -> Reason:
-    return Reason("cordon", name, f"{name} was cordoned by someone else while this run is under way")
+def _build_cordon_reason(name: str) -> PauseReason:
+    return PauseReason("cordon", name, f"{name} was cordoned by someone else while this run is under way")
 
 
-def foreign_drains(turn: Turn) -> tuple[Reason, ...]:
-    """Cordons by others of nodes that are still to be drained, or that carry a member: another drain may begin."""
-    drained = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN)
-    rest = {n.name for n in turn.run.nodes[turn.run.current :] if n.step not in drained}
-    homes = {pod.node for e in turn.state.ensembles for pod in turn.facts.members_pods(e)}
-    return tuple(_cordoned(name) for name in sorted(turn.state.foreign & (rest | homes)))
+def find_foreign_drains(ctx: StepContext) -> tuple[PauseReason, ...]:
+    """Return others' cordons of nodes that host a member or are still to be drained. Another drain may be starting."""
+    drained_steps = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN)
+    undrained = {n.name for n in ctx.run.nodes[ctx.run.current :] if n.step not in drained_steps}
+    member_nodes = {pod.node for e in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(e)}
+    return tuple(_build_cordon_reason(name) for name in sorted(ctx.state.foreign_cordons & (undrained | member_nodes)))

@@ -1,4 +1,4 @@
-"""Two gates about what comes after the eviction: the member can come back, and there is a node to take it."""
+"""The two gates about the time after an eviction: the pod can be recreated, and a node can take it."""
 
 from __future__ import annotations
 
@@ -10,114 +10,159 @@ from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.maintenance.gates import data_loss
-from zktui.maintenance.gates.remediations import out_of_service_offer
-from zktui.maintenance.gates.rollout_in_progress import driver, held_update, under_way
-from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, Needs, Options, PlannedMember, Standing
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
-from zktui.maintenance.snapshot.placement import landing, openings
-from zktui.maintenance.snapshot.recreation import made_again, status_of, updating
-from zktui.maintenance.snapshot.scheduling_state import terrain_of
+from zktui.maintenance.gates.remediations import build_out_of_service_action
+from zktui.maintenance.gates.rollout_in_progress import (
+    describe_active_update,
+    describe_paused_update,
+    describe_rollout_holder,
+)
+from zktui.maintenance.model.run import (
+    Action,
+    ActionKind,
+    Gate,
+    GateName,
+    GateStatus,
+    Options,
+    PlannedMember,
+    RemedyKind,
+)
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.maintenance.snapshot.placement import find_placement, find_uncordon_candidates
+from zktui.maintenance.snapshot.recreation import (
+    check_recreation,
+    describe_update_in_progress,
+    format_rollout_status_command,
+)
+from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
 
 
-def return_gate(facts: Facts, ensemble: Ensemble, pod: Pod, now: float, *, recovering: bool = False) -> Gate:
-    """It can come back: no rolling update, everybody else available, no lower ordinal missing under OrderedReady, the
-    same revision again.
+def evaluate_recovery_gate(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float, *, recovering: bool = False
+) -> Gate:
+    """Require that the member's pod will be recreated as it is.
 
-    A rolling update deletes pods without asking any budget. Under OrderedReady an evicted ordinal 2 was not recreated
-    while ordinal 0 was unready (seen on Kubernetes 1.37). That is only a wait while a member that the run has moved
-    is still `recovering`.
+    No rolling update may be in progress, all other pods must be available, no lower ordinal may be missing under
+    OrderedReady, and the revision must stay the same.
+
+    A rolling update deletes pods without consulting any PDB. Under OrderedReady, Kubernetes 1.37 did not recreate an
+    evicted ordinal 2 while ordinal 0 was unready. That case waits instead of blocking while a member that the run has
+    moved is still `recovering`.
     """
-    name = GateName.RETURN
-    dead = node_gate(facts, pod)
-    if dead is not None:
-        return dead
-    everybody = facts.members_pods(ensemble)
-    for each in ensemble.parts:
-        if closed := _unrest(facts, ensemble, each, [p for p in everybody if each.owns(p)], pod, now):
+    name = GateName.RECOVERY
+    not_ready_gate = check_node_ready(snapshot, pod)
+    if not_ready_gate is not None:
+        return not_ready_gate
+    all_pods = snapshot.get_member_pods(ensemble)
+    for owner_group in ensemble.parts:
+        if closed := _check_group_stable(
+            snapshot, ensemble, owner_group, [p for p in all_pods if owner_group.owns(p)], pod, now
+        ):
             return closed
-    crew = ensemble.get_owner_group(pod)
-    pods = [p for p in everybody if crew.owns(p)]
-    read = facts.statefulset(crew)
-    if crew.controller is not None or read.value is None:
-        return made_again(crew, pod, facts.at)
-    owner = read.value
-    missing = missing_before(owner, pods, pod)
+    group = ensemble.get_owner_group(pod)
+    pods = [p for p in all_pods if group.owns(p)]
+    observation = snapshot.get_statefulset(group)
+    if group.controller is not None or observation.value is None:
+        return check_recreation(group, pod, snapshot.at)
+    statefulset = observation.value
+    missing = unready_ordinals_reason(statefulset, pods, pod)
     if missing:
-        standing = Standing.WAITING if recovering else Standing.BLOCKED
-        return Gate(name, standing, missing, read.at, unblock="the lower ordinals become Ready")
-    if sum(1 for p in pods if not p.is_terminating) > owner.replicas:
-        why = f"{owner.name} is being scaled to {owner.replicas}: it may not be recreated"
-        return Gate(name, Standing.WAITING, why, read.at)
-    revision = next_revision(owner, pod)
+        status = GateStatus.WAITING if recovering else GateStatus.BLOCKED
+        return Gate(name, status, missing, observation.at, remedy="the lower ordinals become Ready")
+    if sum(1 for p in pods if not p.is_terminating) > statefulset.replicas:
+        reason = f"{statefulset.name} is being scaled to {statefulset.replicas}: it may not be recreated"
+        return Gate(name, GateStatus.WAITING, reason, observation.at)
+    revision = get_next_revision(statefulset, pod)
     if pod.revision and revision and pod.revision != revision:
-        why = f"this drain will also upgrade the member: revision {pod.revision}, it comes back as {revision}"
+        reason = f"this drain will also upgrade the member: revision {pod.revision}, it comes back as {revision}"
         action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to upgrade it along the way")
-        return Gate(name, Standing.BLOCKED, why, read.at, unblock=action.text, action=action, needs=Needs.WORD)
-    return Gate(name, Standing.OK, f"no update in progress, revision {pod.revision or 'unchanged'}", read.at)
+        return Gate(
+            name,
+            GateStatus.BLOCKED,
+            reason,
+            observation.at,
+            remedy=action.text,
+            action=action,
+            remedy_kind=RemedyKind.CONFIRMATION,
+        )
+    return Gate(name, GateStatus.OK, f"no update in progress, revision {pod.revision or 'unchanged'}", observation.at)
 
 
-def _unrest(facts: Facts, ensemble: Ensemble, crew: Ensemble, pods: Sequence[Pod], pod: Pod, now: float) -> Gate | None:
-    """Closed while an update replaces pods of this crew, or one of them is not available yet."""
-    name = GateName.RETURN
-    if crew.controller is not None:
-        why = updating(crew, pods)
-        look = status_of(crew)
-        return Gate(name, Standing.WAITING, why, facts.at, unblock=look, command=look) if why else None
-    read = facts.statefulset(crew)
-    if read.value is None or not read.fresh(now):
-        standing = Standing.BLOCKED if read.denied or read.absent else Standing.WAITING
-        why = read.why or f"the StatefulSet was read {now - read.at:.1f} s ago: too old to decide on"
-        return Gate(name, standing, why, read.at)
-    owner = read.value
-    if why := under_way(owner, pods) or (held_update(owner, pods) and driver(facts, ensemble)):
-        look = command_hints.format_kubectl("rollout", "status", f"sts/{owner.name}", namespace=owner.namespace)
-        return Gate(name, Standing.WAITING, why, read.at, unblock=look, command=look)
-    if why := describe_not_yet_available(owner, pods, pod.uid):
-        return Gate(name, Standing.WAITING, why, read.at, unblock="the controller calls it available")
+def _check_group_stable(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble, pods: Sequence[Pod], pod: Pod, now: float
+) -> Gate | None:
+    """Return a closed gate while an update replaces this group's pods or one of them is unavailable, else None."""
+    name = GateName.RECOVERY
+    if group.controller is not None:
+        reason = describe_update_in_progress(group, pods)
+        command = format_rollout_status_command(group)
+        return Gate(name, GateStatus.WAITING, reason, snapshot.at, remedy=command, command=command) if reason else None
+    observation = snapshot.get_statefulset(group)
+    if observation.value is None or not observation.is_fresh(now):
+        status = GateStatus.BLOCKED if observation.denied or observation.absent else GateStatus.WAITING
+        reason = (
+            observation.reason or f"the StatefulSet was read {now - observation.at:.1f} s ago: too old to decide on"
+        )
+        return Gate(name, status, reason, observation.at)
+    statefulset = observation.value
+    if reason := describe_active_update(statefulset, pods) or (
+        describe_paused_update(statefulset, pods) and describe_rollout_holder(snapshot, ensemble)
+    ):
+        command = command_hints.format_kubectl(
+            "rollout", "status", f"sts/{statefulset.name}", namespace=statefulset.namespace
+        )
+        return Gate(name, GateStatus.WAITING, reason, observation.at, remedy=command, command=command)
+    if reason := describe_not_yet_available(statefulset, pods, pod.uid):
+        return Gate(name, GateStatus.WAITING, reason, observation.at, remedy="the controller calls it available")
     return None
 
 
-def node_gate(facts: Facts, pod: Pod) -> Gate | None:
-    """Closed while the kubelet of the pod's node is not heard: it can't end the pod. None when it is, or not known."""
-    found = facts.node.get(pod.node)
-    node = found.value if found is not None else None
+def check_node_ready(snapshot: ClusterSnapshot, pod: Pod) -> Gate | None:
+    """Return a blocked gate if the pod's node is not Ready, because its kubelet could not terminate the pod.
+
+    Return None if the node is Ready or is not in the snapshot.
+    """
+    observation = snapshot.target_nodes.get(pod.node)
+    node = observation.value if observation is not None else None
     if node is None:
-        node = next((n for n in facts.nodes.value or () if n.name == pod.node), None)
+        node = next((n for n in snapshot.nodes.value or () if n.name == pod.node), None)
     if node is None or node.ready is True:
         return None
-    why = f"{node.name} is not Ready: its kubelet can't end pods, so an eviction would never complete"
-    action = out_of_service_offer(node.name)
-    at = found.at if found is not None and found.value is not None else facts.nodes.at
-    unblock = f"it is Ready again; or {action.text}"
-    return Gate(GateName.RETURN, Standing.BLOCKED, why, at, unblock=unblock, action=action)
+    reason = f"{node.name} is not Ready: its kubelet can't end pods, so an eviction would never complete"
+    action = build_out_of_service_action(node.name)
+    at = observation.at if observation is not None and observation.value is not None else snapshot.nodes.at
+    remedy = f"it is Ready again; or {action.text}"
+    return Gate(GateName.RECOVERY, GateStatus.BLOCKED, reason, at, remedy=remedy, action=action)
 
 
-def missing_before(owner: StatefulSet, pods: Sequence[Pod], pod: Pod) -> str:
-    """Under OrderedReady: which lower ordinals are not Ready, in words; empty when the pod would be recreated."""
-    if owner.pod_management != "OrderedReady":
+def unready_ordinals_reason(statefulset: StatefulSet, pods: Sequence[Pod], pod: Pod) -> str:
+    """Return which unready lower ordinals would keep the pod from being recreated under OrderedReady, or ""."""
+    if statefulset.pod_management != "OrderedReady":
         return ""
-    mine = parse_ordinal(pod.name)
-    lower = {parse_ordinal(p.name): p for p in pods if parse_ordinal(p.name) < mine}
-    missing = (n for n in range(owner.first_ordinal, mine) if n not in lower or not _up(lower[n]))
-    unready = [f"{owner.name}-{n}" for n in missing]
+    own_ordinal = parse_ordinal(pod.name)
+    lower = {parse_ordinal(p.name): p for p in pods if parse_ordinal(p.name) < own_ordinal}
+    missing = (n for n in range(statefulset.first_ordinal, own_ordinal) if n not in lower or not _is_up(lower[n]))
+    unready = [f"{statefulset.name}-{n}" for n in missing]
     if not unready:
         return ""
     return f"{', '.join(unready)} not Ready: under OrderedReady {pod.name} would not be recreated before"
 
 
-def _up(pod: Pod) -> bool:
+def _is_up(pod: Pod) -> bool:
     return pod.ready and not pod.is_terminating
 
 
-def next_revision(owner: StatefulSet, pod: Pod) -> str:
-    """The revision that the controller gives to the pod's successor: below a partition the current one."""
-    if owner.update_strategy == "RollingUpdate" and parse_ordinal(pod.name) < owner.first_ordinal + owner.partition:
-        return owner.current_revision
-    return owner.update_revision
+def get_next_revision(statefulset: StatefulSet, pod: Pod) -> str:
+    """Return the revision that the pod's successor will get. Below the partition, that is the current revision."""
+    if (
+        statefulset.update_strategy == "RollingUpdate"
+        and parse_ordinal(pod.name) < statefulset.first_ordinal + statefulset.partition
+    ):
+        return statefulset.current_revision
+    return statefulset.update_revision
 
 
-def landing_gate(
-    facts: Facts,
+def evaluate_placement_gate(
+    snapshot: ClusterSnapshot,
     ensemble: Ensemble,
     pod: Pod,
     node: str,
@@ -127,50 +172,59 @@ def landing_gate(
     stays_cordoned: bool,
     options: Options,
 ) -> Gate:
-    """Which nodes can take it. None: it waits for the uncordon, which is fine only as far as the plan has said so."""
-    name = GateName.LANDING
-    for read, what in ((facts.nodes, "nodes"), *_storage(facts, pod)):
-        if not read.fresh(now):
-            standing = Standing.BLOCKED if read.denied else Standing.WAITING
-            why = read.why or f"{what} read {now - read.at:.1f} s ago: too old to decide on"
-            return Gate(name, standing, why, read.at)
-    at = facts.nodes.at
-    found = landing(pod, terrain_of(facts, drained=node))
-    data = data_gate(facts, ensemble, pod, planned, options, now, leaves_node=not found.waits)
-    if data is not None:
-        return data
-    if found.nodes:
-        first, more = found.nodes[0], len(found.nodes) - 1
+    """Require a node that can take the member. Waiting for the uncordon is allowed only if the plan predicted it."""
+    name = GateName.PLACEMENT
+    for observation, subject in ((snapshot.nodes, "nodes"), *_list_storage_observations(snapshot, pod)):
+        if not observation.is_fresh(now):
+            status = GateStatus.BLOCKED if observation.denied else GateStatus.WAITING
+            reason = observation.reason or f"{subject} read {now - observation.at:.1f} s ago: too old to decide on"
+            return Gate(name, status, reason, observation.at)
+    at = snapshot.nodes.at
+    placement = find_placement(pod, build_scheduling_state(snapshot, drained=node))
+    data_gate = check_volatile_data(
+        snapshot, ensemble, pod, planned, options, now, leaves_node=not placement.needs_uncordon
+    )
+    if data_gate is not None:
+        return data_gate
+    if placement.nodes:
+        first, more = placement.nodes[0], len(placement.nodes) - 1
         text = f"{first} can take it" + (f", and {more} more" if more else "")
-        text += f"; {found.unsure}" if found.unsure else ""
-        return Gate(name, Standing.OK, text, at)
-    tied = f" (its volume is tied to {node})" if found.tied else ""
-    if planned is not None and planned.landing.waits and not stays_cordoned:
-        return Gate(name, Standing.OK, f"nowhere to land{tied}: it waits until {node} is uncordoned, as planned", at)
-    if planned is not None and planned.landing.waits:
+        text += f"; {placement.caveat}" if placement.caveat else ""
+        return Gate(name, GateStatus.OK, text, at)
+    pinned_note = f" (its volume is tied to {node})" if placement.pinned else ""
+    if planned is not None and planned.placement.needs_uncordon and not stays_cordoned:
         return Gate(
-            name, Standing.OK, f"nowhere to land{tied}: it stays Pending until someone uncordons, as planned", at
+            name, GateStatus.OK, f"nowhere to land{pinned_note}: it waits until {node} is uncordoned, as planned", at
         )
-    cordoned = [other for other in openings(pod, facts) if other != node]
+    if planned is not None and planned.placement.needs_uncordon:
+        return Gate(
+            name,
+            GateStatus.OK,
+            f"nowhere to land{pinned_note}: it stays Pending until someone uncordons, as planned",
+            at,
+        )
+    cordoned = [other for other in find_uncordon_candidates(pod, snapshot) if other != node]
     if cordoned:
         action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {pod.name} can land there")
-        why = "nowhere to land now, though the review found room"
-        return Gate(name, Standing.BLOCKED, why, at, unblock=action.text, action=action)
+        reason = "nowhere to land now, though the review found room"
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action)
     action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to let it wait for the uncordon")
-    reasons = "; ".join(f"{who}: {why}" for who, why in found.why[:3] if who != node)
-    why = f"nowhere to land now{tied}: {reasons}" if reasons else f"nowhere to land now{tied}"
-    return Gate(name, Standing.BLOCKED, why, at, unblock=action.text, action=action, needs=Needs.WORD)
+    reasons = "; ".join(f"{node_name}: {reason}" for node_name, reason in placement.rejections[:3] if node_name != node)
+    reason = f"nowhere to land now{pinned_note}: {reasons}" if reasons else f"nowhere to land now{pinned_note}"
+    return Gate(
+        name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action, remedy_kind=RemedyKind.CONFIRMATION
+    )
 
 
-def _storage(facts: Facts, pod: Pod) -> tuple[tuple[Reading[object], str], ...]:
+def _list_storage_observations(snapshot: ClusterSnapshot, pod: Pod) -> tuple[tuple[Observation[object], str], ...]:
     if not pod.spec.claims:
         return ()
-    claims: Reading[object] = facts.claims.get(pod.namespace) or Reading(facts.at)
-    return ((claims, "claims"), (facts.volumes, "volumes"))
+    claims: Observation[object] = snapshot.claims.get(pod.namespace) or Observation(snapshot.at)
+    return ((claims, "claims"), (snapshot.volumes, "volumes"))
 
 
-def data_gate(
-    facts: Facts,
+def check_volatile_data(
+    snapshot: ClusterSnapshot,
     ensemble: Ensemble,
     pod: Pod,
     planned: PlannedMember | None,
@@ -179,31 +233,33 @@ def data_gate(
     *,
     leaves_node: bool,
 ) -> Gate | None:
-    """Return the landing gate of a member whose data does not survive the eviction, or None if it does.
+    """Return the placement gate of a member whose data does not survive the eviction, or None if it does.
 
     The member resyncs from the leader, so all other members must be serving. As in kubectl drain, deleting an emptyDir
     must be confirmed. If there is no other copy, the loss must have been acknowledged.
     """
-    name, at = GateName.LANDING, facts.nodes.at
-    volatile = data_loss.find_volatile_data(facts, ensemble, pod, leaves_node=leaves_node)
+    name, at = GateName.PLACEMENT, snapshot.nodes.at
+    volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node)
     accepted = data_loss.is_emptydir_deletion_accepted(volatile, ensemble, pod, options)
-    if reason := data_loss.data_loss_reason(facts, ensemble, pod, leaves_node=leaves_node):
-        if data_loss.is_loss_accepted(facts, ensemble, pod, options, planned):
-            return Gate(name, Standing.OK, f"{reason} (accepted)", at)
+    if loss_reason := data_loss.data_loss_reason(snapshot, ensemble, pod, leaves_node=leaves_node):
+        if data_loss.is_loss_accepted(snapshot, ensemble, pod, options, planned):
+            return Gate(name, GateStatus.OK, f"{loss_reason} (accepted)", at)
         remedy = f"abort, and start again with --acknowledge {data_loss.format_data_loss_code(pod)}"
-        return Gate(name, Standing.BLOCKED, reason, at, unblock=remedy, needs=Needs.OPTION, final=True)
+        return Gate(name, GateStatus.BLOCKED, loss_reason, at, remedy=remedy, remedy_kind=RemedyKind.OPTION, final=True)
     if not volatile:
         return None
-    why = f"{data_loss.describe_dirs(volatile)}: its data is lost with the pod, and comes back from the leader"
-    members = facts.members(ensemble)
+    reason = f"{data_loss.describe_dirs(volatile)}: its data is lost with the pod, and comes back from the leader"
+    members = snapshot.list_members(ensemble)
     down = [member.pod.name for member in members if member.pod.uid != pod.uid and not member.report.is_serving(now)]
-    down += [server.host for server in find_voters_without_pod(members, facts.config(ensemble))]
+    down += [server.host for server in find_voters_without_pod(members, snapshot.get_config(ensemble))]
     if down:
-        unblock = f"{', '.join(down)} serve: only while all others do"
-        return Gate(name, Standing.BLOCKED, why, at, unblock=unblock, final=True)
+        serve_remedy = f"{', '.join(down)} serve: only while all others do"
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=serve_remedy, final=True)
     if accepted:
-        return Gate(name, Standing.OK, f"{why}: accepted by --delete-emptydir-data, and all others serve", at)
+        return Gate(name, GateStatus.OK, f"{reason}: accepted by --delete-emptydir-data, and all others serve", at)
     if not data_loss.is_on_scratch_volume(volatile):
-        return Gate(name, Standing.OK, f"{why}: all others serve", at)
+        return Gate(name, GateStatus.OK, f"{reason}: all others serve", at)
     action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to discard its data")
-    return Gate(name, Standing.BLOCKED, why, at, unblock=action.text, action=action, needs=Needs.WORD)
+    return Gate(
+        name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action, remedy_kind=RemedyKind.CONFIRMATION
+    )

@@ -1,7 +1,7 @@
-"""The one check for whether a member is back, used by maintenance, rollouts, drills and repairs.
+"""The single check for whether a member has rejoined, used by maintenance, rollouts, drills and repairs.
 
-A member is back when its pod is Ready and its server has served, caught up with the leader, for the dwell without a
-break. `track_members` folds each survey into that history, and `is_back` evaluates it.
+A member has rejoined when its pod is Ready and its server has been continuously serving and caught up with the leader
+for the stabilization period. `track_members` folds each snapshot into that history, and `has_rejoined` evaluates it.
 """
 
 from __future__ import annotations
@@ -11,63 +11,71 @@ from collections.abc import Iterable, Mapping
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import is_caught_up
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, Ensemble, Member, MemberReport, ServerMode
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
-from zktui.maintenance.state.run_state import Good
+from zktui.maintenance.state.run_state import StablePeriod
 
-LONGEST_GAP = 5.0
-"""The longest time between two answers, in seconds, that still counts as serving without a break."""
+MAX_REPLY_GAP = 5.0
+"""The longest time between two replies, in seconds, that still counts as continuous serving."""
 
 
 def track_members(
-    facts: Facts, ensembles: Iterable[Ensemble], previous: Mapping[str, Good], now: float
-) -> dict[str, Good]:
-    """Return, by pod UID, since when each member has served and been caught up. Other members are left out."""
-    tracked: dict[str, Good] = {}
+    snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble], previous: Mapping[str, StablePeriod], now: float
+) -> dict[str, StablePeriod]:
+    """Return the stable period of each member that is serving and caught up, by pod UID."""
+    tracked: dict[str, StablePeriod] = {}
     for ensemble in ensembles:
-        leader = facts.leader(ensemble)
-        for member in facts.members(ensemble):
+        leader = snapshot.find_leader(ensemble)
+        for member in snapshot.list_members(ensemble):
             uid = member.pod.uid
-            good = _track(member, leader, previous.get(uid), now, synced=uid in facts.synced)
-            if good is not None:
-                tracked[uid] = good
+            period = _update_period(member, leader, previous.get(uid), now, synced=uid in snapshot.synced)
+            if period is not None:
+                tracked[uid] = period
     return tracked
 
 
-def _track(
-    member: Member, leader: MemberReport | None, before: Good | None, now: float, *, synced: bool
-) -> Good | None:
-    """Readiness may lag behind the server by a probe period, but losing it is a break.
+def _update_period(
+    member: Member, leader: MemberReport | None, previous: StablePeriod | None, now: float, *, synced: bool
+) -> StablePeriod | None:
+    """Extend, start or end a member's stable period.
 
-    An answer that timed out proves nothing, so the previous one counts for as long as it is fresh.
+    Readiness may lag behind the server by a probe period, but losing it ends the period. A query that timed out proves
+    nothing, so the previous reply counts for as long as it is fresh.
     """
     pod, report = member.pod, member.report
     if pod.is_terminating:
         return None
     if not report.has_serving_role:
         timed_out = report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN) and report.duration >= POLL_TIMEOUT
-        return before if timed_out and before is not None and now - before.last <= EVIDENCE_MAX_AGE else None
-    if before is not None and report.at - before.last <= LONGEST_GAP and (pod.ready or not before.ready):
+        return previous if timed_out and previous is not None and now - previous.last_seen <= EVIDENCE_MAX_AGE else None
+    if previous is not None and report.at - previous.last_seen <= MAX_REPLY_GAP and (pod.ready or not previous.ready):
         # A member that has caught up stays so, because the leader drops a follower that falls behind.
-        return Good(before.since, report.at, pod.ready)
+        return StablePeriod(previous.since, report.at, pod.ready)
     if leader is None or not report.is_fresh(now):
         return None
     in_sync = leader.pod.uid == pod.uid or is_caught_up(report, leader, synced_read=synced)
-    return Good(now, report.at, pod.ready) if in_sync else None
+    return StablePeriod(now, report.at, pod.ready) if in_sync else None
 
 
-def is_back(facts: Facts, tracked: Mapping[str, Good], uid: str, dwell: float, now: float) -> bool:
-    """Whether this pod is Ready, serves now, and has been caught up for `dwell` seconds without a break."""
-    good, report = tracked.get(uid), facts.reports.get(uid)
+def has_rejoined(
+    snapshot: ClusterSnapshot, tracked: Mapping[str, StablePeriod], uid: str, stabilization: float, now: float
+) -> bool:
+    """Return whether the pod is Ready and serving, and has been continuously caught up for `stabilization` seconds."""
+    period, report = tracked.get(uid), snapshot.reports.get(uid)
     return (
-        good is not None and good.ready and report is not None and report.is_serving(now) and now - good.since >= dwell
+        period is not None
+        and period.ready
+        and report is not None
+        and report.is_serving(now)
+        and now - period.since >= stabilization
     )
 
 
-def lacks(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> str:
-    """Describe what keeps a member from being back."""
+def not_rejoined_reason(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> str:
+    """Return why the member has not rejoined yet."""
     report = next(
-        (m.report for m in facts.members(ensemble) if m.pod.uid == pod.uid and pod.uid in facts.reports), None
+        (m.report for m in snapshot.list_members(ensemble) if m.pod.uid == pod.uid and pod.uid in snapshot.reports),
+        None,
     )
     if report is not None and report.separate:
         return "runs in standalone mode, outside the ensemble"
@@ -75,5 +83,5 @@ def lacks(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> str:
         return f"not Ready ({pod.status})"
     if report is None or not report.is_serving(now):
         return f"does not serve ({report.mode if report else 'not asked'})"
-    leader = facts.leader(ensemble)
+    leader = snapshot.find_leader(ensemble)
     return f"not caught up (zxid {report.zxid}, leader {leader.zxid if leader else 'unknown'})"

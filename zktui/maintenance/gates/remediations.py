@@ -1,7 +1,7 @@
-"""What zktui can do about a dead end when it is asked to: never by itself, and only while it helps and harms nobody.
+"""The remediations for a blocked run. They run only at the user's request, and only if they help and are safe.
 
-Each is prepared from fresh facts, or refused in words. Sources: "Non-graceful node shutdown" and "Specifying a
-Disruption Budget" of the Kubernetes documentation; a claim is recreated by its StatefulSet with the pod.
+Each is prepared from a fresh snapshot or rejected with a reason. The sources are "Non-graceful node shutdown" and
+"Specifying a Disruption Budget" in the Kubernetes documentation. A StatefulSet recreates a PVC together with its pod.
 """
 
 from __future__ import annotations
@@ -12,96 +12,109 @@ from zktui.core.kube.objects import DisruptionBudget, Node, Pod, VolumeClaim
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import POWERED_OFF, Action, ActionKind
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.node_filters import fits_volume
-from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod, Mend, TaintNode
-from zktui.maintenance.state.out_of_service import MARK, OUT_OF_SERVICE, is_out, put_back, take_out
+from zktui.maintenance.model.run import POWERED_OFF_CONFIRMATION, Action, ActionKind
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.node_filters import can_mount_volume
+from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod, Remediation, TaintNode
+from zktui.maintenance.state.out_of_service import (
+    OUT_OF_SERVICE_ANNOTATION,
+    OUT_OF_SERVICE_TAINT,
+    build_taint,
+    build_untaint,
+    is_out_of_service,
+)
 
-SCALED = ("Deployment", "ReplicaSet")
-"""Makers of pods that tell a budget how many there are to be; of others only their operators know it."""
+SCALABLE_KINDS = ("Deployment", "ReplicaSet")
+"""The controller kinds from which a PDB can get the expected pod count. For other kinds, only their operator has it."""
 
 
-class NotNow(Exception):
-    """Why it is not done: one clause for people."""
+class RemediationRejectedError(Exception):
+    """The remediation cannot be carried out. The message is one clause for the user."""
 
 
-def changes_for(
-    action: Action, typed: str, facts: Facts, ensembles: Sequence[Ensemble], now: float, holder: str = ""
-) -> tuple[Mend, ...]:
-    """The changes that carry it out, in their order. Raises NotNow. Nobody else may be at work: who calls it knows.
+def plan_remediation(
+    action: Action,
+    confirmation: str,
+    snapshot: ClusterSnapshot,
+    ensembles: Sequence[Ensemble],
+    now: float,
+    holder: str = "",
+) -> tuple[Remediation, ...]:
+    """Return the changes that carry out the action, in order, or raise `RemediationRejectedError`.
 
-    `holder` is who does it, by the name on the lease.
+    The caller must ensure that no other operation is active. `holder` is the caller's holder string for the Lease.
     """
-    if typed != action.typed:
-        raise NotNow(f"type “{action.typed}”")
+    if confirmation != action.confirmation:
+        raise RemediationRejectedError(f"type “{action.confirmation}”")
     match action.kind:
         case ActionKind.OUT_OF_SERVICE:
-            return _out_of_service(action.target, facts, holder)
+            return _plan_out_of_service(action.target, snapshot, holder)
         case ActionKind.IN_SERVICE:
-            return _in_service(action.target, facts)
+            return _plan_in_service(action.target, snapshot)
         case ActionKind.DISCARD_MEMBER:
-            return _discard(action.target, facts, ensembles, now)
+            return _plan_discard(action.target, snapshot, ensembles, now)
         case ActionKind.CREATE_BUDGET:
-            return _budget(action.target, facts, ensembles)
+            return _plan_budget(action.target, snapshot, ensembles)
         case _:
-            raise NotNow(f"{action.kind} is for a run's own command")
+            raise RemediationRejectedError(f"{action.kind} is for a run's own command")
 
 
-def _out_of_service(name: str, facts: Facts, holder: str) -> tuple[Mend, ...]:
-    """With this taint the pods of a node that is not Ready are deleted by force, and their volumes detached."""
-    node = _node(name, facts)
+def _plan_out_of_service(name: str, snapshot: ClusterSnapshot, holder: str) -> tuple[Remediation, ...]:
+    """Plan the taint that force-deletes the pods of a node that is not Ready and detaches their volumes."""
+    node = _require_node(name, snapshot)
     if node.ready is True:
-        raise NotNow(f"{name} is Ready: it is in service")
-    if is_out(node):
-        raise NotNow(f"{name} is out of service already: it carries the taint {OUT_OF_SERVICE.key}")
-    return (take_out(node, holder),)
+        raise RemediationRejectedError(f"{name} is Ready: it is in service")
+    if is_out_of_service(node):
+        raise RemediationRejectedError(
+            f"{name} is out of service already: it carries the taint {OUT_OF_SERVICE_TAINT.key}"
+        )
+    return (build_taint(node, holder),)
 
 
-def _in_service(name: str, facts: Facts) -> tuple[Mend, ...]:
-    node = _node(name, facts)
-    if not is_out(node):
-        raise NotNow(f"{name} is in service already")
-    if MARK not in node.annotations:
-        raise NotNow(f"{name} was taken out of service by someone else: it is theirs to put back")
+def _plan_in_service(name: str, snapshot: ClusterSnapshot) -> tuple[Remediation, ...]:
+    node = _require_node(name, snapshot)
+    if not is_out_of_service(node):
+        raise RemediationRejectedError(f"{name} is in service already")
+    if OUT_OF_SERVICE_ANNOTATION not in node.annotations:
+        raise RemediationRejectedError(f"{name} was taken out of service by someone else: it is theirs to put back")
     if node.ready is not True:
-        raise NotNow(f"{name} is not Ready: it stays out of service until it is back")
-    return (put_back(node),)
+        raise RemediationRejectedError(f"{name} is not Ready: it stays out of service until it is back")
+    return (build_untaint(node),)
 
 
-def _node(name: str, facts: Facts) -> Node:
-    if not facts.nodes.value:
-        raise NotNow(facts.nodes.why or "there are no nodes")
-    node = next((n for n in facts.nodes.value if n.name == name), None)
+def _require_node(name: str, snapshot: ClusterSnapshot) -> Node:
+    if not snapshot.nodes.value:
+        raise RemediationRejectedError(snapshot.nodes.reason or "there are no nodes")
+    node = next((n for n in snapshot.nodes.value if n.name == name), None)
     if node is None:
-        raise NotNow(f"{name} does not exist any more")
+        raise RemediationRejectedError(f"{name} does not exist any more")
     return node
 
 
-def out_of_service_offer(name: str) -> Action:
-    text = f"once {name} is powered off: type “{POWERED_OFF}” to take it out of service, so that its pods are released"
-    return Action(ActionKind.OUT_OF_SERVICE, name, text, POWERED_OFF)
+def build_out_of_service_action(name: str) -> Action:
+    text = f"once {name} is powered off: type “{POWERED_OFF_CONFIRMATION}” to take it out of service, so that its pods are released"
+    return Action(ActionKind.OUT_OF_SERVICE, name, text, POWERED_OFF_CONFIRMATION)
 
 
-def stranded(pod: Pod, facts: Facts) -> tuple[VolumeClaim, ...]:
-    """Claims of a pod that waits whose volumes fit no node that there is; empty also when that is not known."""
-    listed = facts.claims.get(pod.namespace)
-    if pod.node or pod.is_terminating or not facts.nodes.value or listed is None or facts.volumes.value is None:
+def find_stranded_claims(pod: Pod, snapshot: ClusterSnapshot) -> tuple[VolumeClaim, ...]:
+    """Return the PVCs of an unscheduled pod whose volumes fit no existing node. Return nothing if that is unknown."""
+    claims = snapshot.claims.get(pod.namespace)
+    if pod.node or pod.is_terminating or not snapshot.nodes.value or claims is None or snapshot.volumes.value is None:
         return ()
-    volumes = {volume.name: volume for volume in facts.volumes.value}
-    found: list[VolumeClaim] = []
-    for claim in listed.value or ():
+    volumes = {volume.name: volume for volume in snapshot.volumes.value}
+    stranded: list[VolumeClaim] = []
+    for claim in claims.value or ():
         volume = volumes.get(claim.volume)
         if volume is None or claim.name not in pod.spec.claims:
             continue
-        if not any(fits_volume(volume, node) for node in facts.nodes.value):
-            found.append(claim)
-    return tuple(found)
+        if not any(can_mount_volume(volume, node) for node in snapshot.nodes.value):
+            stranded.append(claim)
+    return tuple(stranded)
 
 
-def discard_offer(pod: Pod, facts: Facts) -> Action | None:
-    """For a member that waits for a node that is gone for good; None for any other."""
-    claims = stranded(pod, facts)
+def find_discard_action(pod: Pod, snapshot: ClusterSnapshot) -> Action | None:
+    """Return the action that discards a member waiting for a permanently lost node, or None for any other pod."""
+    claims = find_stranded_claims(pod, snapshot)
     if not claims:
         return None
     names = ", ".join(claim.name for claim in claims)
@@ -109,90 +122,107 @@ def discard_offer(pod: Pod, facts: Facts) -> Action | None:
     return Action(ActionKind.DISCARD_MEMBER, f"{pod.namespace}/{pod.name}", text, pod.name)
 
 
-def find_member(target: str, facts: Facts, ensembles: Sequence[Ensemble]) -> tuple[Ensemble, Pod]:
-    """Return the ensemble and the pod that `NAMESPACE/POD` names. Raises NotNow."""
+def find_member(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> tuple[Ensemble, Pod]:
+    """Return the ensemble and the pod that `NAMESPACE/POD` names, or raise `RemediationRejectedError`."""
     for ensemble in ensembles:
-        for pod in facts.members_pods(ensemble):
+        for pod in snapshot.get_member_pods(ensemble):
             if f"{pod.namespace}/{pod.name}" == target:
                 return ensemble, pod
-    raise NotNow(f"{target} is not a member of any ensemble here")
+    raise RemediationRejectedError(f"{target} is not a member of any ensemble here")
 
 
-def _discard(target: str, facts: Facts, ensembles: Sequence[Ensemble], now: float) -> tuple[Mend, ...]:
-    """Delete a member's claims and pod. The caller also has to pass the shared gates (see `run.acting`)."""
-    ensemble, pod = find_member(target, facts, ensembles)
-    claims = stranded(pod, facts)
+def _plan_discard(
+    target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], now: float
+) -> tuple[Remediation, ...]:
+    """Plan the deletion of a member's PVCs and pod. The caller must also check `evaluate_shared_gates`."""
+    ensemble, pod = find_member(target, snapshot, ensembles)
+    claims = find_stranded_claims(pod, snapshot)
     if not claims:
-        raise NotNow(f"no volume of {pod.name} is tied to a node that is gone")
-    _others_serve(pod, facts, ensemble, now)
+        raise RemediationRejectedError(f"no volume of {pod.name} is tied to a node that is gone")
+    _require_others_serving(pod, snapshot, ensemble, now)
     return (*(DeleteClaim(claim) for claim in claims), DeletePod(pod.key))
 
 
-def _others_serve(pod: Pod, facts: Facts, ensemble: Ensemble, now: float) -> None:
+def _require_others_serving(pod: Pod, snapshot: ClusterSnapshot, ensemble: Ensemble, now: float) -> None:
     """Require more than the quorum gate does: a copy of the data is deleted only while every other copy is up."""
-    others = [m for m in facts.members(ensemble) if m.pod.uid != pod.uid]
+    others = [m for m in snapshot.list_members(ensemble) if m.pod.uid != pod.uid]
     down = [m.pod.name for m in others if m.pod.is_terminating or not m.report.is_serving(now)]
-    down += [server.host for server in find_voters_without_pod(facts.members(ensemble), facts.config(ensemble))]
+    down += [
+        server.host
+        for server in find_voters_without_pod(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
+    ]
     if down:
-        raise NotNow(f"{', '.join(down)}: not serving, and {pod.name}'s data is deleted only while all others serve")
+        raise RemediationRejectedError(
+            f"{', '.join(down)}: not serving, and {pod.name}'s data is deleted only while all others serve"
+        )
     if not others:
-        raise NotNow(f"no other member holds a copy of {pod.name}'s data")
+        raise RemediationRejectedError(f"no other member holds a copy of {pod.name}'s data")
 
 
-def _budget(target: str, facts: Facts, ensembles: Sequence[Ensemble]) -> tuple[Mend, ...]:
+def _plan_budget(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> tuple[Remediation, ...]:
     ensemble = next((e for e in ensembles if f"{e.namespace}/{e.name}" == target), None)
     if ensemble is None:
-        raise NotNow(f"{target} is not an ensemble here")
-    listed = facts.budgets_in(ensemble.namespace)
-    if listed.value is None:
-        raise NotNow(listed.why)
-    covering = {b.name for pod in facts.members_pods(ensemble) for b in find_pod_budgets(pod, listed.value)}
+        raise RemediationRejectedError(f"{target} is not an ensemble here")
+    budgets = snapshot.get_budgets(ensemble.namespace)
+    if budgets.value is None:
+        raise RemediationRejectedError(budgets.reason)
+    covering = {b.name for pod in snapshot.get_member_pods(ensemble) for b in find_pod_budgets(pod, budgets.value)}
     if covering:
-        raise NotNow(f"{', '.join(sorted(covering))} covers it already")
+        raise RemediationRejectedError(f"{', '.join(sorted(covering))} covers it already")
     selector = ensemble.statefulset.selector
     if selector is None or not selector.requirements:
-        raise NotNow(f"{target} has no selector that a budget could use")
-    near = [pod for pod in facts.bound_pods() if pod.namespace == ensemble.namespace and selector.matches(pod.labels)]
-    strange = [pod.name for pod in near if not ensemble.owns(pod)]
-    if not ensemble.is_statefulset and strange:
-        raise NotNow(f"{strange[0]} has all labels that its members have in common, and is none of them")
-    least = _least_available(ensemble)
-    most = "" if least else "1"
+        raise RemediationRejectedError(f"{target} has no selector that a budget could use")
+    matching = [
+        pod
+        for pod in snapshot.list_bound_pods()
+        if pod.namespace == ensemble.namespace and selector.matches(pod.labels)
+    ]
+    non_members = [pod.name for pod in matching if not ensemble.owns(pod)]
+    if not ensemble.is_statefulset and non_members:
+        raise RemediationRejectedError(
+            f"{non_members[0]} has all labels that its members have in common, and is none of them"
+        )
+    min_available = _compute_min_available(ensemble)
+    max_unavailable = "" if min_available else "1"
     budget = DisruptionBudget(
-        ensemble.namespace, f"{ensemble.name}-pdb", "", selector=selector, min_available=least, max_unavailable=most
+        ensemble.namespace,
+        f"{ensemble.name}-pdb",
+        "",
+        selector=selector,
+        min_available=min_available,
+        max_unavailable=max_unavailable,
     )
     return (CreateBudget(budget),)
 
 
-def _least_available(ensemble: Ensemble) -> str:
-    """minAvailable as a number, which counts pods: a limit on those that are unavailable needs owners with a scale.
-    Empty where they have one."""
-    scaled = all(crew.controller is None or crew.controller.kind in SCALED for crew in ensemble.parts)
-    return "" if scaled else str(max(1, ensemble.statefulset.replicas - 1))
+def _compute_min_available(ensemble: Ensemble) -> str:
+    """Return minAvailable as a pod count, or "" if all owners have a scale, which maxUnavailable requires."""
+    scalable = all(group.controller is None or group.controller.kind in SCALABLE_KINDS for group in ensemble.parts)
+    return "" if scalable else str(max(1, ensemble.statefulset.replicas - 1))
 
 
-def limit_in_words(ensemble: Ensemble) -> str:
-    """What a budget made here would say."""
-    least = _least_available(ensemble)
-    return f"minAvailable: {least}" if least else "maxUnavailable: 1"
+def describe_proposed_limit(ensemble: Ensemble) -> str:
+    """Describe the limit of the PDB that zktui would create for this ensemble."""
+    min_available = _compute_min_available(ensemble)
+    return f"minAvailable: {min_available}" if min_available else "maxUnavailable: 1"
 
 
-def words(change: Mend) -> str:
-    """What is about to be done, for the journal."""
+def describe_remediation(change: Remediation) -> str:
+    """Describe the change for the journal."""
     match change:
         case TaintNode(node, taint, present=True):
             return f"taint {node.name} with {taint.key}={taint.value}:{taint.effect}"
         case TaintNode(node, taint):
             return f"take the taint {taint.key}:{taint.effect} off {node.name}"
         case CreateBudget(budget):
-            return f"create the budget {budget.namespace}/{budget.name} with {_limit(budget)}"
+            return f"create the budget {budget.namespace}/{budget.name} with {_describe_limit(budget)}"
         case DeleteClaim(claim):
             return f"delete claim {claim.namespace}/{claim.name} (uid {claim.uid[:8]}), whose node is gone"
         case DeletePod(pod):
             return f"delete pod {pod.namespace}/{pod.name} (uid {pod.uid[:8]}), so that it comes back with a new claim"
 
 
-def _limit(budget: DisruptionBudget) -> str:
+def _describe_limit(budget: DisruptionBudget) -> str:
     return (
         f"minAvailable {budget.min_available}" if budget.min_available else f"maxUnavailable {budget.max_unavailable}"
     )

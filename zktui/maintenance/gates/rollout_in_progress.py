@@ -1,7 +1,7 @@
-"""An update of a StatefulSet's pods, as it stands in the way of anyone who moves them.
+"""Detection of StatefulSet updates that conflict with moving the StatefulSet's pods.
 
-Its controller replaces pods without asking any budget; below the partition it leaves them as they are, and makes them
-again from the revision that they have.
+The controller replaces pods without consulting any PDB. It leaves pods below the partition alone, and recreates them
+with their existing revision.
 """
 
 from __future__ import annotations
@@ -11,69 +11,84 @@ from collections.abc import Sequence
 from zktui.core import command_hints
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
-from zktui.maintenance.model.run import Finding, Level
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.recreation import status_of, updating
-from zktui.maintenance.state.lease import Work, holds, work_of
+from zktui.maintenance.model.run import Finding, FindingLevel
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.recreation import describe_update_in_progress, format_rollout_status_command
+from zktui.maintenance.state.lease import OperationKind, describe_holder, parse_operation_kind
 
 
-def under_way(owner: StatefulSet, pods: Sequence[Pod]) -> str:
-    """That its controller is replacing pods, or will by itself, in words; empty when it leaves all as they are.
+def describe_active_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str:
+    """Describe the update in which the controller is replacing pods or will do so unprompted. Return "" if none.
 
-    An undone update has no newer revision than the one before it: only the pods tell that some are still to go.
+    An undone update has no newer revision than the previous one, so only the pods show that replacements remain.
     """
-    rolls = owner.update_strategy == "RollingUpdate"
-    goes = rolls and any(parse_ordinal(p.name) >= owner.first_ordinal + owner.partition for p in _old(owner, pods))
-    if not goes and not owner.is_updating:
-        return ""
-    return f"a rolling update is in progress ({owner.updated_replicas} of {owner.replicas} updated)"
-
-
-def held_update(owner: StatefulSet, pods: Sequence[Pod]) -> str:
-    """That its partition keeps an update from going on, in words; empty when there is none, or it does go on."""
-    old = _old(owner, pods)
-    if owner.update_strategy != "RollingUpdate" or not old or under_way(owner, pods):
-        return ""
-    return (
-        f"its update is held at partition {owner.partition}, with {', '.join(p.name for p in old)} on another revision"
+    is_rolling = statefulset.update_strategy == "RollingUpdate"
+    has_pending_pods = is_rolling and any(
+        parse_ordinal(p.name) >= statefulset.first_ordinal + statefulset.partition
+        for p in _list_outdated_pods(statefulset, pods)
     )
+    if not has_pending_pods and not statefulset.is_updating:
+        return ""
+    return f"a rolling update is in progress ({statefulset.updated_replicas} of {statefulset.replicas} updated)"
 
 
-def _old(owner: StatefulSet, pods: Sequence[Pod]) -> tuple[Pod, ...]:
-    newest = owner.update_revision
+def describe_paused_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str:
+    """Describe the update that the partition holds back. Return "" if there is no update or it is progressing."""
+    outdated = _list_outdated_pods(statefulset, pods)
+    if statefulset.update_strategy != "RollingUpdate" or not outdated or describe_active_update(statefulset, pods):
+        return ""
+    return f"its update is held at partition {statefulset.partition}, with {', '.join(p.name for p in outdated)} on another revision"
+
+
+def _list_outdated_pods(statefulset: StatefulSet, pods: Sequence[Pod]) -> tuple[Pod, ...]:
+    newest = statefulset.update_revision
     return tuple(p for p in pods if newest and p.revision and p.revision != newest and not p.is_terminating)
 
 
-def driver(facts: Facts, ensemble: Ensemble) -> str:
-    """Who is rolling out an update here, by the lease, in words; empty when nobody is."""
-    read = facts.leases.get(ensemble.namespace)
-    lease = read.value if read is not None else None
-    return holds(lease) if lease is not None and work_of(lease.holder) is Work.ROLLOUT else ""
+def describe_rollout_holder(snapshot: ClusterSnapshot, ensemble: Ensemble) -> str:
+    """Describe the holder of the Lease if it is running a rollout, else return ""."""
+    observation = snapshot.leases.get(ensemble.namespace)
+    lease = observation.value if observation is not None else None
+    return (
+        describe_holder(lease)
+        if lease is not None and parse_operation_kind(lease.holder) is OperationKind.ROLLOUT
+        else ""
+    )
 
 
-def update_finding(facts: Facts, ensemble: Ensemble, crew: Ensemble) -> Finding | None:
-    """What a review says of an update that goes on by itself, that somebody drives, or that is held and nobody does."""
+def check_update(snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble) -> Finding | None:
+    """Return the finding on an update that is automatic, driven by a zktui rollout, or paused and unattended."""
     name = f"{ensemble.namespace}/{ensemble.name}"
-    pods = [pod for pod in facts.members_pods(ensemble) if crew.owns(pod)]
-    if crew.controller is not None:
-        replaced = updating(crew, pods)
-        look = status_of(crew)
-        return Finding(Level.STOP, f"{name}: {replaced}", look, "updating", command=look) if replaced else None
-    owner = facts.statefulset(crew)
-    if owner.value is None:
-        return Finding(Level.STOP, owner.why, code="statefulset-unknown")
-    owner = owner.value
-    goes, held, who = under_way(owner, pods), held_update(owner, pods), driver(facts, ensemble)
-    if who and (goes or held):
-        look = command_hints.format_zktui("rollout", "status", owner.name, namespace=owner.namespace)
-        return Finding(Level.WARN, f"{name}: {who}: a run waits until it ends", look, "updating", command=look)
-    if goes:
+    pods = [pod for pod in snapshot.get_member_pods(ensemble) if group.owns(pod)]
+    if group.controller is not None:
+        update = describe_update_in_progress(group, pods)
+        command = format_rollout_status_command(group)
+        return Finding(FindingLevel.STOP, f"{name}: {update}", command, "updating", command=command) if update else None
+    statefulset = snapshot.get_statefulset(group)
+    if statefulset.value is None:
+        return Finding(FindingLevel.STOP, statefulset.reason, code="statefulset-unknown")
+    statefulset = statefulset.value
+    active, paused, holder = (
+        describe_active_update(statefulset, pods),
+        describe_paused_update(statefulset, pods),
+        describe_rollout_holder(snapshot, ensemble),
+    )
+    if holder and (active or paused):
+        command = command_hints.format_zktui("rollout", "status", statefulset.name, namespace=statefulset.namespace)
+        return Finding(
+            FindingLevel.WARN, f"{name}: {holder}: a run waits until it ends", command, "updating", command=command
+        )
+    if active:
         text = f"{name}: a rolling update is in progress, which deletes pods without asking any budget"
-        look = command_hints.format_kubectl("rollout", "status", f"sts/{owner.name}", namespace=owner.namespace)
-        return Finding(Level.STOP, text, look, "updating", command=look)
-    if held:
-        text = f"{name}: {held}, and not in progress: members keep their revision when they move"
-        onward = command_hints.format_zktui("rollout", "resume", owner.name, namespace=owner.namespace)
-        undo = "" if owner.update_revision == owner.current_revision else ", or undo"
-        return Finding(Level.WARN, text, f"{onward}{undo}", "update-held", command=onward)
+        command = command_hints.format_kubectl(
+            "rollout", "status", f"sts/{statefulset.name}", namespace=statefulset.namespace
+        )
+        return Finding(FindingLevel.STOP, text, command, "updating", command=command)
+    if paused:
+        text = f"{name}: {paused}, and not in progress: members keep their revision when they move"
+        resume_command = command_hints.format_zktui(
+            "rollout", "resume", statefulset.name, namespace=statefulset.namespace
+        )
+        undo = "" if statefulset.update_revision == statefulset.current_revision else ", or undo"
+        return Finding(FindingLevel.WARN, text, f"{resume_command}{undo}", "update-held", command=resume_command)
     return None

@@ -1,1 +1,1 @@
-"""What a maintenance is made of: options, plans, runs, and the words for them."""
+"""The types for the options, plans and runs of a maintenance."""

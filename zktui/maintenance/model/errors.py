@@ -1,4 +1,4 @@
-"""Why a run can't begin, as errors. Each message is one sentence for people; nothing was changed."""
+"""Errors that prevent a run from starting. Each message is one sentence for the user, and nothing was changed."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ READ_ONLY_REASON = "zktui is read-only here."
 """The reason that a read-only service gives if its creator supplied none."""
 
 
-class CannotBegin(Exception):
-    """The run was not begun. `hint` is what to do next."""
+class RunStartError(Exception):
+    """The run did not start. `hint` tells the user what to do next."""
 
     def __init__(self, message: str, hint: str = "") -> None:
         super().__init__(message)
@@ -15,41 +15,41 @@ class CannotBegin(Exception):
         self.hint = hint
 
 
-class ReadOnlyError(CannotBegin):
-    """Changes are disabled by --read-only or by the configuration file, or the plan's review says stop."""
+class ReadOnlyError(RunStartError):
+    """Changes are disabled by --read-only or the configuration file, or the plan has a STOP finding."""
 
 
-class PlanStopped(ReadOnlyError):
-    """The review says stop; the findings say why."""
+class PlanBlockedError(ReadOnlyError):
+    """The plan has a STOP finding."""
 
 
-class Unacknowledged(CannotBegin):
-    """A finding asks to be accepted by its code before a run may begin, and was not."""
+class UnacknowledgedFindingError(RunStartError):
+    """A finding must be acknowledged by its code before the run can start."""
 
 
-class NoNodes(CannotBegin):
-    """No node was found by the labels or the ensemble that were named, or they could not be read."""
+class NoNodesError(RunStartError):
+    """No node matches the given labels or ensemble, or the nodes could not be read."""
 
 
-class RunUnderWay(CannotBegin):
-    """One run at a time."""
+class RunInProgressError(RunStartError):
+    """Another run is in progress, and only one can run at a time."""
 
 
-class NotFree(CannotBegin):
-    """Somebody may still be at this run: `wait` seconds until it is free, None when that is not known."""
+class RunStillHeldError(RunStartError):
+    """Another process may still be driving this run. `wait` is the seconds until it is free, or None if unknown."""
 
     def __init__(self, message: str, hint: str = "", wait: float | None = None) -> None:
         super().__init__(message, hint)
         self.wait = wait
 
 
-class WordMissing(CannotBegin):
-    """Taking over another's run takes its id, typed."""
+class ConfirmationMissingError(RunStartError):
+    """Taking over another holder's run requires its id as confirmation."""
 
 
-class SomebodyElse(CannotBegin):
-    """Somebody else moves members of this namespace, by its lease: one at a time."""
+class LeaseHeldError(RunStartError):
+    """Another holder has this namespace's Lease, and only one operation can move members at a time."""
 
 
-class LeaseDenied(CannotBegin):
-    """The right to read or write the lease is missing."""
+class LeaseDeniedError(RunStartError):
+    """The user lacks permission to read or write the Lease."""

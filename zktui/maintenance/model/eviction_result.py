@@ -1,4 +1,4 @@
-"""What an eviction's reply means. Source: the table of replies in the rules of maintenance, seen on Kubernetes 1.37."""
+"""Classification of eviction replies. It follows the maintenance rules' reply table, observed on Kubernetes 1.37."""
 
 from __future__ import annotations
 
@@ -10,14 +10,19 @@ from msgspec import Struct
 
 from zktui.core.interfaces import EvictionReceipt, Rejection, Reply, Success
 
-_DENIED = re.compile(r"""admission webhook "([^"]+)" denied|ValidatingAdmissionPolicy '([^']+)' .*denied request""")
-"""Whatever the code: a webhook chooses its own (400 to 599), and a policy's is 422, 403, 413 or 401."""
-HINT = 10.0
-"""Seconds: the server's own hint after a budget's refusal; it is 0 when the status is not current."""
+_ADMISSION_DENIAL_PATTERN = re.compile(
+    r"""admission webhook "([^"]+)" denied|ValidatingAdmissionPolicy '([^']+)' .*denied request"""
+)
+"""Applies to any status code: a webhook chooses its own (400 to 599), and a policy uses 422, 403, 413 or 401."""
+SERVER_RETRY_DELAY = 10.0
+"""The server's Retry-After in seconds when a PDB rejects an eviction. It sends 0 if the PDB's status is stale."""
 
 
-def perhaps_done(reply: Reply[Any]) -> bool:
-    """It may have been carried out: nobody answered, or a gateway did that may have passed it on (5xx)."""
+def is_outcome_unknown(reply: Reply[Any]) -> bool:
+    """Return whether the request may have taken effect: it was sent and got no response, or got a 5xx.
+
+    A gateway that replies with a 5xx may already have forwarded the request.
+    """
     match reply:
         case Success():
             return False
@@ -27,77 +32,89 @@ def perhaps_done(reply: Reply[Any]) -> bool:
             return reply.sent
 
 
-class Outcome(enum.StrEnum):
+class EvictionOutcome(enum.StrEnum):
     GRANTED = "granted"
-    """201: wait until the pod is absent or has another UID."""
+    """201. Wait until the pod is absent or has another UID."""
     GONE = "gone"
-    """404: read to be sure."""
+    """404. Read the pod to confirm."""
     REPLAN = "replan"
-    """409: the UID is another; the budget has been spent all the same."""
-    CLOSED = "closed"
-    """429 by the budget: wait for it to change."""
+    """409. The pod has another UID, but the PDB's allowance was spent anyway."""
+    BLOCKED_BY_PDB = "closed"
+    """429 from the PDB. Wait for the PDB to change."""
     THROTTLED = "throttled"
-    """429 by anything else: wait for as long as it says."""
-    HELD = "held"
-    """Refused with a cause, by an admission webhook or policy, or with a 401: told as it is, tried again later."""
+    """429 from anything else. Wait for the Retry-After period."""
+    REJECTED = "held"
+    """Rejected with a cause, by an admission webhook or policy, or with a 401. Report the reply and retry later."""
     FORBIDDEN = "forbidden"
     """A permission is missing."""
-    BROKEN = "broken"
-    """500: more than one budget covers the pod."""
+    MULTIPLE_PDBS = "broken"
+    """500. More than one PDB covers the pod."""
     UNKNOWN = "unknown"
-    """Nobody knows: read first."""
+    """The eviction may have happened. Read the cluster before anything else."""
     NOT_SENT = "not-sent"
 
 
-class Judged(Struct, frozen=True):
-    outcome: Outcome
-    words: str
-    wait: float = 0.0
-    """Seconds before the next try, unless the budget changes first."""
+class EvictionResult(Struct, frozen=True):
+    outcome: EvictionOutcome
+    message: str
+    retry_delay: float = 0.0
+    """Seconds before the next attempt, unless the PDB changes first."""
 
 
-def judge_reply(reply: Reply[EvictionReceipt], tries: int) -> Judged:
-    """`tries` counts this one; the wait after a refusal doubles with it, from 1 s up to the server's hint."""
-    backoff = min(HINT, 2.0 ** min(tries - 1, 5))
+def classify_reply(reply: Reply[EvictionReceipt], attempts: int) -> EvictionResult:
+    """Classify the reply to an eviction.
+
+    `attempts` includes this attempt. The delay after a rejection doubles with each one, from 1 s up to
+    `SERVER_RETRY_DELAY`.
+    """
+    backoff = min(SERVER_RETRY_DELAY, 2.0 ** min(attempts - 1, 5))
     match reply:
         case Success(value=value, code=code):
-            return Judged(Outcome.GRANTED, f"{code}{': ' + value.message if value.message else ''}")
+            return EvictionResult(EvictionOutcome.GRANTED, f"{code}{': ' + value.message if value.message else ''}")
         case Rejection():
-            return _judge_refusal(reply, backoff)
+            return _classify_rejection(reply, backoff)
         case _:
-            outcome = Outcome.UNKNOWN if reply.sent else Outcome.NOT_SENT
-            return Judged(outcome, f"no answer: {reply.error}", 2.0 if reply.sent else backoff)
+            outcome = EvictionOutcome.UNKNOWN if reply.sent else EvictionOutcome.NOT_SENT
+            return EvictionResult(outcome, f"no answer: {reply.error}", 2.0 if reply.sent else backoff)
 
 
-def _judge_refusal(reply: Rejection, backoff: float) -> Judged:
+def _classify_rejection(reply: Rejection, backoff: float) -> EvictionResult:
     causes = "; ".join(f"{cause.message or cause.reason}" for cause in reply.causes)
-    words = f"{reply.code}, {reply.message}{' ' + causes if causes and causes not in reply.message else ''}"
-    denied = _DENIED.search(reply.message)
-    if denied is not None:
-        asked = reply.retry_after if reply.code == 429 else None
-        return Judged(Outcome.HELD, f"denied by {denied[1] or denied[2]}: {words}", asked or 3 * HINT)
+    message = f"{reply.code}, {reply.message}{' ' + causes if causes and causes not in reply.message else ''}"
+    denial = _ADMISSION_DENIAL_PATTERN.search(reply.message)
+    if denial is not None:
+        retry_after = reply.retry_after if reply.code == 429 else None
+        return EvictionResult(
+            EvictionOutcome.REJECTED,
+            f"denied by {denial[1] or denial[2]}: {message}",
+            retry_after or 3 * SERVER_RETRY_DELAY,
+        )
     match reply.code:
         case 401:
             # The transport has tried to renew the credentials, so the next attempt may succeed.
             cause = "" if reply.message in ("", "Unauthorized", "HTTP 401") else f": {reply.message.rstrip('.')}"
             action = "The pod was not evicted. Retrying; if this repeats, log in again"
-            return Judged(Outcome.HELD, f"401, the API server rejected the credentials{cause}. {action}", backoff)
+            return EvictionResult(
+                EvictionOutcome.REJECTED, f"401, the API server rejected the credentials{cause}. {action}", backoff
+            )
         case 404:
-            return Judged(Outcome.GONE, words, 2.0)
+            return EvictionResult(EvictionOutcome.GONE, message, 2.0)
         case 409:
-            return Judged(Outcome.REPLAN, words, backoff)
+            return EvictionResult(EvictionOutcome.REPLAN, message, backoff)
         case 429 if reply.has_cause("DisruptionBudget"):
-            return Judged(Outcome.CLOSED, words, max(backoff, reply.retry_after or 0.0))
+            return EvictionResult(EvictionOutcome.BLOCKED_BY_PDB, message, max(backoff, reply.retry_after or 0.0))
         case 429:
-            return Judged(Outcome.THROTTLED, words, reply.retry_after if reply.retry_after is not None else backoff)
+            return EvictionResult(
+                EvictionOutcome.THROTTLED, message, reply.retry_after if reply.retry_after is not None else backoff
+            )
         case 403 if reply.causes:
-            return Judged(Outcome.HELD, words, HINT)
+            return EvictionResult(EvictionOutcome.REJECTED, message, SERVER_RETRY_DELAY)
         case 403:
-            return Judged(Outcome.FORBIDDEN, f"not permitted to create pods/eviction: {words}")
+            return EvictionResult(EvictionOutcome.FORBIDDEN, f"not permitted to create pods/eviction: {message}")
         case 500 if "more than one PodDisruptionBudget" in reply.message or "more than one" in causes:
-            return Judged(Outcome.BROKEN, words, 3 * HINT)
+            return EvictionResult(EvictionOutcome.MULTIPLE_PDBS, message, 3 * SERVER_RETRY_DELAY)
         case code if code >= 500:
-            # A gateway or an overloaded server may have passed it on: read first.
-            return Judged(Outcome.UNKNOWN, words, backoff)
+            # A gateway or an overloaded server may have forwarded the request, so read first.
+            return EvictionResult(EvictionOutcome.UNKNOWN, message, backoff)
         case _:
-            return Judged(Outcome.HELD, words, 3 * HINT)
+            return EvictionResult(EvictionOutcome.REJECTED, message, 3 * SERVER_RETRY_DELAY)

@@ -1,39 +1,48 @@
-"""No member is evicted without any grace.
+"""Rules that keep a member from being evicted with a grace period of zero.
 
-With `gracePeriodSeconds: 0` the API server deletes the Pod object at once, whatever still runs on its node. The
-StatefulSet then makes a pod of the same name, and so a second server with the same myid, while the first may serve and
-write for its full grace. For other pods it means what it means to kubectl.
+With `gracePeriodSeconds: 0` the API server deletes the Pod object immediately, even if its containers still run. The
+StatefulSet then creates a pod of the same name, and so a second server with the same myid, while the first may serve
+and write for its full grace period. For other pods, zero means the same as in kubectl.
 """
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
-from zktui.maintenance.model.run import Finding, Level, Needs, Options, PodVerdict, Verdict
+from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, PodDrainVerdict, RemedyKind
 
-WHY = (
+ZERO_GRACE_MESSAGE = (
     "--grace-period 0 deletes the Pod at once, while its server may run on for its full grace: "
     "a second server with the same myid could start"
 )
 
 
-def grace_of(options: Options, *, server: bool) -> int | None:
-    """Seconds with which a run evicts this pod; None: its own. `server`: a ZooKeeper server, of whatever ensemble.
+def resolve_grace_period(options: Options, *, is_server: bool) -> int | None:
+    """Return the grace period in seconds for evicting a pod, or None to use the pod's own.
 
-    A review lets no run begin that would evict a server with 0. But one may have come since, and an earlier version
-    began such runs, which can be resumed.
+    `is_server` marks a ZooKeeper server of any ensemble. The review blocks a run that would evict a server with 0.
+    However, a server may have arrived since the review, and runs started with 0 by an earlier version can be resumed.
     """
-    return None if server and options.grace_period == 0 else options.grace_period
+    return None if is_server and options.grace_period == 0 else options.grace_period
 
 
-def once_begun(options: Options) -> Options:
-    """What a run sorts pods by: by then no server is refused for its grace, but has its own."""
+def without_zero_grace(options: Options) -> Options:
+    """Return the options for classifying pods during a run, where a zero grace period does not refuse a server.
+
+    The server is evicted with its own grace period instead.
+    """
     return replace(options, grace_period=None) if options.grace_period == 0 else options
 
 
-def with_its_grace(member: PodVerdict, options: Options) -> PodVerdict:
-    """A member's verdict, refused where it would be evicted with no grace."""
-    if options.grace_period != 0 or member.verdict is Verdict.STAY:
+def refuse_zero_grace(member: PodDrainVerdict, options: Options) -> PodDrainVerdict:
+    """Return the member's verdict, changed to REFUSE if it would be evicted with a zero grace period."""
+    if options.grace_period != 0 or member.action is DrainAction.SKIP:
         return member
-    stop = Finding(Level.STOP, WHY, "--grace-period of 1 or more, or none", "no-grace", needs=Needs.OPTION)
-    return replace(member, verdict=Verdict.REFUSE, findings=(stop, *member.findings))
+    stop = Finding(
+        FindingLevel.STOP,
+        ZERO_GRACE_MESSAGE,
+        "--grace-period of 1 or more, or none",
+        "no-grace",
+        remedy_kind=RemedyKind.OPTION,
+    )
+    return replace(member, action=DrainAction.REFUSE, findings=(stop, *member.findings))

@@ -1,6 +1,6 @@
-"""The options of a run, and how people meet each of them: as a flag, in the wizard, in a review and in a report.
+"""The options of a run, and their presentation as flags and in the wizard, the review and the report.
 
-Standard library alone: the command line is read before anything else is loaded.
+This module imports nothing else from zktui, because the command line is parsed before anything else is loaded.
 """
 
 from __future__ import annotations
@@ -12,143 +12,168 @@ from msgspec import Struct
 
 class HoldKind(enum.StrEnum):
     ASK = "ask"
-    """Hold until the operator says uncordon."""
+    """Hold until the user asks for the uncordon."""
     SECONDS = "seconds"
-    """Hold for so long, then uncordon."""
+    """Hold for a fixed time, then uncordon."""
     LEAVE = "leave"
-    """Leave the node cordoned, as kubectl drain does, and say so. Only for the last node of a plan."""
+    """Leave the node cordoned, as kubectl drain does, and report that. Applies only to the last node of a plan."""
 
 
 class Hold(Struct, frozen=True):
-    """What happens once a node is drained and the operator may work on it."""
+    """The policy for the time after a node is drained, during which the user can work on it."""
 
     kind: HoldKind = HoldKind.ASK
     seconds: float = 0.0
 
 
 class Options(Struct, frozen=True):
-    """kubectl drain's options under their own names, and zktui's."""
+    """The options of kubectl drain, under the same names, and zktui's own options."""
 
     grace_period: int | None = None
     """Seconds for each pod to terminate; None uses the pod's own."""
     timeout: float = 0.0
-    """Seconds for which one pod may take to leave, or a gate to open, before the run fails; 0 means no limit."""
+    """Seconds that a pod may take to leave, or a gate to open, before the run fails. 0 means no limit."""
     delete_emptydir_data: bool = False
     ignore_daemonsets: bool = False
     force: bool = False
-    """Also evict pods that no controller will make again."""
+    """Also evict pods that no controller will recreate."""
     pod_selector: str = ""
     skip_wait_for_delete_timeout: int = 0
-    """Seconds after whose deletionTimestamp a terminating pod is no longer waited for; 0 waits for all."""
+    """Stop waiting for a terminating pod this many seconds after its deletionTimestamp. 0 waits for all pods."""
     accept_outage: bool = False
-    """For voters that the ensemble can't spare even if all serve, as any of one or two: their eviction is an outage."""
+    """Allow evicting a voter that even the healthy ensemble cannot spare, as with one or two voters.
+
+    Such an eviction is an outage.
+    """
     spare: int | None = None
-    """Voters to keep beyond a quorum, as far as the whole ensemble could give them; None means 1 with five or more
-    voters, else 0."""
+    """Voters to keep beyond a quorum, capped at what the healthy ensemble can spare.
+
+    None means 1 with five or more voters, else 0.
+    """
     dwell: float | None = None
-    """Seconds a returned member must serve before the next may go; None means syncLimit x tickTime."""
+    """The stabilization period: seconds that a rejoined member must serve before the next one is evicted.
+
+    None means syncLimit x tickTime.
+    """
     hold: Hold = Hold()
     cordon_ahead: bool = True
-    """Cordon nodes still to be drained ahead, where there is room elsewhere, so that no member lands there."""
+    """Cordon the later nodes in advance, if there is capacity elsewhere, so that no member moves to them."""
     keep_node: bool = False
-    """Ask autoscalers, by their own annotations, to leave a node alone while this run has it cordoned."""
+    """Set the autoscalers' annotations that protect a node from removal while this run has it cordoned."""
     probe: bool = True
-    """Keep a client session at each member while the run is under way, to tell what clients feel."""
+    """Keep a client session on each member during the run, to measure client impact."""
     probe_writes: bool = False
-    """Have those sessions write too, each to an ephemeral znode of its own in the root."""
+    """Make the probe sessions write too, each to its own ephemeral znode under the root."""
     acknowledged: frozenset[str] = frozenset()
-    """Codes of the findings that were read and accepted, among those that ask for it."""
+    """The codes of the findings that the user has acknowledged."""
 
 
-class Kind(enum.Enum):
-    """What can be said of an option."""
+class OptionKind(enum.Enum):
+    """The type of an option's value."""
 
     SWITCH = enum.auto()
     SECONDS = enum.auto()
-    """A whole number of them."""
+    """A whole number of seconds."""
     DURATION = enum.auto()
-    """Seconds, or with units: 1h30m."""
+    """Seconds, or a duration with units such as 1h30m."""
     VOTERS = enum.auto()
     LABELS = enum.auto()
     CODES = enum.auto()
-    """One at a time, as often as wanted."""
+    """A repeatable flag that takes one code each time."""
     HOLD = enum.auto()
 
 
-class Option(Struct, frozen=True):
+class OptionSpec(Struct, frozen=True):
+    """The description of one option, from which its flag, help text and form field are built."""
+
     field: str
-    """Its name in `Options`."""
-    kind: Kind
-    text: str
-    """What it does, in one line; of a switch, what it does when it is on."""
-    more: str = ""
-    """What the flag's help says beside it."""
+    """The name of the field in `Options`."""
+    kind: OptionKind
+    summary: str
+    """One line on what the option does. For a switch, it describes the enabled state."""
+    details: str = ""
+    """Text that the flag's help adds in parentheses."""
     metavar: str = ""
-    kubectl: bool = False
-    """It is one of kubectl drain."""
+    from_kubectl: bool = False
+    """Whether kubectl drain has the same option."""
 
     @property
     def name(self) -> str:
         return "acknowledge" if self.field == "acknowledged" else self.field.replace("_", "-")
 
     @property
-    def on(self) -> bool:
-        """A switch that is on by itself: its flag turns it off."""
+    def is_on_by_default(self) -> bool:
+        """Whether this is a switch that is enabled by default, so that its flag disables it."""
         return getattr(Options(), self.field) is True
 
     @property
     def flag(self) -> str:
-        return f"--no-{self.name}" if self.on else f"--{self.name}"
+        return f"--no-{self.name}" if self.is_on_by_default else f"--{self.name}"
 
     @property
     def help(self) -> str:
-        text = f"do not {self.text}" if self.on else self.text
-        return f"{text} ({self.more})" if self.more else text
+        text = f"do not {self.summary}" if self.is_on_by_default else self.summary
+        return f"{text} ({self.details})" if self.details else text
 
 
-OPTIONS = (
-    Option(
+OPTION_SPECS = (
+    OptionSpec(
         "hold",
-        Kind.HOLD,
+        OptionKind.HOLD,
         "what happens once a node is drained",
         "default: ask before uncordoning it; leave: it stays cordoned",
         "ask|leave|SECONDS",
     ),
-    Option(
+    OptionSpec(
         "grace_period",
-        Kind.SECONDS,
+        OptionKind.SECONDS,
         "time for a pod to end; members need 1 or more",
         "-1: the pod's own",
         "SECONDS",
-        kubectl=True,
+        from_kubectl=True,
     ),
-    Option("timeout", Kind.DURATION, "time to wait for each pod", "0: no limit", "DURATION", kubectl=True),
-    Option("delete_emptydir_data", Kind.SWITCH, "also evict pods that lose the data of an emptyDir", kubectl=True),
-    Option("ignore_daemonsets", Kind.SWITCH, "leave the pods of DaemonSets where they are", kubectl=True),
-    Option("force", Kind.SWITCH, "also evict pods that no controller replaces", kubectl=True),
-    Option("pod_selector", Kind.LABELS, "evict only pods with these labels", "", "SELECTOR", kubectl=True),
-    Option(
+    OptionSpec(
+        "timeout", OptionKind.DURATION, "time to wait for each pod", "0: no limit", "DURATION", from_kubectl=True
+    ),
+    OptionSpec(
+        "delete_emptydir_data",
+        OptionKind.SWITCH,
+        "also evict pods that lose the data of an emptyDir",
+        from_kubectl=True,
+    ),
+    OptionSpec(
+        "ignore_daemonsets", OptionKind.SWITCH, "leave the pods of DaemonSets where they are", from_kubectl=True
+    ),
+    OptionSpec("force", OptionKind.SWITCH, "also evict pods that no controller replaces", from_kubectl=True),
+    OptionSpec(
+        "pod_selector", OptionKind.LABELS, "evict only pods with these labels", "", "SELECTOR", from_kubectl=True
+    ),
+    OptionSpec(
         "skip_wait_for_delete_timeout",
-        Kind.SECONDS,
+        OptionKind.SECONDS,
         "do not wait for pods that have been terminating for longer",
         "0: wait for all",
         "SECONDS",
-        kubectl=True,
+        from_kubectl=True,
     ),
-    Option("probe", Kind.SWITCH, "measure client interruptions"),
-    Option("probe_writes", Kind.SWITCH, "measure writes too, on znodes made for it"),
-    Option("accept_outage", Kind.SWITCH, "begin although quorum will be lost"),
-    Option("spare", Kind.VOTERS, "voters to keep beyond a quorum", "default: 1 of five or more, else 0", "VOTERS"),
-    Option(
+    OptionSpec("probe", OptionKind.SWITCH, "measure client interruptions"),
+    OptionSpec("probe_writes", OptionKind.SWITCH, "measure writes too, on znodes made for it"),
+    OptionSpec("accept_outage", OptionKind.SWITCH, "begin although quorum will be lost"),
+    OptionSpec(
+        "spare", OptionKind.VOTERS, "voters to keep beyond a quorum", "default: 1 of five or more, else 0", "VOTERS"
+    ),
+    OptionSpec(
         "dwell",
-        Kind.DURATION,
+        OptionKind.DURATION,
         "how long a member must be back before the next may go",
         "default: syncLimit",
         "DURATION",
     ),
-    Option("cordon_ahead", Kind.SWITCH, "cordon the nodes that are drained later"),
-    Option("keep_node", Kind.SWITCH, "ask autoscalers to spare a node while this run has it cordoned"),
-    Option("acknowledged", Kind.CODES, "accept the finding with this code, where it asks for that", "", "CODE"),
+    OptionSpec("cordon_ahead", OptionKind.SWITCH, "cordon the nodes that are drained later"),
+    OptionSpec("keep_node", OptionKind.SWITCH, "ask autoscalers to spare a node while this run has it cordoned"),
+    OptionSpec(
+        "acknowledged", OptionKind.CODES, "accept the finding with this code, where it asks for that", "", "CODE"
+    ),
 )
-"""In the order in which `zktui maintain --help` lists them."""
-BY_FIELD = {option.field: option for option in OPTIONS}
+"""All options, in the order of `zktui maintain --help`."""
+OPTION_SPECS_BY_FIELD = {option.field: option for option in OPTION_SPECS}

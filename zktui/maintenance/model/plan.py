@@ -1,6 +1,6 @@
-"""What a plan is made of: options, findings, landings, gates, steps, and the offers in them. All immutable.
+"""The immutable parts of a plan: findings, placements, gates, steps, and the actions that they offer.
 
-Times named `at` and `since` are monotonic seconds of the program's clock; `wall` is seconds since the epoch.
+Times named `at` and `closed_since` are monotonic seconds. `wall` is seconds since the epoch.
 """
 
 from __future__ import annotations
@@ -13,16 +13,16 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
 from zktui.maintenance.model.options import Options
 
-GATE_CLOSED = "gate-closed"
-"""The code of the finding that a run would wait before it evicts its first member."""
+GATE_CLOSED_CODE = "gate-closed"
+"""The code of the finding that a run would have to wait before evicting its first member."""
 
 
-class Level(enum.StrEnum):
+class FindingLevel(enum.StrEnum):
     INFO = "info"
     WARN = "warn"
-    """The run can go; the person should know."""
+    """The run can start, but the user should know about this."""
     STOP = "stop"
-    """The run can't start, or this pod can't go, as things are and with these options."""
+    """The run cannot start, or the pod cannot be evicted, in the current state and with these options."""
 
 
 class ActionKind(enum.StrEnum):
@@ -30,295 +30,304 @@ class ActionKind(enum.StrEnum):
     OVERRIDE = "override"
     ABORT = "abort"
     CREATE_BUDGET = "create-budget"
-    """Make a PodDisruptionBudget with maxUnavailable 1 for the ensemble `target` (namespace/name)."""
+    """Create a PodDisruptionBudget that allows one disruption for the ensemble `target` (namespace/name)."""
     OUT_OF_SERVICE = "out-of-service"
-    """Taint the dead node `target` so that its pods are released; only for one that is powered off."""
+    """Taint the dead node `target` so that its pods are released. The node must be powered off."""
     IN_SERVICE = "in-service"
-    """Take that taint off the node `target` again, once it is back."""
+    """Remove the out-of-service taint from the node `target` once it is back."""
     DISCARD_MEMBER = "discard-member"
-    """Delete the claims of the pod `target` (namespace/name), tied to a node that is gone for good, and the pod."""
+    """Delete the pod `target` (namespace/name) and its PVCs, which are bound to a permanently lost node."""
 
 
-POWERED_OFF = "powered off"
-"""What must be typed before a node is declared out of service."""
+POWERED_OFF_CONFIRMATION = "powered off"
+"""The text that the user must type before a node is declared out of service."""
 
 
 class Action(Struct, frozen=True):
-    """The one thing that would open a gate or settle a finding, which the wizard offers on a key."""
+    """An action that would open a gate or resolve a finding. The wizard offers it on a key."""
 
     kind: ActionKind
     target: str
     text: str
-    typed: str = ""
-    """What the operator must type before it is done; empty when a key is enough."""
+    confirmation: str = ""
+    """The text that the user must type to confirm the action, or "" if a key press is enough."""
 
 
-class Needs(enum.StrEnum):
-    """Who or what can open a gate or settle a finding."""
+class RemedyKind(enum.StrEnum):
+    """The kind of remedy that opens a gate or resolves a finding."""
 
-    CHANGE = "change"
+    CLUSTER_CHANGE = "change"
     """Something in the cluster has to change."""
     OPTION = "option"
-    """Another option of this run."""
-    WORD = "word"
-    """The operator, by typing a word."""
-    RIGHT = "right"
-    """What it rests on may not be read: that says nothing of the ensemble."""
+    """The run needs different options."""
+    CONFIRMATION = "word"
+    """The user has to type a confirmation."""
+    PERMISSION = "right"
+    """A permission to read the evidence is missing, which implies nothing about the ensemble's health."""
 
     @property
-    def by_choice(self) -> bool:
-        """The operator alone decides."""
-        return self in (Needs.OPTION, Needs.WORD)
+    def is_user_choice(self) -> bool:
+        """Whether the remedy is only a decision by the user."""
+        return self in (RemedyKind.OPTION, RemedyKind.CONFIRMATION)
 
 
 class Finding(Struct, frozen=True):
-    """Something a review says. `unblock` is what would change it: an option, a command, an act."""
+    """One result of a review. `remedy` describes the option, command or action that would resolve it."""
 
-    level: Level
+    level: FindingLevel
     text: str
-    unblock: str = ""
+    remedy: str = ""
     code: str = ""
-    """A stable word for programs: daemonset, emptydir, unmanaged, no-landing, two-budgets, …"""
-    acknowledge: bool = False
-    """A run may begin only once the person has accepted this very code (Options.acknowledged)."""
+    """A stable identifier for scripts, such as daemonset, emptydir, unmanaged, no-landing or two-budgets."""
+    needs_acknowledgment: bool = False
+    """Whether a run can start only once this code is in `Options.acknowledged`."""
     action: Action | None = None
-    """What zktui could do about it when it is asked to."""
-    needs: Needs = Needs.CHANGE
+    """The action that zktui can take on request to resolve the finding."""
+    remedy_kind: RemedyKind = RemedyKind.CLUSTER_CHANGE
     command: str = ""
-    """The command line in `unblock`, where it has one."""
+    """The command line contained in `remedy`, if any."""
 
 
-class Verdict(enum.StrEnum):
+class DrainAction(enum.StrEnum):
     EVICT = "evict"
-    STAY = "stay"
-    """Not ours to move: mirror, DaemonSet, finished long ago."""
+    SKIP = "stay"
+    """The pod remains on the node: it is a mirror pod, belongs to a DaemonSet, or finished long ago."""
     REFUSE = "refuse"
-    """Would be evicted, but a rule forbids it with these options."""
+    """The pod would have to be evicted, but a rule forbids that with these options."""
 
 
-class PodVerdict(Struct, frozen=True):
-    """What a drain would do with one pod, by kubectl drain's own filters, with every finding kept."""
+class PodDrainVerdict(Struct, frozen=True):
+    """The result of applying kubectl drain's filters to one pod, with all findings."""
 
     pod: PodKey
-    verdict: Verdict
+    action: DrainAction
     findings: tuple[Finding, ...] = ()
 
 
-class Landing(Struct, frozen=True):
-    """Which nodes could take a member, while this plan's step runs; none means that it waits for the uncordon."""
+class Placement(Struct, frozen=True):
+    """The nodes that could take a member at its step of the plan. Without any, the member waits for the uncordon."""
 
     nodes: tuple[str, ...]
-    why: tuple[tuple[str, str], ...] = ()
-    """(node, why it can't), for every node that can't."""
-    tied: bool = False
-    """Its volume is tied to the node that is drained: it can land only there."""
-    unsure: str = ""
-    """What could not be read and may still keep the nodes from taking it."""
+    rejections: tuple[tuple[str, str], ...] = ()
+    """A (node, reason) pair for every node that cannot take the member."""
+    pinned: bool = False
+    """Whether the member's volume is bound to the drained node, so that it can be scheduled only there."""
+    caveat: str = ""
+    """A description of failed reads that could still rule out `nodes`."""
 
     @property
-    def known(self) -> bool:
-        """Each node that can't take it says why: without any, no node could be looked at."""
-        return bool(self.nodes or self.why)
+    def is_known(self) -> bool:
+        """Whether any node was evaluated. Every evaluated node is in either `nodes` or `rejections`."""
+        return bool(self.nodes or self.rejections)
 
     @property
-    def waits(self) -> bool:
+    def needs_uncordon(self) -> bool:
         return not self.nodes
 
 
 class PlannedMember(Struct, frozen=True):
+    """A member that the plan evicts, as it was at the review."""
+
     ensemble: EnsembleKey
     pod: PodKey
     mode: ServerMode
-    """As it was at review; the order is decided again before each step."""
+    """The mode at the review. The eviction order is decided again before each step."""
     voter: bool
-    landing: Landing
+    placement: Placement
     allowed_before: int | None = None
-    """disruptionsAllowed as simulated right before its eviction; None when no budget covers it."""
+    """The simulated disruptionsAllowed right before the eviction, or None if no PDB covers the member."""
     findings: tuple[Finding, ...] = ()
     connections: int | None = None
-    """Client connections that will be cut, as its own `srvr` counts them; None where that was not told."""
+    """The number of client connections that will be cut, according to the member's `srvr`, or None if unreported."""
     watches: int | None = None
-    """Watches set through it (`mntr`); None where mntr is closed."""
+    """The number of watches set through the member, or None if `mntr` is disabled."""
     ephemerals: int | None = None
-    """Ephemeral znodes of the sessions through it: they are lost only if a session does not find another member within
-    its timeout. None where `cons` or `dump` is closed: `mntr` counts those of the whole ensemble."""
+    """The number of ephemeral znodes of the sessions on this member, or None if `cons` or `dump` is disabled.
+
+    They are lost only if a session does not reach another member within its timeout. `mntr` is no substitute, because
+    it counts those of the whole ensemble.
+    """
     gates: tuple[Gate, ...] = ()
-    """Its gates as of the review: most of them will look otherwise when its turn comes."""
+    """The gates at the review. Most will have changed by the time the member is evicted."""
 
 
 class NodePlan(Struct, frozen=True):
     name: str
     uid: str
     was_cordoned: bool
-    """Cordoned by someone else before we came: it is never uncordoned by us."""
+    """Whether someone else cordoned the node before the run. The run never uncordons such a node."""
     members: tuple[PlannedMember, ...]
-    others: tuple[PodVerdict, ...]
+    others: tuple[PodDrainVerdict, ...]
     findings: tuple[Finding, ...] = ()
-    ahead: tuple[str, ...] = ()
-    """Nodes still to be drained that are cordoned right before this one, so that none of its members lands there."""
+    cordon_ahead: tuple[str, ...] = ()
+    """Nodes later in the plan that are cordoned right before this one, so that none of its members moves there."""
 
     @property
-    def pods_known(self) -> bool:
-        """Its pods could be read: without `members` it has none."""
+    def has_known_pods(self) -> bool:
+        """Whether the node's pods could be read. Only then does an empty `members` mean that it has none."""
         return all(finding.code not in ("pods-unknown", "node-unknown") for finding in self.findings)
 
     @property
-    def carries_leader(self) -> bool:
+    def has_leader(self) -> bool:
         return any(member.mode is ServerMode.LEADER for member in self.members)
 
 
-class PlanAct(enum.StrEnum):
+class PlanStepKind(enum.StrEnum):
     CORDON_AHEAD = "cordon-ahead"
     CORDON = "cordon"
     EVICT = "evict"
-    RETURN = "return"
-    """The member moved last serves again."""
+    REJOIN = "return"
+    """The most recently moved member is serving again."""
     HOLD = "hold"
     UNCORDON = "uncordon"
 
 
 class PlanStep(Struct, frozen=True):
-    """One step of the run as simulated. Figures are of the budget, and of the ensemble, of the pod that moves."""
+    """One step of the simulated run. The numbers refer to the PDB and the ensemble of the pod that moves."""
 
     node: str
-    """For `return`: where it is expected to serve again."""
-    act: PlanAct
+    """For a REJOIN step, the node on which the member is expected to serve again."""
+    kind: PlanStepKind
     pod: str = ""
     namespace: str = ""
     member: bool = False
     ensemble: EnsembleKey | None = None
     allowed_before: int | None = None
     allowed_after: int | None = None
-    """disruptionsAllowed right before and after; None when no budget covers the pod, or the step moves none."""
+    """disruptionsAllowed right before and after the step. None if no PDB covers the pod, or if no pod moves."""
     serving: int | None = None
-    """Voters of the ensemble that serve after it; None if that is unknown, or if the step moves no member."""
+    """The number of serving voters after the step, or None if that is unknown or no member moves."""
     majority: int | None = None
-    """How many of such voters as these have to serve."""
-    waits: bool = False
-    """The budget allows none as things are: the run would wait here until it does."""
-    weighed: bool = False
-    """Groups and weights decide: the majority differs from step to step."""
+    """The number of voters that must serve. With groups and weights, it depends on which voters are serving."""
+    waits_for_pdb: bool = False
+    """Whether the PDB currently allows no disruption, so that the run would wait at this step."""
+    weighted: bool = False
+    """Whether groups and weights define the quorum, so that `majority` differs between steps."""
 
     @property
     def spare(self) -> int | None:
-        """How many more voters could be lost after it; below 0: no quorum."""
+        """The number of further voters that could be lost after the step. A negative value means no quorum."""
         return self.serving - self.majority if self.serving is not None and self.majority is not None else None
 
     @property
-    def standing(self) -> str:
-        """Voters that serve after it, and what that is worth, in words."""
+    def quorum_summary(self) -> str:
+        """A description of the serving voters after the step and how they compare with a quorum."""
         if self.serving is None:
             return ""
         if self.spare is None:
             return str(self.serving)
-        if not self.weighed:
+        if not self.weighted:
             return f"{self.serving}, majority {self.majority}"
         return f"{self.serving}, {f'quorum, {self.spare} to spare' if self.spare >= 0 else 'no quorum'}"
 
 
 class Plan(Struct, frozen=True):
-    """Nodes in the order in which they will be drained."""
+    """The result of a review: the nodes in drain order, the findings and the simulated steps."""
 
     ensembles: tuple[EnsembleKey, ...]
     nodes: tuple[NodePlan, ...]
     options: Options
     findings: tuple[Finding, ...]
-    wall: float
+    timestamp: float
     evictions: int
-    """Evictions of members that this order needs."""
+    """The number of member evictions that this order needs."""
     elections: int
-    """Elections that this order needs: 1 when a leader has to move, else 0, for each ensemble."""
-    reasons: tuple[str, ...] = ()
-    """Why this order, in words."""
+    """The number of elections that this order needs: one for each ensemble whose leader has to move."""
+    order_reasons: tuple[str, ...] = ()
+    """The reasons for this node order."""
     steps: tuple[PlanStep, ...] = ()
-    """The whole run on paper, with what the budget will allow at each step."""
-    saves: str = ""
-    """Evictions and elections saved against the order in which the nodes were given; empty when there are none."""
-    gap: float = 0.0
-    """Seconds that a client of a moved member is expected to feel; 0 when no member moves."""
+    """The whole simulated run, with the PDB's allowance at each step."""
+    savings: str = ""
+    """A description of the evictions and elections saved compared with the user's node order, or "" if none."""
+    expected_gap: float = 0.0
+    """The expected interruption in seconds for a client of a moved member, or 0 if no member moves."""
     session_timeout: float | None = None
-    """Seconds: the shortest session timeout that is known to be possible; None when no member moves."""
+    """The shortest session timeout known to be possible, in seconds, or None if no member moves."""
 
     @property
-    def budgets_known(self) -> bool:
-        """A member without `allowed_before` has no budget, and not one that could not be read."""
+    def has_known_budgets(self) -> bool:
+        """Whether the PDBs could be read. Only then does `allowed_before` of None mean that a member has no PDB."""
         return all(finding.code != "budgets-unknown" for finding in self.findings)
 
     @property
-    def ahead(self) -> tuple[str, ...]:
-        """Nodes that are cordoned before their own turn."""
-        return tuple(dict.fromkeys(name for node in self.nodes for name in node.ahead))
+    def cordon_ahead(self) -> tuple[str, ...]:
+        """The nodes that are cordoned before their own turn."""
+        return tuple(dict.fromkeys(name for node in self.nodes for name in node.cordon_ahead))
 
     @property
     def unacknowledged(self) -> tuple[Finding, ...]:
-        """Findings that have to be accepted before a run may begin, and are not; each code once."""
-        asked = {f.code: f for f in self.every_finding() if f.acknowledge and f.code not in self.options.acknowledged}
-        return tuple(asked.values())
+        """The findings that must still be acknowledged before a run can start, one for each code."""
+        by_code = {
+            f.code: f
+            for f in self.list_findings()
+            if f.needs_acknowledgment and f.code not in self.options.acknowledged
+        }
+        return tuple(by_code.values())
 
     @property
-    def go(self) -> bool:
-        """Nothing in the review says stop."""
+    def can_start(self) -> bool:
+        """Whether the plan has no STOP finding."""
         return not self.stops
 
     @property
     def stops(self) -> tuple[Finding, ...]:
-        return tuple(finding for finding in self.every_finding() if finding.level is Level.STOP)
+        return tuple(finding for finding in self.list_findings() if finding.level is FindingLevel.STOP)
 
     @property
     def closed_gate(self) -> Finding | None:
-        """Why a run could begin but would evict no member until something changes."""
-        return next((finding for finding in self.findings if finding.code == GATE_CLOSED), None)
+        """The finding that the run could start but would evict no member until something changes, if any."""
+        return next((finding for finding in self.findings if finding.code == GATE_CLOSED_CODE), None)
 
-    def every_finding(self) -> tuple[Finding, ...]:
-        found = list(self.findings)
+    def list_findings(self) -> tuple[Finding, ...]:
+        findings = list(self.findings)
         for node in self.nodes:
-            found += node.findings
+            findings += node.findings
             for member in node.members:
-                found += member.findings
+                findings += member.findings
             for other in node.others:
-                found += other.findings
-        return tuple(found)
+                findings += other.findings
+        return tuple(findings)
 
 
 class GateName(enum.StrEnum):
     BUDGET = "budget"
     QUORUM = "quorum"
-    RETURN = "return"
-    """It can come back."""
-    LANDING = "landing"
+    RECOVERY = "return"
+    """The pod can be recreated after its eviction."""
+    PLACEMENT = "landing"
     SETTLED = "settled"
     ALONE = "alone"
 
 
-class Standing(enum.StrEnum):
+class GateStatus(enum.StrEnum):
     OK = "ok"
     WAITING = "waiting"
-    """Closed, and expected to open by itself."""
+    """Closed, but expected to open without intervention."""
     BLOCKED = "blocked"
-    """Closed until somebody does something."""
+    """Closed until someone intervenes."""
 
 
 class Gate(Struct, frozen=True):
-    """One condition before one pod may go, with what it rests on."""
+    """One precondition for evicting one pod, with its status and evidence."""
 
     name: GateName
-    standing: Standing
+    status: GateStatus
     evidence: str
     at: float
-    """When its evidence was asked for; its age is now - at."""
-    unblock: str = ""
+    """The time at which the evidence was requested. Its age is `now - at`."""
+    remedy: str = ""
     action: Action | None = None
-    needs: Needs = Needs.CHANGE
+    remedy_kind: RemedyKind = RemedyKind.CLUSTER_CHANGE
     command: str = ""
-    """The command line in `unblock`, where it has one."""
+    """The command line contained in `remedy`, if any."""
     progress: tuple[float, float] | None = None
-    """Seconds done and needed, where the gate waits for time to pass."""
-    since: float | None = None
-    """Since when it has been closed without a break; None while it is ok."""
+    """The elapsed and required seconds, if the gate only waits for time to pass."""
+    closed_since: float | None = None
+    """The time since which the gate has been continuously closed, or None while it is OK."""
     overridden: bool = False
     final: bool = False
-    """No typed word opens it."""
+    """Whether the gate cannot be overridden."""
 
     @property
-    def open(self) -> bool:
-        return self.standing is Standing.OK or self.overridden
+    def is_open(self) -> bool:
+        return self.status is GateStatus.OK or self.overridden

@@ -1,4 +1,4 @@
-"""What could not be read. Of that nothing is known: neither that something is there, nor that nothing is."""
+"""Failed reads. A failed read means unknown, never empty."""
 
 from __future__ import annotations
 
@@ -9,34 +9,34 @@ from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Rejection, Reply, Success
 
 
-class Unread(Struct, frozen=True):
-    what: str
-    """In words: `leases in default`, `nodes`."""
-    why: str
-    """The server's own words, which name the right that is missing; or why there is no answer."""
+class ReadFailure(Struct, frozen=True):
+    resource: str
+    """A description of the resource, such as `leases in default` or `nodes`."""
+    reason: str
+    """The server's message, which names any missing permission, or the reason why there was no response."""
     denied: bool = False
-    """A right is missing, or the credentials are: waiting can't help."""
+    """Whether a permission or the credentials are missing, so that retrying cannot help."""
 
     def __str__(self) -> str:
-        return f"{self.what}: {self.why}"
+        return f"{self.resource}: {self.reason}"
 
 
-def unread(reply: Reply[object], what: str) -> Unread | None:
-    """None for an answer, and for a server that says that there is none."""
+def to_read_failure(reply: Reply[object], resource: str) -> ReadFailure | None:
+    """Return the failure in a reply, or None if the reply is a success or a 404."""
     match reply:
         case Success() | Rejection(code=404):
             return None
         case Rejection(code=code, message=message):
-            return Unread(what, message, denied=code in (401, 403))
+            return ReadFailure(resource, message, denied=code in (401, 403))
         case _:
-            return Unread(what, reply.error)
+            return ReadFailure(resource, reply.error)
 
 
-def never_listed(view: ClusterView, kind: SourceKind) -> Unread | None:
-    """What a view can't tell of, since it has not been listed once; None when it has been."""
-    fresh = view.sources.get(kind)
-    if fresh is None or fresh.state is SourceState.STARTING:
-        return Unread(kind.value, "no answer in time")
-    if fresh.last_seen_at == float("-inf"):
-        return Unread(kind.value, fresh.error or "no answer", denied=fresh.state is SourceState.DENIED)
+def find_list_failure(view: ClusterView, kind: SourceKind) -> ReadFailure | None:
+    """Return a failure if the view has never listed this kind of object, else None."""
+    freshness = view.sources.get(kind)
+    if freshness is None or freshness.state is SourceState.STARTING:
+        return ReadFailure(kind.value, "no answer in time")
+    if freshness.last_seen_at == float("-inf"):
+        return ReadFailure(kind.value, freshness.error or "no answer", denied=freshness.state is SourceState.DENIED)
     return None

@@ -1,8 +1,7 @@
-"""What a maintenance is made of: options, plan, gates, the state of a run, commands and journal events.
+"""The immutable state of a run, its commands and its journal events. Re-exports the option and plan types.
 
-All immutable. Times named `at` and `since` are monotonic seconds of the program's clock; `wall` is seconds since the
-epoch. The words for steps are those of the design: Review, Claim, Cordon, Gate, Evict, Gone, Placed, Rejoined, Drained,
-Hold, Uncordon, Rejoin, Verified; and Paused, Aborted, Failed, Blocked.
+Times named `at` and `since` are monotonic seconds. `timestamp` is seconds since the epoch. The values of `NodeStep`,
+`PodStep` and `RunStatus` are the step names that the user sees.
 """
 
 from __future__ import annotations
@@ -17,85 +16,85 @@ from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.plan import (
-    POWERED_OFF,
+    POWERED_OFF_CONFIRMATION,
     Action,
     ActionKind,
+    DrainAction,
     Finding,
+    FindingLevel,
     Gate,
     GateName,
-    Landing,
-    Level,
-    Needs,
+    GateStatus,
     NodePlan,
+    Placement,
     Plan,
-    PlanAct,
     PlannedMember,
     PlanStep,
-    PodVerdict,
-    Standing,
-    Verdict,
+    PlanStepKind,
+    PodDrainVerdict,
+    RemedyKind,
 )
-from zktui.maintenance.model.unknown_servers import Lineage
+from zktui.maintenance.model.unknown_servers import ReplacementTracker
 
 __all__ = [
-    "HOME_ANNOTATION",
-    "KEPT_ANNOTATION",
     "LEASE_NAME",
-    "POWERED_OFF",
+    "POWERED_OFF_CONFIRMATION",
+    "PRIMARY_NAMESPACE_ANNOTATION",
     "RUN_ANNOTATION",
+    "SAVED_AUTOSCALER_ANNOTATION",
     "STATE_ANNOTATION",
     "Action",
     "ActionKind",
     "BudgetSample",
-    "Command",
     "CommandKind",
-    "Event",
+    "DrainAction",
     "Finding",
+    "FindingLevel",
     "Gate",
     "GateName",
+    "GateStatus",
     "Hold",
     "HoldKind",
+    "JournalEvent",
     "JsonValue",
-    "Landing",
-    "Level",
-    "Needs",
     "NodePlan",
     "NodeRun",
     "NodeStep",
     "Options",
+    "Placement",
     "Plan",
-    "PlanAct",
     "PlanStep",
+    "PlanStepKind",
     "PlannedMember",
+    "PodDrainVerdict",
     "PodRun",
     "PodStep",
-    "PodVerdict",
+    "RemedyKind",
     "Run",
+    "RunCommand",
     "RunStatus",
-    "Standing",
-    "Unfinished",
-    "Verdict",
+    "UnfinishedRun",
 ]
 
 LEASE_NAME = "zktui-maintenance"
-"""Name of the Lease, in the namespace of each ensemble that a run touches, that keeps two runs apart."""
+"""The name of the Lease that makes runs mutually exclusive. There is one in the namespace of each affected ensemble."""
 
 RUN_ANNOTATION = "zktui/run"
-"""On the Lease, and on nodes that a run has cordoned: the run's id."""
+"""Holds the run's id, on the Lease and on the nodes that the run has cordoned."""
 STATE_ANNOTATION = "zktui/state"
-"""On the Lease of a run's first namespace: all of it that a reading can't tell again, as JSON (see `record`)."""
-HOME_ANNOTATION = "zktui/home"
-"""On the Leases of its other namespaces: which one has the state."""
+"""Holds the state that cannot be read from the cluster, as JSON, on the primary Lease (see `lease_payload`)."""
+PRIMARY_NAMESPACE_ANNOTATION = "zktui/home"
+"""Names the namespace whose Lease holds the state, on the run's other Leases."""
 
-KEPT_ANNOTATION = "zktui/kept"
-"""On a node that autoscalers are asked to spare: their annotations as they were before, as JSON."""
+SAVED_AUTOSCALER_ANNOTATION = "zktui/kept"
+"""Holds the previous values of the autoscalers' annotations, as JSON, on a node that is protected from removal."""
 
 JsonValue = str | int | float | bool | None | list["JsonValue"] | dict[str, "JsonValue"]
 
 
 class RunStatus(enum.StrEnum):
     READY = "ready"
-    """Planned, not begun."""
+    """Planned, but not started."""
     RUNNING = "running"
     PAUSED = "paused"
     DONE = "done"
@@ -103,39 +102,40 @@ class RunStatus(enum.StrEnum):
     FAILED = "failed"
 
     @property
-    def ended(self) -> bool:
+    def has_ended(self) -> bool:
         return self in (RunStatus.DONE, RunStatus.ABORTED, RunStatus.FAILED)
 
 
 class NodeStep(enum.StrEnum):
     PENDING = "pending"
-    CLAIM = "claim"
-    """Taking the lease and passing the first gate; nothing has been changed yet."""
+    ACQUIRE = "claim"
+    """Acquiring the Lease and passing the first gates. Nothing has been changed yet."""
     CORDON = "cordon"
     DRAIN = "drain"
     DRAINED = "drained"
-    """Every pod that had to go is gone; members that landed elsewhere are verified before Hold."""
+    """Every pod to be evicted is deleted. Members that moved to other nodes are verified before the hold."""
     HOLD = "hold"
     UNCORDON = "uncordon"
     REJOIN = "rejoin"
-    """Waiting for the members that had nowhere to land before the uncordon."""
+    """Waiting for the members that could not be scheduled before the uncordon."""
     VERIFIED = "verified"
     LEFT_CORDONED = "left-cordoned"
     SKIPPED = "skipped"
     STOPPED = "stopped"
 
     @property
-    def untouched(self) -> bool:
-        """Nothing has been changed on the node yet."""
-        return self in (NodeStep.PENDING, NodeStep.CLAIM)
+    def is_untouched(self) -> bool:
+        """Whether nothing has been changed on the node yet."""
+        return self in (NodeStep.PENDING, NodeStep.ACQUIRE)
 
     @property
-    def giving_back(self) -> bool:
+    def is_releasing(self) -> bool:
+        """Whether the node is being uncordoned, or is waiting for its members after the uncordon."""
         return self in (NodeStep.UNCORDON, NodeStep.REJOIN)
 
     @property
-    def over(self) -> bool:
-        """The run has no more to do with it."""
+    def is_finished(self) -> bool:
+        """Whether the run has no more work on the node."""
         return self in (NodeStep.VERIFIED, NodeStep.SKIPPED, NodeStep.LEFT_CORDONED)
 
 
@@ -143,46 +143,48 @@ class PodStep(enum.StrEnum):
     PENDING = "pending"
     GATE = "gate"
     EVICT = "evict"
-    """An eviction is on its way, or its outcome is being found out."""
-    LEAVING = "leaving"
-    """Granted; the pod terminates."""
-    GONE = "gone"
-    PLACED = "placed"
-    """Its successor is bound to a node."""
+    """The eviction is in flight, or its outcome is being determined."""
+    TERMINATING = "leaving"
+    """The eviction was granted, and the pod is terminating."""
+    DELETED = "gone"
+    SCHEDULED = "placed"
+    """The successor is bound to a node."""
     REJOINED = "rejoined"
-    """Its successor is Ready, serves and has caught up; for others than members: gone is the end."""
-    WAITS = "waits"
-    """Nowhere to land before the uncordon."""
+    """The successor is Ready, serving and caught up. Pods that are not members end at DELETED."""
+    UNSCHEDULABLE = "waits"
+    """The successor cannot be scheduled before the uncordon."""
     SKIPPED = "skipped"
-    STAYS = "stays"
+    IGNORED = "stays"
 
     @property
-    def open(self) -> bool:
-        """Its eviction is still ahead."""
+    def awaits_eviction(self) -> bool:
+        """Whether the pod has yet to be evicted."""
         return self in (PodStep.PENDING, PodStep.GATE)
 
     @property
-    def left(self) -> bool:
-        """The pod itself is gone from its node."""
-        return self in (PodStep.GONE, PodStep.PLACED, PodStep.REJOINED, PodStep.WAITS)
+    def is_deleted(self) -> bool:
+        """Whether the original pod has been deleted from its node."""
+        return self in (PodStep.DELETED, PodStep.SCHEDULED, PodStep.REJOINED, PodStep.UNSCHEDULABLE)
 
     @property
-    def away(self) -> bool:
-        """Its eviction was granted, and its successor does not serve yet."""
-        return self in (PodStep.LEAVING, PodStep.GONE, PodStep.PLACED, PodStep.WAITS)
+    def is_down(self) -> bool:
+        """Whether the eviction was granted and the successor has not rejoined yet."""
+        return self in (PodStep.TERMINATING, PodStep.DELETED, PodStep.SCHEDULED, PodStep.UNSCHEDULABLE)
 
     @property
-    def maybe_away(self) -> bool:
-        """The same, or its eviction was sent and is not answered yet."""
-        return self is PodStep.EVICT or self.away
+    def is_possibly_down(self) -> bool:
+        """Whether the pod is down, or its eviction was sent and has no reply yet."""
+        return self is PodStep.EVICT or self.is_down
 
     @property
-    def over(self) -> bool:
-        """Nothing more is to be done to the pod itself."""
-        return self.left or self in (PodStep.SKIPPED, PodStep.STAYS)
+    def is_finished(self) -> bool:
+        """Whether the run has no more work on the original pod."""
+        return self.is_deleted or self in (PodStep.SKIPPED, PodStep.IGNORED)
 
 
 class PodRun(Struct, frozen=True):
+    """The progress of one pod in a run."""
+
     pod: PodKey
     member: bool
     step: PodStep = PodStep.PENDING
@@ -191,63 +193,65 @@ class PodRun(Struct, frozen=True):
     successor: PodKey | None = None
     successor_node: str = ""
     evicted_at: float | None = None
-    gone_at: float | None = None
+    deleted_at: float | None = None
     rejoined_at: float | None = None
-    tries: int = 0
+    attempts: int = 0
     last_reply: str = ""
-    """The server's last word about this pod's eviction."""
+    """The server's latest reply to this pod's eviction."""
     retry_at: float | None = None
     note: str = ""
-    """What it is waiting for, in one phrase."""
-    lineage: Lineage | None = None
-    """Only of a ZooKeeper server that belongs to no known ensemble."""
-    line: Lineage | None = None
-    """Only of a member whose successor has another name: what that is known by."""
+    """A short description of the condition that the pod is waiting for."""
+    unknown_server: ReplacementTracker | None = None
+    """Set only for a ZooKeeper server that belongs to no known ensemble."""
+    tracker: ReplacementTracker | None = None
+    """Identifies the successor. Set only for a member whose successor gets a different name."""
     watermark: Watermark | None = None
     """Set for a member with the only copy of the data, until its replacement has been compared with it."""
     cause: str = ""
-    """This says why its replacement does not come back, if that is known. `note` includes it."""
+    """The reason why the replacement does not rejoin, if known. `note` includes it."""
 
 
 class NodeRun(Struct, frozen=True):
+    """The progress of one node in a run."""
+
     name: str
     uid: str
     step: NodeStep = NodeStep.PENDING
     pods: tuple[PodRun, ...] = ()
-    """Others first, members last, in the order in which they go."""
+    """The pods in eviction order, with members last."""
     cordoned_by_us: bool = False
     since: float | None = None
-    """When this step was entered."""
-    took: tuple[tuple[NodeStep, float], ...] = ()
-    """Seconds spent in each step that is over."""
+    """The time at which the current step began."""
+    durations: tuple[tuple[NodeStep, float], ...] = ()
+    """The seconds spent in each completed step."""
     note: str = ""
 
 
 class Run(Struct, frozen=True):
-    """The whole state of a run: what the engine steps, what a reader paints."""
+    """The state of a run that the engine advances and the front ends display."""
 
     id: str
     plan: Plan
     status: RunStatus = RunStatus.READY
     nodes: tuple[NodeRun, ...] = ()
     current: int = 0
-    """Index of the node at work."""
+    """The index of the current node."""
     started_at: float | None = None
     ended_at: float | None = None
     message: str = ""
-    """What it is doing or why it stopped, in one sentence."""
-    why: str = ""
-    """Why it has paused by itself or has ended, in one clause; empty when the operator paused it."""
+    """One sentence on what the run is doing or why it stopped."""
+    reason: str = ""
+    """One clause on why the run paused itself or ended. Empty if the user paused it."""
     in_flight: str = ""
-    """A change that has been sent and not answered, in words; empty when there is none."""
+    """A description of the change that was sent and has no reply yet, or "" if there is none."""
     pausing: bool = False
     aborting: bool = False
     note: str = ""
-    """What the operator wrote down, for anyone who reads of this run."""
-    exposed_since: float | None = None
-    """Since when fewer than all voters serve because of this run; None while they all do."""
+    """The user's note for anyone who looks at this run."""
+    degraded_since: float | None = None
+    """The time since which this run has kept a voter from serving, or None while all voters serve."""
     spare: int | None = None
-    """How many more voters may be lost before quorum is; below 0 when there is none, None when it is not known."""
+    """The number of further voters that can be lost without losing quorum. Negative without quorum, None if unknown."""
     awaiting_node: str = ""
     """Why the current node cannot be uncordoned yet after its hold, as a sentence. Empty if nothing is awaited."""
 
@@ -257,21 +261,21 @@ class Run(Struct, frozen=True):
 
     @property
     def cordoned(self) -> tuple[str, ...]:
-        """Nodes that this run has cordoned and not uncordoned."""
+        """The nodes that this run has cordoned and not yet uncordoned."""
         return tuple(node.name for node in self.nodes if node.cordoned_by_us)
 
     @property
     def gates(self) -> tuple[Gate, ...]:
-        """The gates before the pod that is to go next, or why one that was granted does not leave; else empty."""
+        """The gates of the next pod to be evicted, or the gate that explains why an evicted pod is stuck."""
         node = self.node
         if node is None:
             return ()
-        judged = (PodStep.GATE, PodStep.LEAVING, PodStep.WAITS)
-        return next((pod.gates for pod in node.pods if pod.step in judged and pod.gates), ())
+        gated_steps = (PodStep.GATE, PodStep.TERMINATING, PodStep.UNSCHEDULABLE)
+        return next((pod.gates for pod in node.pods if pod.step in gated_steps and pod.gates), ())
 
     @property
-    def blocked(self) -> tuple[Gate, ...]:
-        return tuple(gate for gate in self.gates if gate.standing is Standing.BLOCKED and not gate.overridden)
+    def blocked_gates(self) -> tuple[Gate, ...]:
+        return tuple(gate for gate in self.gates if gate.status is GateStatus.BLOCKED and not gate.overridden)
 
 
 class CommandKind(enum.StrEnum):
@@ -279,78 +283,84 @@ class CommandKind(enum.StrEnum):
     RESUME = "resume"
     ABORT = "abort"
     UNCORDON = "uncordon"
-    """End the current node's hold. After the hold, with the node's typed name: skip the heartbeat check."""
+    """End the current node's hold. After the hold, skip the heartbeat check if the node's name is the confirmation."""
     OVERRIDE = "override"
     SKIP = "skip"
-    """Leave the node at work as it is now. One that was not begun is passed over; on one that we cordoned nothing more
-    is evicted, it is uncordoned, members on their way are awaited, and the next node follows."""
+    """Stop working on the current node.
+
+    A node that has not been started is passed over. On a node that the run has cordoned, nothing more is evicted. It is
+    uncordoned, its moved members are awaited, and the next node follows.
+    """
     NOTE = "note"
-    """Write `text` down, for anyone who looks at this run."""
-    ACT = "act"
-    """Carry out an Action that is on offer: OUT_OF_SERVICE, DISCARD_MEMBER."""
+    """Record `text` as the run's note."""
+    REMEDIATE = "act"
+    """Carry out an offered `Action`, such as OUT_OF_SERVICE or DISCARD_MEMBER."""
 
 
-class Command(Struct, frozen=True):
-    """What the operator tells a run. `gate` is only for OVERRIDE; `typed` is the confirmation."""
+class RunCommand(Struct, frozen=True):
+    """A command from the user to a run. `gate` applies only to OVERRIDE."""
 
     kind: CommandKind
     gate: GateName | None = None
-    typed: str = ""
+    confirmation: str = ""
     node: str = ""
-    """Only for UNCORDON: the node an Action names; empty means the node in Hold."""
+    """For UNCORDON, the node that an `Action` names. Empty means the held node."""
     action: Action | None = None
-    """Only for ACT; `typed` must be the action's own word."""
+    """For REMEDIATE, the action to carry out. `confirmation` must match the action's."""
     text: str = ""
-    """Only for NOTE; empty takes the note away."""
+    """For NOTE, the new note. Empty clears the note."""
 
 
-class Unfinished(Struct, frozen=True):
-    """A run that is not over, or that ended and left something cordoned, as its Lease tells. Times are wall seconds."""
+class UnfinishedRun(Struct, frozen=True):
+    """A run that has not ended, or that left a node cordoned, according to its Lease. Times are epoch seconds."""
 
     run_id: str
     namespace: str
-    """Where its state is."""
+    """The namespace of the Lease that holds the run's state."""
     holder: str
-    """Who holds it by its Lease; empty when it was released."""
+    """The holder of the Lease, or "" if it was released."""
     started: float
     renewed: float
-    """When the holder renewed the Lease last, by the holder's own clock."""
+    """The time of the Lease's last renewal, by the holder's clock."""
     status: RunStatus
     message: str
     nodes: tuple[NodeRun, ...]
     cordoned: tuple[str, ...]
-    """Nodes that the run has cordoned and that are cordoned still."""
-    away: tuple[str, ...]
-    """Names of members that it has moved and that are not known to be back."""
+    """The nodes that the run has cordoned and that are still cordoned."""
+    members_down: tuple[str, ...]
+    """The names of the moved members that are not known to have rejoined."""
     note: str
     options: Options
     free: bool
-    """It may be taken now: it was released, or its process is known to be dead, or its Lease has expired."""
+    """Whether the run can be taken over now: it was released, its process is known to be dead, or its Lease expired."""
     wait: float | None
-    """Seconds until it will be free if nobody renews it; None when that is not known: its process is alive."""
-    word: str
-    """What must be typed to take it, the run's id; empty when it was released, or was ours and its process is dead."""
+    """Seconds until the run is free unless the Lease is renewed, or None if its process is alive."""
+    confirmation: str
+    """The text to type for a takeover, which is the run's id. Empty if it was released or its local process is dead."""
     next_step: str
-    """What a resumed run would do next, in one sentence."""
-    by_hand: tuple[str, ...]
-    """The kubectl lines that finish it by hand."""
-    refused: str = ""
-    """Why it can't be resumed; empty when it can."""
-    here: bool = False
-    """Its journal is in our own state folder."""
+    """One sentence on what the run would do next if resumed."""
+    manual_commands: tuple[str, ...]
+    """The kubectl commands that finish the run manually."""
+    blocking_reason: str = ""
+    """The reason why the run cannot be resumed, or "" if it can."""
+    has_local_journal: bool = False
+    """Whether the run's journal is in the local state folder."""
 
 
-class Event(Struct, frozen=True):
-    """One line of the journal. Appended before the effect that it announces is carried out."""
+class JournalEvent(Struct, frozen=True):
+    """One line of the journal. It is appended before the effect that it announces is carried out."""
 
     seq: int
-    wall: float
+    timestamp: float
     kind: str
-    """plan, claim, renew, release, gate, cordon, evict, reply, gone, placed, rejoined, drained, hold, uncordon,
-    verified, budget, quorum, pause, resume, abort, override, failed, done, proof, note. `renew` keeps the lease and
-    says nothing new: a reader may leave it out."""
+    """The type of event.
+
+    The types include plan, claim, renew, release, gate, cordon, evict, reply, gone, placed, rejoined, drained, hold,
+    uncordon, verified, budget, quorum, pause, resume, abort, override, failed, done, proof and note. `renew` only
+    extends the Lease, so readers may omit it.
+    """
     text: str
-    """One line for people."""
+    """A human-readable line."""
     node: str = ""
     pod: str = ""
     uid: str = ""
@@ -358,7 +368,7 @@ class Event(Struct, frozen=True):
 
 
 class BudgetSample(Struct, frozen=True):
-    """A budget's figures as read at one moment of a run; `at` is monotonic, when it was asked for."""
+    """A PDB's status at one moment of a run. `at` is the monotonic time of the request."""
 
     at: float
     allowed: int
@@ -366,4 +376,4 @@ class BudgetSample(Struct, frozen=True):
     desired: int
     expected: int
     budget: str = ""
-    """`namespace/name`."""
+    """The PDB's `namespace/name`."""

@@ -1,6 +1,6 @@
-"""ZooKeeper servers that belong to no known ensemble, and how the successor of one is known.
+"""ZooKeeper servers that belong to no known ensemble, and the identification of their successors.
 
-Nobody tells who is in quorum with whom there: what is left is that never two of them are away at once.
+Their quorum is unknown, so the only possible guarantee is that no two of them are down at once.
 """
 
 from __future__ import annotations
@@ -10,50 +10,54 @@ from msgspec import Struct
 from zktui.core.discovery.detect import detect_server
 from zktui.core.kube.objects import Pod, PodKey
 
-CODE = "unknown-zookeeper"
-DATA_LOSS = "data-loss"
+UNKNOWN_SERVER_CODE = "unknown-zookeeper"
+DATA_LOSS_CODE = "data-loss"
 
 
-class Lineage(Struct, frozen=True):
-    """Of one such server: who makes pods like it, and which there were before it went."""
+class ReplacementTracker(Struct, frozen=True):
+    """The owner and the sibling pods of a server before its eviction, by which its replacement is recognized."""
 
-    owner: str = ""
-    """UID of its controller; empty for a bare pod, which nobody makes again."""
-    maker: str = ""
-    """Name of the controller's own controller: a Deployment makes another ReplicaSet with each revision."""
-    kin: frozenset[str] = frozenset()
-    """UIDs of the pods of this lineage as last read before it went, its own among them."""
-    answers: bool = False
-    """It, or one of its kin, has answered `srvr`: then its successor has to as well."""
-
-
-def code_of(pod: Pod | PodKey) -> str:
-    """What is acknowledged by `--acknowledge`: this very pod."""
-    return f"{CODE}:{pod.namespace}/{pod.name}"
+    owner_uid: str = ""
+    """The UID of the pod's controller, or "" for a bare pod, which is not recreated."""
+    workload_name: str = ""
+    """The name of the controller's own controller. A Deployment creates a new ReplicaSet for each revision."""
+    siblings: frozenset[str] = frozenset()
+    """The UIDs of the related pods as last read before the eviction, including the pod's own."""
+    responds: bool = False
+    """Whether the server or a sibling has responded to `srvr`. If so, the successor must respond too."""
 
 
-def word_of(code: str) -> str:
-    """The name that must be typed to accept a finding of this code; empty where a key is enough."""
-    return code.rpartition("/")[2] if code.startswith((f"{CODE}:", f"{DATA_LOSS}:")) else ""
+def format_unknown_server_code(pod: Pod | PodKey) -> str:
+    """Return the `--acknowledge` code that accepts the eviction of this pod."""
+    return f"{UNKNOWN_SERVER_CODE}:{pod.namespace}/{pod.name}"
 
 
-def looks_like_a_server(pod: Pod) -> tuple[str, ...]:
-    """Why the pod is taken for a ZooKeeper server, in words; empty when it is not."""
-    found = detect_server(pod)
-    return found.evidence if found is not None else ()
+def get_confirmation(code: str) -> str:
+    """Return the pod name that the user must type to acknowledge this code, or "" if a key press is enough."""
+    return code.rpartition("/")[2] if code.startswith((f"{UNKNOWN_SERVER_CODE}:", f"{DATA_LOSS_CODE}:")) else ""
 
 
-def lineage_of(pod: Pod) -> Lineage:
+def find_server_evidence(pod: Pod) -> tuple[str, ...]:
+    """Return the evidence that the pod runs a ZooKeeper server, or nothing if it does not."""
+    detection = detect_server(pod)
+    return detection.evidence if detection is not None else ()
+
+
+def create_tracker(pod: Pod) -> ReplacementTracker:
     if pod.owner is None:
-        return Lineage()
+        return ReplacementTracker()
     kind, name = pod.workload
-    return Lineage(pod.owner.uid, name if kind != pod.owner.kind else "")
+    return ReplacementTracker(pod.owner.uid, name if kind != pod.owner.kind else "")
 
 
-def related(gone: PodKey, lineage: Lineage, pod: Pod) -> bool:
-    """Of the same owner, of its owner, or of the same name: also a bare pod may be recreated by hand."""
-    if pod.namespace != gone.namespace or pod.is_finished:
+def is_related(original: PodKey, tracker: ReplacementTracker, pod: Pod) -> bool:
+    """Return whether the pod has the original's owner, workload or name. A bare pod may be recreated manually."""
+    if pod.namespace != original.namespace or pod.is_finished:
         return False
-    other = lineage_of(pod)
-    same_owner = bool(lineage.owner) and other.owner == lineage.owner
-    return same_owner or (bool(lineage.maker) and other.maker == lineage.maker) or pod.name == gone.name
+    other = create_tracker(pod)
+    same_owner = bool(tracker.owner_uid) and other.owner_uid == tracker.owner_uid
+    return (
+        same_owner
+        or (bool(tracker.workload_name) and other.workload_name == tracker.workload_name)
+        or pod.name == original.name
+    )

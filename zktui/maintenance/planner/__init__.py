@@ -1,1 +1,1 @@
-"""The plan: which node when, what it costs, and the run simulated step by step."""
+"""The planner, which orders the nodes, estimates the cost and simulates the run step by step."""

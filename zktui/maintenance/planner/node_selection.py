@@ -1,4 +1,4 @@
-"""Which nodes a maintenance is about: by label, or those that carry an ensemble, at its beginning or in its course."""
+"""Select the nodes of a maintenance, by label or because they host an ensemble now or will during the run."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, fail
 from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.errors import NoNodes
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.collect import pods_of, survey
-from zktui.maintenance.snapshot.placement import landing, unfit_nodes
-from zktui.maintenance.snapshot.scheduling_state import terrain_of
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.model.errors import NoNodesError
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.collect import read_ensemble_pods, read_snapshot
+from zktui.maintenance.snapshot.placement import find_placement, find_unfit_nodes
+from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
+from zktui.maintenance.snapshot.scope import SnapshotScope
 
 
-async def choose_nodes(
+async def select_nodes(
     cluster: KubeClient,
     members: MemberClient,
     clock: Clock,
@@ -28,70 +28,77 @@ async def choose_nodes(
     *,
     ensemble_nodes: bool,
 ) -> tuple[str, ...]:
-    """The union of both, by name, as read now. Raises NoNodes when there is none, or when it is not known.
+    """Return the sorted names of the nodes that match `selector` or, with `ensemble_nodes`, host a member.
 
-    `selector` is in kubectl's grammar; empty chooses none.
+    `selector` uses kubectl's syntax, and an empty one matches no node. Raise `NoNodesError` if either criterion finds
+    no node, or if the nodes cannot be read.
     """
-    known = tuple(ensembles)
-    found: set[str] = set()
+    known_ensembles = tuple(ensembles)
+    names: set[str] = set()
     if selector:
-        found |= await _labelled(cluster, selector)
+        names |= await _list_matching_nodes(cluster, selector)
     if ensemble_nodes:
-        carrying = frozenset(await _carrying(cluster, known))
-        facts = await survey(cluster, members, clock, Scope(known, tuple(carrying), decide=True))
-        if facts.nodes.value is None:
-            # An empty node that will have to take a member would be left out unseen.
-            raise NoNodes(f"Which nodes have to take a member is not known: {facts.nodes.why}.", "Name the nodes.")
-        found |= carrying | _to_carry(facts, known, carrying)
-    return tuple(sorted(found, key=natural_sort_key))
+        member_nodes = frozenset(await _list_member_nodes(cluster, known_ensembles))
+        snapshot = await read_snapshot(
+            cluster, members, clock, SnapshotScope(known_ensembles, tuple(member_nodes), for_gates=True)
+        )
+        if snapshot.nodes.value is None:
+            # Otherwise an empty node that must take a member would be silently left out.
+            raise NoNodesError(
+                f"Which nodes have to take a member is not known: {snapshot.nodes.reason}.", "Name the nodes."
+            )
+        names |= member_nodes | _find_forced_destinations(snapshot, known_ensembles, member_nodes)
+    return tuple(sorted(names, key=natural_sort_key))
 
 
-def _to_carry(facts: Facts, ensembles: Iterable[Ensemble], carrying: frozenset[str]) -> set[str]:
-    """Nodes that have to take a member once those that carry one now are drained: no other node can.
+def _find_forced_destinations(
+    snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble], member_nodes: frozenset[str]
+) -> set[str]:
+    """Return the nodes that must take a member when `member_nodes` are drained, because no other node can.
 
-    Left out of the maintenance such a node would carry a member after it, and have had none itself. Where a member has
-    a choice of nodes, which of them the scheduler takes is not known, and none of them is meant: that the ensemble
-    could run somewhere is no reason to take that node down.
+    If such a node were left out, it would end up hosting a member without having been maintained. A member with a
+    choice of nodes adds none: the scheduler's choice is unknown, and being a possible host is no reason to drain a
+    node.
     """
-    found: set[str] = set()
-    for pod in (p for e in ensembles for p in facts.members_pods(e)):
-        if pod.node in carrying and not pod.is_finished:
-            found |= _only_place(pod, facts, carrying)
-    return found
+    names: set[str] = set()
+    for pod in (p for e in ensembles for p in snapshot.get_member_pods(e)):
+        if pod.node in member_nodes and not pod.is_finished:
+            names |= _find_sole_destination(pod, snapshot, member_nodes)
+    return names
 
 
-def _only_place(pod: Pod, facts: Facts, carrying: frozenset[str]) -> set[str]:
-    terrain = terrain_of(facts, drained=pod.node)
-    others = terrain.nodes.keys() - unfit_nodes(pod, terrain) - carrying
-    return others & set(landing(pod, terrain).nodes) if len(others) == 1 else set()
+def _find_sole_destination(pod: Pod, snapshot: ClusterSnapshot, member_nodes: frozenset[str]) -> set[str]:
+    state = build_scheduling_state(snapshot, drained=pod.node)
+    others = state.nodes.keys() - find_unfit_nodes(pod, state) - member_nodes
+    return others & set(find_placement(pod, state).nodes) if len(others) == 1 else set()
 
 
-async def _labelled(cluster: KubeClient, selector: str) -> set[str]:
+async def _list_matching_nodes(cluster: KubeClient, selector: str) -> set[str]:
     try:
-        wanted = parse_selector(selector)
+        parsed = parse_selector(selector)
     except ValueError as error:
-        raise NoNodes(
+        raise NoNodesError(
             f"--selector: {error}.", f"See {command_hints.format_kubectl('get', 'nodes', '--show-labels')}"
         ) from error
     reply = await cluster.list_nodes()
     if not isinstance(reply, Success):
-        raise NoNodes(f"The nodes can't be read: {failure_reason(reply)}.")
-    found = {node.name for node in reply.value if wanted.matches(node.labels)}
-    if not found:
-        raise NoNodes(
+        raise NoNodesError(f"The nodes can't be read: {failure_reason(reply)}.")
+    names = {node.name for node in reply.value if parsed.matches(node.labels)}
+    if not names:
+        raise NoNodesError(
             f"No node has the labels {selector}.",
             f"See {command_hints.format_kubectl('get', 'nodes', '--show-labels')}",
         )
-    return found
+    return names
 
 
-async def _carrying(cluster: KubeClient, ensembles: tuple[Ensemble, ...]) -> set[str]:
-    readings = await asyncio.gather(*(pods_of(cluster, ensemble) for ensemble in ensembles))
-    found: set[str] = set()
-    for ensemble, reading in zip(ensembles, readings, strict=True):
-        if reading.value is None:
-            raise NoNodes(f"The pods of {ensemble.namespace}/{ensemble.name} are not known: {reading.why}.")
-        found |= {pod.node for pod in reading.value if ensemble.owns(pod) and pod.node and not pod.is_finished}
-    if not found:
-        raise NoNodes("No node carries a member of the ensemble.", f"See {command_hints.format_zktui('status')}")
-    return found
+async def _list_member_nodes(cluster: KubeClient, ensembles: tuple[Ensemble, ...]) -> set[str]:
+    observations = await asyncio.gather(*(read_ensemble_pods(cluster, ensemble) for ensemble in ensembles))
+    names: set[str] = set()
+    for ensemble, observation in zip(ensembles, observations, strict=True):
+        if observation.value is None:
+            raise NoNodesError(f"The pods of {ensemble.namespace}/{ensemble.name} are not known: {observation.reason}.")
+        names |= {pod.node for pod in observation.value if ensemble.owns(pod) and pod.node and not pod.is_finished}
+    if not names:
+        raise NoNodesError("No node carries a member of the ensemble.", f"See {command_hints.format_zktui('status')}")
+    return names

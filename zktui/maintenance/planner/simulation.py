@@ -1,4 +1,4 @@
-"""The run on paper: members move, nodes come back, budgets are spent and refilled."""
+"""Simulate a run: members move, nodes are uncordoned, and PDBs are used up and recover."""
 
 from __future__ import annotations
 
@@ -13,253 +13,277 @@ from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_evi
 from zktui.core.zookeeper.quorum import QuorumHealth, resolve_voter_view
 from zktui.core.zookeeper.quorum_verifier import compute_margin, min_quorum_size
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerMode, ServerRole, VoterView
-from zktui.maintenance.model.run import HoldKind, Landing, Options, PlanAct, PlanStep, Verdict
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.drain_filters import Selected
-from zktui.maintenance.snapshot.placement import landing
-from zktui.maintenance.snapshot.scheduling_state import Terrain, terrain_of
+from zktui.maintenance.model.run import DrainAction, HoldKind, Options, Placement, PlanStep, PlanStepKind
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.drain_filters import DrainSelection
+from zktui.maintenance.snapshot.placement import find_placement
+from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
 
 
-class Move(Struct, frozen=True):
+class SimulatedMove(Struct, frozen=True):
     """One member's move off one node."""
 
     ensemble: Ensemble
     member: Member
-    found: Landing
-    """Without the nodes that are cordoned ahead."""
-    risky: tuple[str, ...]
-    """Nodes still to be drained among those it could land on."""
-    allowed: int | None
-    """disruptionsAllowed right before it; None where no single budget covers it."""
+    placement: Placement
+    """The member's placement, without the nodes that are cordoned ahead."""
+    risky_nodes: tuple[str, ...]
+    """The feasible nodes that are still to be drained."""
+    disruptions_allowed: int | None
+    """The PDB's disruptionsAllowed just before the eviction, or None unless exactly one PDB covers the pod."""
 
 
-class Visit(Struct, frozen=True):
-    """What happens on one node."""
+class NodeVisit(Struct, frozen=True):
+    """The simulated maintenance of one node."""
 
-    moves: tuple[Move, ...] = ()
-    ahead: tuple[str, ...] = ()
-    """Nodes that are cordoned right before it."""
-    risky: frozenset[str] = frozenset()
-    """Nodes still to be drained on which its members could land although there is room elsewhere."""
+    moves: tuple[SimulatedMove, ...] = ()
+    cordoned_ahead: tuple[str, ...] = ()
+    """The nodes that are cordoned ahead just before this one."""
+    risky_nodes: frozenset[str] = frozenset()
+    """The nodes still to be drained that could take its members, although there is capacity elsewhere."""
 
 
 @dataclass(slots=True)
 class Simulation:
-    """Walks through an order once: `walk`. `unlucky`: a member lands where it has to go again, if it can."""
+    """A simulation of one node order. Call `run` once.
 
-    facts: Facts
+    With `worst_case`, a member is scheduled on a node that is still to be drained whenever that is possible.
+    """
+
+    snapshot: ClusterSnapshot
     ensembles: Sequence[Ensemble]
     options: Options
-    chosen: Mapping[str, Selected]
+    selections: Mapping[str, DrainSelection]
     order: Sequence[str]
-    ahead: frozenset[str] = frozenset()
-    unlucky: bool = False
+    cordon_ahead: frozenset[str] = frozenset()
+    worst_case: bool = False
     steps: list[PlanStep] = field(default_factory=list[PlanStep])
-    visits: dict[str, Visit] = field(default_factory=dict[str, Visit])
+    visits: dict[str, NodeVisit] = field(default_factory=dict[str, NodeVisit])
     evicted: list[str] = field(default_factory=list[str])
-    """UIDs of members in the order in which they go; one that goes twice is there twice."""
-    _home: dict[str, str] = field(default_factory=dict[str, str])
-    """Pod UID to the node where its successor is by then."""
-    _done: set[str] = field(default_factory=set[str])
+    """The members' UIDs in eviction order. A member that is evicted twice appears twice."""
+    _current_nodes: dict[str, str] = field(default_factory=dict[str, str])
+    """The node of each moved member's successor, by the original pod's UID."""
+    _done_nodes: set[str] = field(default_factory=set[str])
     _cordoned: set[str] = field(default_factory=set[str])
-    """By us, as far as the walk has come."""
-    _allowed: dict[str, int] = field(default_factory=dict[str, int])
-    """Budget UID to disruptionsAllowed as simulated."""
+    """The nodes that the run has cordoned ahead at this point of the simulation."""
+    _disruptions_allowed: dict[str, int] = field(default_factory=dict[str, int])
+    """The simulated disruptionsAllowed, by PDB UID."""
     _serving: dict[EnsembleKey, set[str]] = field(default_factory=dict[EnsembleKey, set[str]])
 
-    def walk(self) -> Simulation:
-        for listed in self.facts.budgets.values():
-            self._allowed.update((budget.uid, budget.disruptions_allowed) for budget in listed.value or ())
+    def run(self) -> Simulation:
+        for budgets in self.snapshot.budgets.values():
+            self._disruptions_allowed.update((budget.uid, budget.disruptions_allowed) for budget in budgets.value or ())
         for ensemble in self.ensembles:
-            self._serving[ensemble.key] = {m.pod.uid for m in self._voters(ensemble) if m.report.has_serving_role}
+            self._serving[ensemble.key] = {m.pod.uid for m in self._list_voters(ensemble) if m.report.has_serving_role}
         for name in self.order:
-            read = self.facts.node.get(name)
-            self.visits[name] = self._visit(name) if read is not None and read.value is not None else Visit()
-            self._done.add(name)
+            observation = self.snapshot.target_nodes.get(name)
+            self.visits[name] = (
+                self._visit_node(name) if observation is not None and observation.value is not None else NodeVisit()
+            )
+            self._done_nodes.add(name)
         return self
 
     @property
-    def waiting(self) -> int:
-        """Moves that have nowhere to go before an uncordon."""
-        return sum(move.found.waits for visit in self.visits.values() for move in visit.moves)
+    def pending_count(self) -> int:
+        """The number of moves whose pod stays Pending until an uncordon."""
+        return sum(move.placement.needs_uncordon for visit in self.visits.values() for move in visit.moves)
 
     @property
-    def risky(self) -> frozenset[str]:
-        return frozenset(name for visit in self.visits.values() for name in visit.risky)
+    def risky_nodes(self) -> frozenset[str]:
+        return frozenset(name for visit in self.visits.values() for name in visit.risky_nodes)
 
-    def _voters(self, ensemble: Ensemble) -> tuple[Member, ...]:
-        members = self.facts.members(ensemble)
+    def _list_voters(self, ensemble: Ensemble) -> tuple[Member, ...]:
+        members = self.snapshot.list_members(ensemble)
         return tuple(m for m in members if m.server is not None and m.server.role is ServerRole.PARTICIPANT)
 
-    def _visit(self, name: str) -> Visit:
-        here = self._here(name)
-        risky = {node for _, member in here for node in self._risky(name, member.pod)}
-        ahead = tuple(node for node in self.order if node in risky & self.ahead - self._cordoned)
+    def _visit_node(self, name: str) -> NodeVisit:
+        members = self._list_members_to_evict(name)
+        risky = {node for _, member in members for node in self._find_risky_nodes(name, member.pod)}
+        ahead = tuple(node for node in self.order if node in risky & self.cordon_ahead - self._cordoned)
         for node in ahead:
-            self._act(node, PlanAct.CORDON_AHEAD)
+            self._add_node_step(node, PlanStepKind.CORDON_AHEAD)
         self._cordoned.update(ahead)
-        read = self.facts.node[name].value
-        foreign = read is not None and read.unschedulable
-        if not foreign and name not in self._cordoned:
-            self._act(name, PlanAct.CORDON)
-        self._others(name)
-        moves = tuple(self._move(name, ensemble, member) for ensemble, member in here)
-        last = name == self.order[-1] and self.options.hold.kind is HoldKind.LEAVE
-        self._act(name, PlanAct.HOLD)
-        if not last:
-            if not foreign:
-                self._act(name, PlanAct.UNCORDON)
+        target = self.snapshot.target_nodes[name].value
+        was_cordoned = target is not None and target.unschedulable
+        if not was_cordoned and name not in self._cordoned:
+            self._add_node_step(name, PlanStepKind.CORDON)
+        self._evict_other_pods(name)
+        moves = tuple(self._move_member(name, ensemble, member) for ensemble, member in members)
+        stays_cordoned = name == self.order[-1] and self.options.hold.kind is HoldKind.LEAVE
+        self._add_node_step(name, PlanStepKind.HOLD)
+        if not stays_cordoned:
+            if not was_cordoned:
+                self._add_node_step(name, PlanStepKind.UNCORDON)
             for move in moves:
-                if move.found.waits:
-                    self._return(move.ensemble, move.member, name)
+                if move.placement.needs_uncordon:
+                    self._rejoin(move.ensemble, move.member, name)
         self._cordoned.discard(name)
-        return Visit(moves, ahead, frozenset(risky))
+        return NodeVisit(moves, ahead, frozenset(risky))
 
-    def _here(self, name: str) -> list[tuple[Ensemble, Member]]:
-        """Members that are on the node by then and have to go, in the order in which they go."""
-        verdicts = {pod.uid: verdict for _, pod, verdict in self.chosen[name].members}
-        here: list[tuple[Ensemble, Member]] = []
+    def _list_members_to_evict(self, name: str) -> list[tuple[Ensemble, Member]]:
+        """Return the members to evict from the node at this point of the simulation, in eviction order."""
+        verdicts = {pod.uid: verdict for _, pod, verdict in self.selections[name].members}
+        members: list[tuple[Ensemble, Member]] = []
         for ensemble in self.ensembles:
-            for member in self.facts.members(ensemble):
+            for member in self.snapshot.list_members(ensemble):
                 verdict = verdicts.get(member.pod.uid)
-                if verdict is not None and verdict.verdict is Verdict.STAY:
+                if verdict is not None and verdict.action is DrainAction.SKIP:
                     continue
-                if self._home.get(member.pod.uid, member.pod.node) == name and not member.pod.is_finished:
-                    here.append((ensemble, member))
-        here.sort(key=lambda item: self._goes(name, item[1]))
-        return here
+                if self._current_nodes.get(member.pod.uid, member.pod.node) == name and not member.pod.is_finished:
+                    members.append((ensemble, member))
+        members.sort(key=lambda item: self._eviction_order_key(name, item[1]))
+        return members
 
-    def _goes(self, name: str, member: Member) -> tuple[bool, bool, bool, str]:
-        """Within a node: those that can land first, the leader last, observers before voters."""
+    def _eviction_order_key(self, name: str, member: Member) -> tuple[bool, bool, bool, str]:
+        """Sort a node's members: schedulable ones first, the leader last, and observers before voters."""
         voter = member.server is None or member.server.role is ServerRole.PARTICIPANT
-        return (self._landing(name, member.pod).waits, member.role is ServerMode.LEADER, voter, member.pod.name)
+        return (
+            self._find_placement(name, member.pod).needs_uncordon,
+            member.role is ServerMode.LEADER,
+            voter,
+            member.pod.name,
+        )
 
-    def _terrain(self, name: str) -> Terrain:
-        base = terrain_of(self.facts)
-        home = self._home
-        moved = (replace(p, node=home[p.uid]) if p.uid in home else p for p in base.pods)
-        ahead = self.ahead - self._done - {name}
+    def _build_state(self, name: str) -> SchedulingState:
+        base = build_scheduling_state(self.snapshot)
+        current_nodes = self._current_nodes
+        moved = (replace(p, node=current_nodes[p.uid]) if p.uid in current_nodes else p for p in base.pods)
+        ahead = self.cordon_ahead - self._done_nodes - {name}
         nodes = {n: replace(node, unschedulable=True) if n in ahead else node for n, node in base.nodes.items()}
-        return replace(base, nodes=nodes, pods=tuple(p for p in moved if p.node != name), drained=name)
+        return replace(base, nodes=nodes, pods=tuple(p for p in moved if p.node != name), drained_node=name)
 
-    def _landing(self, name: str, pod: Pod) -> Landing:
-        return landing(pod, self._terrain(name))
+    def _find_placement(self, name: str, pod: Pod) -> Placement:
+        return find_placement(pod, self._build_state(name))
 
-    def _later(self, name: str) -> set[str]:
-        return set(self.order) - self._done - {name}
+    def _get_later_nodes(self, name: str) -> set[str]:
+        return set(self.order) - self._done_nodes - {name}
 
-    def _risky(self, name: str, pod: Pod) -> set[str]:
-        """Nodes still to be drained where it could land although there is room elsewhere; ahead or not."""
-        open_ = self._terrain(name)
-        plain = terrain_of(self.facts).nodes
-        found = landing(pod, replace(open_, nodes=plain)).nodes
-        risky = self._later(name) & set(found)
-        return risky if set(found) - risky else set()
+    def _find_risky_nodes(self, name: str, pod: Pod) -> set[str]:
+        """Return the later nodes that could take the pod although others have capacity, ignoring cordons ahead."""
+        state = self._build_state(name)
+        original_nodes = build_scheduling_state(self.snapshot).nodes
+        feasible = find_placement(pod, replace(state, nodes=original_nodes)).nodes
+        risky = self._get_later_nodes(name) & set(feasible)
+        return risky if set(feasible) - risky else set()
 
-    def _move(self, name: str, ensemble: Ensemble, member: Member) -> Move:
+    def _move_member(self, name: str, ensemble: Ensemble, member: Member) -> SimulatedMove:
         pod = member.pod
-        found = self._landing(name, pod)
-        later = self._later(name)
-        risky = tuple(node for node in found.nodes if node in later)
+        placement = self._find_placement(name, pod)
+        later = self._get_later_nodes(name)
+        risky = tuple(node for node in placement.nodes if node in later)
         before = self._evict(name, pod, ensemble)
         self.evicted.append(pod.uid)
-        stays = [node for node in found.nodes if node not in later]
-        liked = (list(risky), stays) if self.unlucky else (stays, list(risky))
-        target = (liked[0] or liked[1] or [name])[0]
-        self._home[pod.uid] = target
-        if not found.waits:
-            self._return(ensemble, member, target)
-        return Move(ensemble, member, found, risky, before)
+        safe_nodes = [node for node in placement.nodes if node not in later]
+        preferences = (list(risky), safe_nodes) if self.worst_case else (safe_nodes, list(risky))
+        target = (preferences[0] or preferences[1] or [name])[0]
+        self._current_nodes[pod.uid] = target
+        if not placement.needs_uncordon:
+            self._rejoin(ensemble, member, target)
+        return SimulatedMove(ensemble, member, placement, risky, before)
 
-    # -- what each step costs the budget and the quorum --
+    # -- the effect of each step on the PDB and the quorum --
 
-    def _act(self, name: str, act: PlanAct) -> None:
-        self.steps.append(PlanStep(name, act))
+    def _add_node_step(self, name: str, kind: PlanStepKind) -> None:
+        self.steps.append(PlanStep(name, kind))
 
-    def _budget(self, pod: Pod) -> DisruptionBudget | None:
-        mine = find_pod_budgets(pod, self.facts.budgets_in(pod.namespace).value or ())
-        return mine[0] if len(mine) == 1 else None
+    def _find_budget(self, pod: Pod) -> DisruptionBudget | None:
+        budgets = find_pod_budgets(pod, self.snapshot.get_budgets(pod.namespace).value or ())
+        return budgets[0] if len(budgets) == 1 else None
 
     def _evict(self, name: str, pod: Pod, ensemble: Ensemble | None) -> int | None:
-        """What the budget allows right before; spends it, if the server would."""
-        budget = self._budget(pod)
+        """Record an eviction and return the PDB's earlier disruptionsAllowed.
+
+        A disruption is used up only if the API server would count the eviction.
+        """
+        budget = self._find_budget(pod)
         before = after = None
         waits = False
         if budget is not None:
-            before = max(0, self._allowed[budget.uid])
+            before = max(0, self._disruptions_allowed[budget.uid])
             verdict = predict_eviction(pod, (replace(budget, disruptions_allowed=before),))
             waits = verdict.allowance is not EvictionAllowance.YES
-            self._allowed[budget.uid] -= verdict.consumes_disruption
-            after = max(0, self._allowed[budget.uid])
+            self._disruptions_allowed[budget.uid] -= verdict.consumes_disruption
+            after = max(0, self._disruptions_allowed[budget.uid])
         if ensemble is not None:
             self._serving[ensemble.key].discard(pod.uid)
-        self._step(name, PlanAct.EVICT, pod, ensemble, (before, after), waits=waits)
+        self._add_pod_step(name, PlanStepKind.EVICT, pod, ensemble, (before, after), waits=waits)
         return before
 
-    def _return(self, ensemble: Ensemble, member: Member, node: str) -> None:
-        """It serves again before the next may go (the gate "settled"), and its budget has it back."""
-        pod, budget = member.pod, self._budget(member.pod)
+    def _rejoin(self, ensemble: Ensemble, member: Member, node: str) -> None:
+        """Record that the member is serving again and its PDB has recovered, as the "settled" gate requires."""
+        pod, budget = member.pod, self._find_budget(member.pod)
         before = after = None
         if budget is not None:
-            before = max(0, self._allowed[budget.uid])
-            self._allowed[budget.uid] += predict_eviction(
+            before = max(0, self._disruptions_allowed[budget.uid])
+            self._disruptions_allowed[budget.uid] += predict_eviction(
                 pod, (replace(budget, disruptions_allowed=1),)
             ).consumes_disruption
-            after = max(0, self._allowed[budget.uid])
-        if any(voter.pod.uid == pod.uid for voter in self._voters(ensemble)):
+            after = max(0, self._disruptions_allowed[budget.uid])
+        if any(voter.pod.uid == pod.uid for voter in self._list_voters(ensemble)):
             self._serving[ensemble.key].add(pod.uid)
-        self._step(node, PlanAct.RETURN, pod, ensemble, (before, after))
+        self._add_pod_step(node, PlanStepKind.REJOIN, pod, ensemble, (before, after))
 
-    def _step(
+    def _add_pod_step(
         self,
         node: str,
-        act: PlanAct,
+        kind: PlanStepKind,
         pod: Pod,
         ensemble: Ensemble | None,
         allowed: tuple[int | None, int | None],
         *,
         waits: bool = False,
     ) -> None:
-        serving = need = None
-        weighed = False
+        serving = required = None
+        weighted = False
         if ensemble is not None:
-            config = self.facts.config(ensemble)
-            weighed = config is not None and config.is_hierarchical
-            is_known = self.facts.quorum(ensemble, self.facts.at).health is not QuorumHealth.UNKNOWN
+            config = self.snapshot.get_config(ensemble)
+            weighted = config is not None and config.is_hierarchical
+            is_known = self.snapshot.evaluate_quorum(ensemble, self.snapshot.at).health is not QuorumHealth.UNKNOWN
             serving = len(self._serving[ensemble.key]) if is_known else None
-            need = self._need(ensemble)
+            required = self._count_required_voters(ensemble)
         key = ensemble.key if ensemble is not None else None
         self.steps.append(
             PlanStep(
-                node, act, pod.name, pod.namespace, ensemble is not None, key, *allowed, serving, need, waits, weighed
+                node,
+                kind,
+                pod.name,
+                pod.namespace,
+                ensemble is not None,
+                key,
+                *allowed,
+                serving,
+                required,
+                waits,
+                weighted,
             )
         )
 
-    def _need(self, ensemble: Ensemble) -> int | None:
-        """How many of such voters as serve have to, by the count of each that does."""
-        config = self.facts.config(ensemble)
+    def _count_required_voters(self, ensemble: Ensemble) -> int | None:
+        """Return how many of the serving voters are needed for a quorum under the voter view of each of them."""
+        config = self.snapshot.get_config(ensemble)
         if config is None:
             return None
-        there = [m for m in self._voters(ensemble) if m.pod.uid in self._serving[ensemble.key]]
-        counts = [count for m in there if (count := resolve_voter_view(m, config)).servers]
-        ids = {m.myid for m in there if m.myid is not None}
+        serving = [m for m in self._list_voters(ensemble) if m.pod.uid in self._serving[ensemble.key]]
+        views = [view for m in serving if (view := resolve_voter_view(m, config)).servers]
+        ids = {m.myid for m in serving if m.myid is not None}
         return max(
-            (len(ids) - compute_margin(count, ids) for count in counts),
-            default=min_quorum_size(VoterView(config.servers)),
+            (len(ids) - compute_margin(view, ids) for view in views), default=min_quorum_size(VoterView(config.servers))
         )
 
-    def _others(self, name: str) -> None:
-        """Other pods spend their budgets too; by the next node theirs are taken as refilled."""
-        spent = dict(self._allowed)
-        for pod, verdict in sorted(self.chosen[name].others, key=lambda item: item[0].key):
-            if verdict.verdict is Verdict.EVICT:
+    def _evict_other_pods(self, name: str) -> None:
+        """Evict the non-member pods. PDBs that cover no member are assumed to recover before the next node."""
+        allowed_before = dict(self._disruptions_allowed)
+        for pod, verdict in sorted(self.selections[name].others, key=lambda item: item[0].key):
+            if verdict.action is DrainAction.EVICT:
                 self._evict(name, pod, None)
-        mine = {budget.uid for budget in self._members_budgets()}
-        self._allowed.update((uid, allowed) for uid, allowed in spent.items() if uid not in mine)
+        member_budget_uids = {budget.uid for budget in self._iter_member_budgets()}
+        self._disruptions_allowed.update(
+            (uid, allowed) for uid, allowed in allowed_before.items() if uid not in member_budget_uids
+        )
 
-    def _members_budgets(self) -> Iterable[DisruptionBudget]:
+    def _iter_member_budgets(self) -> Iterable[DisruptionBudget]:
         for ensemble in self.ensembles:
-            for pod in self.facts.members_pods(ensemble):
-                budget = self._budget(pod)
+            for pod in self.snapshot.get_member_pods(ensemble):
+                budget = self._find_budget(pod)
                 if budget is not None:
                     yield budget

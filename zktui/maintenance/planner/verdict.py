@@ -14,142 +14,172 @@ from msgspec.structs import replace
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode, VoterView
-from zktui.maintenance.gates.evaluate import Asked, judge
-from zktui.maintenance.gates.foreign_disruptions import strangers
-from zktui.maintenance.model.plan import GATE_CLOSED
+from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
+from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
+from zktui.maintenance.model.plan import GATE_CLOSED_CODE
 from zktui.maintenance.model.run import (
     LEASE_NAME,
+    DrainAction,
     Finding,
+    FindingLevel,
     Gate,
-    Landing,
-    Level,
-    Needs,
     NodePlan,
     Options,
+    Placement,
     PlannedMember,
-    Verdict,
+    RemedyKind,
 )
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
-from zktui.maintenance.snapshot.drain_filters import BUDGET_WAITS
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.maintenance.snapshot.drain_filters import BUDGET_WAITS_CODE
 
-LATER_GATE_CLOSED = "later-gate-closed"
-_HOLDER = "this run"
+LATER_GATE_CLOSED_CODE = "later-gate-closed"
+_SIMULATED_HOLDER = "this run"
 
 
 class _Obstacle(Struct, frozen=True):
     text: str
     remedy: str
-    needs: Needs = Needs.CHANGE
+    remedy_kind: RemedyKind = RemedyKind.CLUSTER_CHANGE
 
 
 def find_closed_gate(
-    facts: Facts, nodes: Sequence[NodePlan], ensembles: Sequence[Ensemble], options: Options
+    snapshot: ClusterSnapshot, nodes: Sequence[NodePlan], ensembles: Sequence[Ensemble], options: Options
 ) -> Finding | None:
     """Return the first gate at which the run would wait, or None if it would complete.
 
     A run may begin and wait before its first member eviction. One that would evict a member and get stuck later must
     be acknowledged.
     """
-    facts = _assume_leases(facts, ensembles)
+    snapshot = _assume_leases(snapshot, ensembles)
     moved: set[str] = set()
     recovering: set[str] = set()
     for node in nodes:
-        on_this_node = replace(facts, node={node.name: facts.node[node.name]})
+        node_snapshot = replace(snapshot, target_nodes={node.name: snapshot.target_nodes[node.name]})
         obstacle = (
-            _find_disruption(_assume_recovered(on_this_node, ensembles, moved), node, ensembles)
-            or _find_blocked_pod(facts, node, recovering)
-            or _evict_members(on_this_node, node, ensembles, options, moved)
+            _find_disruption(_assume_recovered(node_snapshot, ensembles, moved), node, ensembles)
+            or _find_blocked_pod(snapshot, node, recovering)
+            or _evict_members(node_snapshot, node, ensembles, options, moved)
         )
         if obstacle is None:
             continue
         if not moved:
-            return Finding(Level.WARN, obstacle.text, obstacle.remedy, GATE_CLOSED, needs=obstacle.needs)
-        remedy = "; or ".join(filter(None, (obstacle.remedy, f"--acknowledge {LATER_GATE_CLOSED}")))
-        return Finding(Level.WARN, obstacle.text, remedy, LATER_GATE_CLOSED, acknowledge=True, needs=Needs.OPTION)
+            return Finding(
+                FindingLevel.WARN, obstacle.text, obstacle.remedy, GATE_CLOSED_CODE, remedy_kind=obstacle.remedy_kind
+            )
+        remedy = "; or ".join(filter(None, (obstacle.remedy, f"--acknowledge {LATER_GATE_CLOSED_CODE}")))
+        return Finding(
+            FindingLevel.WARN,
+            obstacle.text,
+            remedy,
+            LATER_GATE_CLOSED_CODE,
+            needs_acknowledgment=True,
+            remedy_kind=RemedyKind.OPTION,
+        )
     return None
 
 
-def _find_disruption(facts: Facts, node: NodePlan, ensembles: Sequence[Ensemble]) -> _Obstacle | None:
-    reasons = (reason for ensemble in ensembles for reason in strangers(facts, ensemble, frozenset()))
+def _find_disruption(snapshot: ClusterSnapshot, node: NodePlan, ensembles: Sequence[Ensemble]) -> _Obstacle | None:
+    reasons = (reason for ensemble in ensembles for reason in find_foreign_disruptions(snapshot, ensemble, frozenset()))
     if (reason := next(reasons, None)) is None:
         return None
     return _Obstacle(f"The run would pause at {node.name}: {reason.text}", "wait until that disruption is over")
 
 
-def _find_blocked_pod(facts: Facts, node: NodePlan, recovering: set[str]) -> _Obstacle | None:
-    """Find another pod whose PDB allows no disruption. `recovering` collects PDBs whose unready pods get replaced."""
-    pods = {pod.uid: pod for pod in facts.on_node[node.name].value or ()}
-    evicted = [(other, pods[other.pod.uid]) for other in node.others if other.verdict is Verdict.EVICT]
+def _find_blocked_pod(snapshot: ClusterSnapshot, node: NodePlan, recovering: set[str]) -> _Obstacle | None:
+    """Find a non-member pod whose PDB allows no disruption.
+
+    `recovering` collects the PDBs whose unready pods get replaced.
+    """
+    pods = {pod.uid: pod for pod in snapshot.pods_by_node[node.name].value or ()}
+    evicted = [(other, pods[other.pod.uid]) for other in node.others if other.action is DrainAction.EVICT]
     blocked: list[tuple[Pod, Finding, set[str]]] = []
     for other, pod in evicted:
-        budgets = {budget.uid for budget in find_pod_budgets(pod, facts.budgets_in(pod.namespace).value or ())}
-        if finding := next((finding for finding in other.findings if finding.code == BUDGET_WAITS), None):
+        budgets = {budget.uid for budget in find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ())}
+        if finding := next((finding for finding in other.findings if finding.code == BUDGET_WAITS_CODE), None):
             blocked.append((pod, finding, budgets))
         elif not pod.ready:
             recovering.update(budgets)
     for pod, finding, budgets in blocked:
         if not budgets & recovering:
             text = f"The run would wait at {node.name}: the PDB of {pod.namespace}/{pod.name} allows no disruption"
-            return _Obstacle(text, finding.unblock)
+            return _Obstacle(text, finding.remedy)
     return None
 
 
 def _evict_members(
-    facts: Facts, node: NodePlan, ensembles: Sequence[Ensemble], options: Options, moved: set[str]
+    snapshot: ClusterSnapshot, node: NodePlan, ensembles: Sequence[Ensemble], options: Options, moved: set[str]
 ) -> _Obstacle | None:
     """Add the node's members to `moved` as the run would evict them: always the first whose gates are all open."""
     by_key = {ensemble.key: ensemble for ensemble in ensembles}
-    terminating = {pod.uid for ensemble in ensembles for pod in facts.members_pods(ensemble) if pod.is_terminating}
+    terminating = {
+        pod.uid for ensemble in ensembles for pod in snapshot.get_member_pods(ensemble) if pod.is_terminating
+    }
     remaining = [member for member in node.members if member.pod.uid not in moved | terminating]
     leaving = {member.pod.uid for member in node.members} & terminating
     while remaining:
-        current = _assume_recovered(facts, ensembles, moved | leaving)
-        closed = [_find_closed(current, by_key[member.ensemble], member, node.name, options) for member in remaining]
+        current = _assume_recovered(snapshot, ensembles, moved | leaving)
+        closed = [
+            _find_closed_member_gate(current, by_key[member.ensemble], member, node.name, options)
+            for member in remaining
+        ]
         if (gate := closed[0]) is not None and None not in closed:
             text = f"The run would wait before evicting {remaining[0].pod.name}: {gate.evidence}"
-            return _Obstacle(text, gate.unblock, gate.needs)
+            return _Obstacle(text, gate.remedy, gate.remedy_kind)
         moved.add(remaining.pop(closed.index(None)).pod.uid)
     moved.update(leaving)
     return None
 
 
-def _find_closed(facts: Facts, ensemble: Ensemble, member: PlannedMember, node: str, options: Options) -> Gate | None:
-    leases = {namespace: lease.value for namespace, lease in facts.leases.items() if lease.value is not None}
-    # The simulation has already placed the member. The snapshot does not show the room that earlier moves make.
-    placed = replace(member, landing=Landing(()))
-    # Evidence is evaluated as of the survey's start. The run reads everything again before it evicts.
-    gates = judge(facts, Asked(ensemble, member.pod, node, options, _HOLDER, leases, placed), facts.at)
-    return next((gate for gate in gates if not gate.open), None)
+def _find_closed_member_gate(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, member: PlannedMember, node: str, options: Options
+) -> Gate | None:
+    leases = {namespace: lease.value for namespace, lease in snapshot.leases.items() if lease.value is not None}
+    # The simulation has already placed the member. The snapshot does not show the capacity that earlier moves free.
+    placed = replace(member, placement=Placement(()))
+    # Evidence is evaluated as of the snapshot's start. The run reads everything again before it evicts.
+    gates = evaluate_gates(
+        snapshot, GateInput(ensemble, member.pod, node, options, _SIMULATED_HOLDER, leases, placed), snapshot.at
+    )
+    return next((gate for gate in gates if not gate.is_open), None)
 
 
-def _assume_leases(facts: Facts, ensembles: Sequence[Ensemble]) -> Facts:
-    """Assume that the run has taken each of its Leases that is free."""
+def _assume_leases(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> ClusterSnapshot:
+    """Assume that the run has acquired each of its Leases that is free."""
     namespaces = {part.namespace for ensemble in ensembles for part in ensemble.parts}
-    leases = {namespace: lease for namespace, lease in facts.leases.items() if namespace in namespaces}
+    leases = {namespace: lease for namespace, lease in snapshot.leases.items() if namespace in namespaces}
     for namespace, lease in leases.items():
-        if lease.absent or (lease.value is not None and lease.value.is_expired(facts.wall)):
-            leases[namespace] = Reading(lease.at, Lease(namespace, LEASE_NAME, holder=_HOLDER), "")
-    return replace(facts, leases=leases)
+        if lease.absent or (lease.value is not None and lease.value.is_expired(snapshot.timestamp)):
+            leases[namespace] = Observation(lease.at, Lease(namespace, LEASE_NAME, holder=_SIMULATED_HOLDER), "")
+    return replace(snapshot, leases=leases)
 
 
-def _assume_recovered(facts: Facts, ensembles: Sequence[Ensemble], moved: Collection[str]) -> Facts:
+def _assume_recovered(
+    snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], moved: Collection[str]
+) -> ClusterSnapshot:
     """Assume that the moved members are healthy on other nodes, and that minReadySeconds has passed."""
-    pods = [pod for ensemble in ensembles for pod in facts.members_pods(ensemble) if pod.uid in moved]
+    pods = [pod for ensemble in ensembles for pod in snapshot.get_member_pods(ensemble) if pod.uid in moved]
     return replace(
-        facts,
+        snapshot,
         pods={
-            key: replace(listed, value=listed.value and tuple(_recover_pod(pod, moved) for pod in listed.value))
-            for key, listed in facts.pods.items()
+            key: replace(
+                observation, value=observation.value and tuple(_recover_pod(pod, moved) for pod in observation.value)
+            )
+            for key, observation in snapshot.pods.items()
         },
-        reports={uid: _recover_report(report, moved, facts.at) for uid, report in facts.reports.items()},
-        configs={key: replace(read, value=_recover_config(read.value, moved)) for key, read in facts.configs.items()},
+        reports={uid: _recover_report(report, moved, snapshot.at) for uid, report in snapshot.reports.items()},
+        configs={
+            key: replace(observation, value=_recover_config(observation.value, moved))
+            for key, observation in snapshot.configs.items()
+        },
         budgets={
-            namespace: replace(listed, value=listed.value and tuple(_recover_budget(b, pods) for b in listed.value))
-            for namespace, listed in facts.budgets.items()
+            namespace: replace(
+                observation, value=observation.value and tuple(_recover_budget(b, pods) for b in observation.value)
+            )
+            for namespace, observation in snapshot.budgets.items()
         },
         statefulsets={
             namespace: replace(sets, value=sets.value and tuple(replace(s, min_ready_seconds=0) for s in sets.value))
-            for namespace, sets in facts.statefulsets.items()
+            for namespace, sets in snapshot.statefulsets.items()
         },
     )
 
@@ -169,7 +199,7 @@ def _recover_report(report: MemberReport, moved: Collection[str], now: float) ->
 
 
 def _recover_config(config: EnsembleConfig | None, moved: Collection[str]) -> EnsembleConfig | None:
-    """A restarted server reads the current membership."""
+    """Give the moved members the current membership, which a restarted server reads."""
     if config is None or config.voter_views is None:
         return config
     return replace(

@@ -1,1 +1,1 @@
-"""What is shown of a run afterwards, from its journal alone."""
+"""The report of a run, built from its journal alone."""

@@ -1,4 +1,4 @@
-"""Past runs, by their journals under the state folder. Whatever lies there is told as it is and never trusted."""
+"""List past runs from their journals in the state directory. The files are untrusted and may be damaged."""
 
 from __future__ import annotations
 
@@ -12,131 +12,133 @@ from typing import cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.maintenance.model.run import Event, JsonValue
+from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.as_json import to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
-from zktui.maintenance.report.model import UNATTENDED, Report, report
-from zktui.maintenance.state.journal import from_json, is_written, journals, part_of
+from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport, build_report
+from zktui.maintenance.state.journal import from_json, has_live_writer, iter_journals, parse_journal_name
 
-RUNNING = "running"
-"""A program on this machine is at it."""
-BROKEN = "broken"
-"""There is a file of that name, and not one line of a journal in it."""
-LARGEST = 64_000_000
-"""Bytes of a journal that are read."""
+STATUS_RUNNING = "running"
+"""The status of a run that a process on this machine is executing."""
+STATUS_BROKEN = "broken"
+"""The status of a run whose journal files contain no valid line."""
+MAX_JOURNAL_BYTES = 64_000_000
+"""Larger journals are not read."""
 
 
 class PastRun(Struct, frozen=True):
-    """One run as its journals tell it."""
+    """One run as recorded in its journals."""
 
     id: str
     paths: tuple[Path, ...]
-    """Its journals, in their order: a run that was resumed has several."""
+    """The run's journals in order. A resumed run has several."""
     status: str
-    """done, aborted, failed, unattended, running, broken."""
-    report: Report | None
-    """None when nothing of it could be read."""
+    """One of done, aborted, failed, unattended, running and broken."""
+    report: RunReport | None
+    """The report, or None if nothing could be read."""
     problem: str = ""
-    """What is wrong with its files, in one sentence; what could be read of them is told all the same."""
+    """A description of any damage to the files. The report still covers whatever could be read."""
 
     @property
-    def began(self) -> float:
-        """Wall seconds; 0 when that is not known."""
-        return self.report.began if self.report is not None else 0.0
+    def started_at(self) -> float:
+        """The start in seconds since the epoch, or 0 if it is unknown."""
+        return self.report.started_at if self.report is not None else 0.0
 
     @property
-    def markdown(self) -> Path:
-        """Where its report was written when it ended; it may not be there."""
-        return report_path(self.paths[0].parent, self.id, ".md")
+    def markdown_path(self) -> Path:
+        """The path to which the report is written when the run ends. The file may not exist."""
+        return get_report_path(self.paths[0].parent, self.id, ".md")
 
 
-def report_path(runs: Path, run_id: str, suffix: str) -> Path:
-    """Beside the journals: RUN.md, and RUN.report.jsonl."""
-    return runs / f"{run_id}{suffix}"
+def get_report_path(runs_dir: Path, run_id: str, suffix: str) -> Path:
+    """Return the path of a report file beside the journals: RUN.md or RUN.report.jsonl."""
+    return runs_dir / f"{run_id}{suffix}"
 
 
-def list_runs(folder: Path, limit: int = 200) -> tuple[PastRun, ...]:
-    """The newest runs of this state folder, newest first. Raises nothing: a folder that is not there has none."""
-    return tuple(_run(run_id, paths) for run_id, paths in _newest_first(folder)[:limit])
+def list_runs(state_dir: Path, limit: int = 200) -> tuple[PastRun, ...]:
+    """Return the latest runs, newest first. Never raises, and a missing directory has no runs."""
+    return tuple(_load_run(run_id, paths) for run_id, paths in _group_journals(state_dir)[:limit])
 
 
-def find_runs(folder: Path, name: str) -> tuple[PastRun, ...]:
-    """Runs whose id begins so, newest first; `last` is the newest of all. Raises nothing."""
+def find_runs(state_dir: Path, name: str) -> tuple[PastRun, ...]:
+    """Return the runs whose id starts with `name`, newest first. `last` selects the newest run. Never raises."""
     if name == "last":
-        return list_runs(folder, 1)
-    return tuple(_run(run_id, paths) for run_id, paths in _newest_first(folder) if run_id.startswith(name))
+        return list_runs(state_dir, 1)
+    return tuple(_load_run(run_id, paths) for run_id, paths in _group_journals(state_dir) if run_id.startswith(name))
 
 
 def save_report(journal: Path) -> str:
-    """Write the report of the run that this journal is of beside it, all of its parts included, as Markdown and as
-    JSON lines. Why it could not be, or empty.
+    """Write the report of this journal's run beside it, as Markdown and as JSON lines, covering all of its parts.
+
+    Return an error message, or "" on success.
     """
-    run_id = (part_of(journal) or (journal.stem, 1))[0]
-    mine = dict(_newest_first(journal.parent.parent)).get(run_id, (journal,))
-    told, problem = report_of(mine)
-    if told is None:
+    run_id = (parse_journal_name(journal) or (journal.stem, 1))[0]
+    paths = dict(_group_journals(journal.parent.parent)).get(run_id, (journal,))
+    report, problem = load_report(paths)
+    if report is None:
         return problem
     try:
-        _write(report_path(journal.parent, run_id, ".md"), to_markdown(told))
-        _write(report_path(journal.parent, run_id, ".report.jsonl"), to_jsonl(told))
+        _write_atomically(get_report_path(journal.parent, run_id, ".md"), to_markdown(report))
+        _write_atomically(get_report_path(journal.parent, run_id, ".report.jsonl"), to_jsonl(report))
     except OSError as error:
         return f"The report of the run could not be written: {error.strerror}."
     return ""
 
 
-def _write(path: Path, text: str) -> None:
-    """Whole or not at all."""
-    new = path.with_name(f".{path.name}.new")
+def _write_atomically(path: Path, text: str) -> None:
+    temp_path = path.with_name(f".{path.name}.new")
     with os.fdopen(
-        os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8", errors="surrogateescape"
+        os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600),
+        "w",
+        encoding="utf-8",
+        errors="surrogateescape",
     ) as file:
         file.write(text)
-    new.replace(path)
+    temp_path.replace(path)
 
 
-def _newest_first(folder: Path) -> list[tuple[str, tuple[Path, ...]]]:
-    """(id, journals in their order) of each run."""
-    found: dict[str, list[Path]] = {}
+def _group_journals(state_dir: Path) -> list[tuple[str, tuple[Path, ...]]]:
+    """Return each run's id with its journals in order, newest run first."""
+    paths_by_run: dict[str, list[Path]] = {}
     try:
-        for path in journals(folder):
-            found.setdefault((part_of(path) or ("", 0))[0], []).append(path)
+        for path in iter_journals(state_dir):
+            paths_by_run.setdefault((parse_journal_name(path) or ("", 0))[0], []).append(path)
     except OSError:
         return []
-    return [(run_id, tuple(found[run_id])) for run_id in sorted(found, reverse=True)]
+    return [(run_id, tuple(paths_by_run[run_id])) for run_id in sorted(paths_by_run, reverse=True)]
 
 
-def report_of(paths: Sequence[Path]) -> tuple[Report | None, str]:
-    """The report by these journals, as far as they can be read, and what is wrong with them."""
-    events: list[Event] = []
+def load_report(paths: Sequence[Path]) -> tuple[RunReport | None, str]:
+    """Return the report for the readable part of these journals, and a description of any damage."""
+    events: list[JournalEvent] = []
     problems: list[str] = []
     for path in paths:
-        found, problem = salvage(path)
-        events += found
+        journal_events, problem = salvage_events(path)
+        events += journal_events
         problems += [problem] if problem else []
-    return (report(events) if events else None), " ".join(problems)
+    return (build_report(events) if events else None), " ".join(problems)
 
 
-def salvage(path: Path) -> tuple[tuple[Event, ...], str]:
-    """The events of a journal up to the first line that is none, and what is wrong with it. Raises nothing.
+def salvage_events(path: Path) -> tuple[tuple[JournalEvent, ...], str]:
+    """Return a journal's events up to the first invalid line, and a description of any damage. Never raises.
 
-    A last line without its end is no fault of the file: its program died halfway, and its change was not
-    made.
+    An unterminated last line is not damage: the process died while writing it, and did not make that change.
     """
     try:
-        about = path.stat()
-        if not stat.S_ISREG(about.st_mode):
+        file_stat = path.stat()
+        if not stat.S_ISREG(file_stat.st_mode):
             return (), f"{path.name} is no file."
-        if about.st_size > LARGEST:
-            return (), f"{path.name} has {about.st_size // 1_000_000} MB: not read."
+        if file_stat.st_size > MAX_JOURNAL_BYTES:
+            return (), f"{path.name} has {file_stat.st_size // 1_000_000} MB: not read."
         raw = path.read_bytes()
     except OSError as error:
         return (), f"{path.name} can't be read: {error.strerror}."
-    events: list[Event] = []
-    whole = raw.split(b"\n")[:-1]
-    for number, line in enumerate(whole, 1):
+    events: list[JournalEvent] = []
+    complete_lines = raw.split(b"\n")[:-1]
+    for number, line in enumerate(complete_lines, 1):
         try:
-            found = cast(JsonValue, json.loads(line))
-            event = from_json(found if isinstance(found, dict) else {})
+            parsed = cast(JsonValue, json.loads(line))
+            event = from_json(parsed if isinstance(parsed, dict) else {})
         except (ValueError, RecursionError):
             return tuple(events), f"{path.name} is corrupted in line {number}."
         if event.seq != number:
@@ -145,10 +147,10 @@ def salvage(path: Path) -> tuple[tuple[Event, ...], str]:
     return tuple(events), "" if events else f"{path.name} is empty."
 
 
-def _run(run_id: str, paths: Sequence[Path]) -> PastRun:
-    told, problem = report_of(paths)
-    if told is None:
-        return PastRun(run_id, tuple(paths), BROKEN, None, problem)
-    told = told if told.run_id else replace(told, run_id=run_id)
-    running = told.status == UNATTENDED and any(path.is_file() and is_written(path) for path in paths)
-    return PastRun(run_id, tuple(paths), RUNNING if running else told.status, told, problem)
+def _load_run(run_id: str, paths: Sequence[Path]) -> PastRun:
+    report, problem = load_report(paths)
+    if report is None:
+        return PastRun(run_id, tuple(paths), STATUS_BROKEN, None, problem)
+    report = report if report.run_id else replace(report, run_id=run_id)
+    running = report.status == STATUS_UNATTENDED and any(path.is_file() and has_live_writer(path) for path in paths)
+    return PastRun(run_id, tuple(paths), STATUS_RUNNING if running else report.status, report, problem)

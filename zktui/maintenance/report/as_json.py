@@ -1,4 +1,4 @@
-"""A report for programs: one document, or JSON lines of which each stands for itself. Keys are stable."""
+"""Serialize a report as one JSON document or as self-contained JSON lines. The keys are stable."""
 
 from __future__ import annotations
 
@@ -7,158 +7,160 @@ from collections.abc import Iterator
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import JsonValue
-from zktui.maintenance.report.blind_spots import Unwatched, seconds_of
-from zktui.maintenance.report.model import BudgetPoint, Move, NodePart, Report, Said
-from zktui.maintenance.report.outages import BELOW, LEADERLESS, UNKNOWN, Election, Outage, QuorumSeen
-from zktui.maintenance.state.journal_header import place_in
+from zktui.maintenance.report.blind_spots import BlindSpot, sum_seconds
+from zktui.maintenance.report.model import BudgetPoint, EvictionRecord, JournalMessage, NodeTimeline, RunReport
+from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, Election, Outage, QuorumPeriod
+from zktui.maintenance.state.journal_header import parse_context
 
 Document = dict[str, JsonValue]
 
 
-def to_document(report: Report) -> Document:
-    """One document. Times are seconds since the epoch; what is not known is null."""
+def to_document(report: RunReport) -> Document:
+    """Return the report as one document. Times are seconds since the epoch, and unknown values are null."""
     return {
         "apiVersion": "zktui/v1",
-        **_head(report),
-        "nodes": [_node(node) for node in report.nodes],
-        "moves": [_move(move) for move in report.moves],
-        "unwatched": [_unwatched(stretch) for stretch in report.unwatched],
-        "unprobed": [_unwatched(stretch) for stretch in report.unprobed],
-        "elections": [_election(election) for election in report.elections],
-        "outages": [_outage(outage) for outage in report.outages],
-        "quorums": [_quorum(seen) for seen in report.quorums],
-        "budget": [_budget(point) for point in report.budget],
-        "probe": _probe(report.probe),
-        "replies": [_said(said) for said in report.answers],
-        "words": [_said(said) for said in report.words],
+        **_encode_summary(report),
+        "nodes": [_encode_node(node) for node in report.nodes],
+        "moves": [_encode_move(move) for move in report.moves],
+        "unwatched": [_encode_blind_spot(spot) for spot in report.unwatched],
+        "unprobed": [_encode_blind_spot(spot) for spot in report.unprobed],
+        "elections": [_encode_election(election) for election in report.elections],
+        "outages": [_encode_outage(outage) for outage in report.outages],
+        "quorums": [_encode_quorum(sample) for sample in report.quorums],
+        "budget": [_encode_budget(point) for point in report.budget_points],
+        "probe": _encode_probe(report.probe),
+        "replies": [_encode_message(message) for message in report.replies],
+        "words": [_encode_message(message) for message in report.messages],
     }
 
 
-def to_jsonl(report: Report) -> str:
-    """One object a line, each with its `kind`; the first has the figures of the whole run."""
-    return "".join(dump_json(line) + "\n" for line in _lines(report))
+def to_jsonl(report: RunReport) -> str:
+    """Return the report as JSON lines, each with a `kind`. The first line summarizes the whole run."""
+    return "".join(dump_json(line) + "\n" for line in _iter_lines(report))
 
 
-def _lines(report: Report) -> Iterator[Document]:
-    yield _head(report)
+def _iter_lines(report: RunReport) -> Iterator[Document]:
+    yield _encode_summary(report)
     for kind, items in (
-        ("node", [_node(node) for node in report.nodes]),
-        ("move", [_move(move) for move in report.moves]),
-        ("unwatched", [_unwatched(stretch) for stretch in report.unwatched]),
-        ("unprobed", [_unwatched(stretch) for stretch in report.unprobed]),
-        ("election", [_election(election) for election in report.elections]),
-        ("outage", [_outage(outage) for outage in report.outages]),
-        ("quorum", [_quorum(seen) for seen in report.quorums]),
-        ("budget", [_budget(point) for point in report.budget]),
-        ("session", [_session(session) for session in report.probe.sessions] if report.probe else []),
-        ("gap", [_gap(gap) for gap in report.probe.gaps] if report.probe else []),
-        ("reply", [_said(said) for said in report.answers]),
-        ("word", [_said(said) for said in report.words]),
+        ("node", [_encode_node(node) for node in report.nodes]),
+        ("move", [_encode_move(move) for move in report.moves]),
+        ("unwatched", [_encode_blind_spot(spot) for spot in report.unwatched]),
+        ("unprobed", [_encode_blind_spot(spot) for spot in report.unprobed]),
+        ("election", [_encode_election(election) for election in report.elections]),
+        ("outage", [_encode_outage(outage) for outage in report.outages]),
+        ("quorum", [_encode_quorum(sample) for sample in report.quorums]),
+        ("budget", [_encode_budget(point) for point in report.budget_points]),
+        ("session", [_encode_session(session) for session in report.probe.sessions] if report.probe else []),
+        ("gap", [_encode_gap(gap) for gap in report.probe.gaps] if report.probe else []),
+        ("reply", [_encode_message(message) for message in report.replies]),
+        ("word", [_encode_message(message) for message in report.messages]),
     ):
         for item in items:
             yield {"kind": kind, **item}
 
 
-def _head(report: Report) -> Document:
-    whole = not report.unprobed and not report.elsewhere
+def _encode_summary(report: RunReport) -> Document:
+    fully_probed = not report.unprobed and not report.remote_parts
     return {
         "kind": "Report",
         "run": report.run_id,
-        "who": report.who,
-        "context": place.context if (place := place_in(report.plan)) is not None else None,
+        "who": report.user,
+        "context": context.context if (context := parse_context(report.plan)) is not None else None,
         "status": report.status,
         "message": report.message,
-        "began": report.began,
-        "ended": report.ended,
+        "began": report.started_at,
+        "ended": report.ended_at,
         "parts": report.parts,
-        "partsElsewhere": report.elsewhere,
-        "unwatchedSeconds": round(seconds_of(report.unwatched), 3),
+        "partsElsewhere": report.remote_parts,
+        "unwatchedSeconds": round(sum_seconds(report.unwatched), 3),
         "notes": [*report.notes],
         "plan": {**report.plan},
-        "membersMoved": len(report.evicted),
+        "membersMoved": len(report.member_moves),
         "electionsSeen": len(report.elections),
-        "belowMajority": _span(report, BELOW),
-        "withoutLeader": _span(report, LEADERLESS),
-        "notKnown": _span(report, UNKNOWN),
-        # Of time that nobody watched no figure says anything: what the others felt is in `probe`.
-        "longestGap": round(report.probe.longest_gap, 3) if report.probe and whole else None,
-        "readings": report.readings or None if report.counted else None,
-        "widestStep": report.widest if report.readings and report.counted and not report.unwatched else None,
+        "belowMajority": _encode_outage_bounds(report, BELOW_MAJORITY),
+        "withoutLeader": _encode_outage_bounds(report, LEADERLESS),
+        "notKnown": _encode_outage_bounds(report, QUORUM_UNKNOWN),
+        # This is unknown if part of the run was not probed. `probe` has the figures for the rest.
+        "longestGap": round(report.probe.longest_gap, 3) if report.probe and fully_probed else None,
+        "readings": report.poll_count or None if report.all_polls_counted else None,
+        "widestStep": report.max_poll_interval
+        if report.poll_count and report.all_polls_counted and not report.unwatched
+        else None,
         "cordoned": [*report.cordoned],
     }
 
 
-def _span(report: Report, what: str) -> Document:
-    least, most = report.outage(what)
-    return {"atLeast": round(least, 3), "atMost": round(most, 3) if most is not None else None}
+def _encode_outage_bounds(report: RunReport, kind: str) -> Document:
+    min_seconds, max_seconds = report.sum_outage_seconds(kind)
+    return {"atLeast": round(min_seconds, 3), "atMost": round(max_seconds, 3) if max_seconds is not None else None}
 
 
-def _unwatched(stretch: Unwatched) -> Document:
-    return {"from": stretch.began, "to": stretch.ended, "seconds": round(stretch.seconds, 3)}
+def _encode_blind_spot(spot: BlindSpot) -> Document:
+    return {"from": spot.started_at, "to": spot.ended_at, "seconds": round(spot.seconds, 3)}
 
 
-def _node(node: NodePart) -> Document:
+def _encode_node(node: NodeTimeline) -> Document:
     return {
         "node": node.name,
-        "cordoned": node.cordoned,
-        "drained": node.drained,
-        "held": node.held,
-        "uncordoned": node.uncordoned,
-        "verified": node.verified,
+        "cordoned": node.cordoned_at,
+        "drained": node.drained_at,
+        "held": node.held_at,
+        "uncordoned": node.uncordoned_at,
+        "verified": node.verified_at,
     }
 
 
-def _move(move: Move) -> Document:
+def _encode_move(move: EvictionRecord) -> Document:
     return {
         "namespace": move.namespace,
         "pod": move.pod,
         "uid": move.uid,
-        "member": move.member,
+        "member": move.is_member,
         "from": move.node,
-        "to": move.placed_on or None,
-        "evicted": move.evicted,
-        "gone": move.gone,
-        "verified": move.rejoined,
-        "replies": [*move.answers],
+        "to": move.new_node or None,
+        "evicted": move.evicted_at,
+        "gone": move.deleted_at,
+        "verified": move.rejoined_at,
+        "replies": [*move.replies],
     }
 
 
-def _election(election: Election) -> Document:
+def _encode_election(election: Election) -> Document:
     return {
-        "time": election.wall,
+        "time": election.timestamp,
         "ensemble": election.ensemble,
         "leader": election.leader,
-        "before": election.before,
+        "before": election.previous_leader,
         "epoch": election.epoch,
     }
 
 
-def _outage(outage: Outage) -> Document:
+def _encode_outage(outage: Outage) -> Document:
     return {
-        "time": outage.wall,
+        "time": outage.timestamp,
         "ensemble": outage.ensemble,
-        "what": outage.what,
-        "atLeast": round(outage.at_least, 3),
-        "atMost": round(outage.at_most, 3) if outage.at_most is not None else None,
-        "over": outage.over,
+        "what": outage.kind,
+        "atLeast": round(outage.min_seconds, 3),
+        "atMost": round(outage.max_seconds, 3) if outage.max_seconds is not None else None,
+        "over": outage.has_ended,
     }
 
 
-def _quorum(seen: QuorumSeen) -> Document:
+def _encode_quorum(sample: QuorumPeriod) -> Document:
     return {
-        "time": seen.wall,
-        "ensemble": seen.ensemble,
-        "health": seen.health,
-        "serving": seen.serving,
-        "voters": seen.voters,
-        "leader": seen.leader or None,
-        "epoch": seen.epoch,
+        "time": sample.timestamp,
+        "ensemble": sample.ensemble,
+        "health": sample.health,
+        "serving": sample.serving,
+        "voters": sample.voters,
+        "leader": sample.leader or None,
+        "epoch": sample.epoch,
     }
 
 
-def _budget(point: BudgetPoint) -> Document:
+def _encode_budget(point: BudgetPoint) -> Document:
     return {
-        "time": point.wall,
+        "time": point.timestamp,
         "budget": point.budget,
         "disruptionsAllowed": point.allowed,
         "currentHealthy": point.current,
@@ -167,19 +169,19 @@ def _budget(point: BudgetPoint) -> Document:
     }
 
 
-def _probe(felt: ProbeSummary | None) -> JsonValue:
-    if felt is None:
+def _encode_probe(probe: ProbeSummary | None) -> JsonValue:
+    if probe is None:
         return None
     return {
-        "operations": felt.operations,
-        "failures": felt.failures,
-        "longestGap": round(felt.longest_gap, 3),
-        "sessions": [_session(session) for session in felt.sessions],
-        "gaps": [_gap(gap) for gap in felt.gaps],
+        "operations": probe.operations,
+        "failures": probe.failures,
+        "longestGap": round(probe.longest_gap, 3),
+        "sessions": [_encode_session(session) for session in probe.sessions],
+        "gaps": [_encode_gap(gap) for gap in probe.gaps],
     }
 
 
-def _session(session: ProbeSession) -> Document:
+def _encode_session(session: ProbeSession) -> Document:
     return {
         "namespace": session.namespace,
         "session": session.home,
@@ -194,7 +196,7 @@ def _session(session: ProbeSession) -> Document:
     }
 
 
-def _gap(gap: ProbeGap) -> Document:
+def _encode_gap(gap: ProbeGap) -> Document:
     return {
         "time": gap.wall,
         "seconds": round(gap.seconds, 3),
@@ -205,6 +207,6 @@ def _gap(gap: ProbeGap) -> Document:
     }
 
 
-def _said(said: Said) -> Document:
-    found: Document = {"time": said.wall, "kind": said.kind, "text": said.text}
-    return {**found, **{key: value for key, value in (("node", said.node), ("pod", said.pod)) if value}}
+def _encode_message(message: JournalMessage) -> Document:
+    document: Document = {"time": message.timestamp, "kind": message.kind, "text": message.text}
+    return {**document, **{key: value for key, value in (("node", message.node), ("pod", message.pod)) if value}}

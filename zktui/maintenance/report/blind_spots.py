@@ -1,7 +1,7 @@
-"""Time of a run in which nobody looked: no figure of its report speaks of it, so the report names it.
+"""Find the periods of a run that were not monitored, and that the report's figures therefore do not cover.
 
-A run that was resumed has the journals of several programs. Between two of them nobody read anything, and what a
-program's probe had felt is lost where it was killed.
+A resumed run has journals from several processes. Nothing is polled between two of them, and the probe results of a
+killed process are lost.
 """
 
 from __future__ import annotations
@@ -10,64 +10,67 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
-from zktui.maintenance.model.run import Event
+from zktui.maintenance.model.run import JournalEvent
 from zktui.util.text import format_age, format_count
 
 
-class Unwatched(Struct, frozen=True):
-    """Wall seconds, by the clock of the machine that wrote the journals."""
+class BlindSpot(Struct, frozen=True):
+    """An unmonitored period, in seconds since the epoch by the clock of the machine that wrote the journals."""
 
-    began: float
-    ended: float
+    started_at: float
+    ended_at: float
 
     @property
     def seconds(self) -> float:
-        return max(0.0, self.ended - self.began)
+        return max(0.0, self.ended_at - self.started_at)
 
 
-def unwatched_in(parts: Sequence[Sequence[Event]]) -> Iterator[Unwatched]:
-    """From the last line of one program to the first reading of the next that made one."""
+def find_unwatched_periods(parts: Sequence[Sequence[JournalEvent]]) -> Iterator[BlindSpot]:
+    """Yield the periods from one process's last event to the next quorum observation by a later process."""
     last: float | None = None
     for part in parts:
-        first = next((event.wall for event in part if event.kind == "quorum"), None)
+        first = next((event.timestamp for event in part if event.kind == "quorum"), None)
         if first is None:
             continue
         if last is not None:
-            yield Unwatched(last, first)
-        last = part[-1].wall
+            yield BlindSpot(last, first)
+        last = part[-1].timestamp
 
 
-def unprobed_in(parts: Sequence[Sequence[Event]], *, running: bool = False) -> Iterator[Unwatched]:
-    """Where the probe's figures say nothing of clients. `running`: the newest program tells its own without a line."""
-    last = parts[0][0].wall
+def find_unprobed_periods(parts: Sequence[Sequence[JournalEvent]], *, running: bool = False) -> Iterator[BlindSpot]:
+    """Yield the periods that the client probe's results do not cover.
+
+    `running` means that the newest process is alive, so its results are available without a journal event.
+    """
+    last = parts[0][0].timestamp
     for part in parts:
-        told = next((event.wall for event in part if isinstance(event.data.get("probe"), dict)), None)
-        if told is None and running and part is parts[-1]:
-            told = part[-1].wall
-        if told is not None:
-            if part[0].wall > last:
-                yield Unwatched(last, part[0].wall)
-            last = told
+        probed_until = next((event.timestamp for event in part if isinstance(event.data.get("probe"), dict)), None)
+        if probed_until is None and running and part is parts[-1]:
+            probed_until = part[-1].timestamp
+        if probed_until is not None:
+            if part[0].timestamp > last:
+                yield BlindSpot(last, part[0].timestamp)
+            last = probed_until
         elif part is parts[-1]:
-            yield Unwatched(last, part[-1].wall)
+            yield BlindSpot(last, part[-1].timestamp)
 
 
-def elsewhere(parts: Sequence[Sequence[Event]]) -> int:
-    """How many programs had worked at the run before the first of these journals: theirs are on other machines."""
+def count_remote_parts(parts: Sequence[Sequence[JournalEvent]]) -> int:
+    """Return how many processes executed the run before the first of these journals, on other machines."""
     first = next((event.data.get("part") for event in parts[0] if "resumes" in event.data), None)
     return first - 1 if isinstance(first, int) and not isinstance(first, bool) and first > 1 else 0
 
 
-def seconds_of(stretches: Sequence[Unwatched]) -> float:
-    return sum(stretch.seconds for stretch in stretches)
+def sum_seconds(spots: Sequence[BlindSpot]) -> float:
+    return sum(spot.seconds for spot in spots)
 
 
-def not_watched(stretches: Sequence[Unwatched], programs: int = 0, verb: str = "watched") -> str:
-    """What follows a figure that does not speak of these, nor of what so many programs did elsewhere; may be empty."""
-    told = [f"{format_age(seconds_of(stretches))} not {verb}"] if stretches else []
-    return ", ".join([*told, *(["earlier programs not counted"] if programs else [])])
+def format_coverage_caveat(spots: Sequence[BlindSpot], remote_parts: int = 0, verb: str = "watched") -> str:
+    """Return the caveat for a figure that omits these periods and the parts on other machines, or ""."""
+    caveats = [f"{format_age(sum_seconds(spots))} not {verb}"] if spots else []
+    return ", ".join([*caveats, *(["earlier programs not counted"] if remote_parts else [])])
 
 
-def elsewhere_words(programs: int) -> str:
-    who = f"{format_count(programs, 'program')} before {'these' if programs > 1 else 'this one'}"
-    return f"{who} worked at it on another machine: what happened then is in the journal there, and is not counted here"
+def describe_remote_parts(remote_parts: int) -> str:
+    subject = f"{format_count(remote_parts, 'program')} before {'these' if remote_parts > 1 else 'this one'}"
+    return f"{subject} worked at it on another machine: what happened then is in the journal there, and is not counted here"

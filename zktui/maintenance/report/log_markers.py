@@ -1,13 +1,13 @@
-"""The steps of a run that somebody wants to see beside the logs of that time."""
+"""Select the events of a run that are shown as markers in the logs."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from pathlib import Path
 
-from zktui.maintenance.model.run import Event
+from zktui.maintenance.model.run import JournalEvent
 
-STEPS = frozenset(
+MARKER_KINDS = frozenset(
     {
         *("cordon", "evict", "gone", "placed", "rejoined", "drained", "hold", "uncordon", "verified"),
         *("pause", "resume", "abort", "override", "failed", "done", "note"),
@@ -15,13 +15,13 @@ STEPS = frozenset(
 )
 
 
-def steps_of(events: Iterable[Event]) -> list[Event]:
-    """Those that changed something, or that somebody will remember the time of."""
-    return [event for event in events if event.kind in STEPS]
+def select_markers(events: Iterable[JournalEvent]) -> list[JournalEvent]:
+    """Return the events that changed something or whose time is of interest to the user."""
+    return [event for event in events if event.kind in MARKER_KINDS]
 
 
-def steps_in(journals: Iterable[Path]) -> list[Event]:
-    """The same, as far as these journals of a run can be read. Raises nothing."""
-    from zktui.maintenance.report.archive import salvage  # noqa: PLC0415  # a live run does not pay for reports
+def load_markers(journals: Iterable[Path]) -> list[JournalEvent]:
+    """Return the markers from the readable part of a run's journals. Never raises."""
+    from zktui.maintenance.report.archive import salvage_events  # noqa: PLC0415  # keeps report imports out of a live run
 
-    return steps_of(event for path in journals for event in salvage(path)[0])
+    return select_markers(event for path in journals for event in salvage_events(path)[0])

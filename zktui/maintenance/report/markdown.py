@@ -1,4 +1,4 @@
-"""A report in Markdown, for a ticket or a mail. Whatever the cluster says in it is text, never markup."""
+"""Render a report as Markdown, for a ticket or an email. Text from the cluster is always escaped."""
 
 from __future__ import annotations
 
@@ -7,67 +7,69 @@ from collections.abc import Iterable, Sequence
 from datetime import datetime
 
 from zktui.core.kube.unstructured import get_strings
-from zktui.maintenance.report.blind_spots import elsewhere_words
-from zktui.maintenance.report.model import UNATTENDED, Report
-from zktui.maintenance.report.outline import Section, outline
-from zktui.maintenance.state.journal_header import place_in, reach_of
+from zktui.maintenance.report.blind_spots import describe_remote_parts
+from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport
+from zktui.maintenance.report.outline import ReportSection, build_outline
+from zktui.maintenance.state.journal_header import parse_context, to_connection_flags
 from zktui.util.text import format_age, format_time, sanitize
 
-_MARKUP = re.compile(r"([\\`*_\[\]<>|#~&!])")
+_MARKUP_PATTERN = re.compile(r"([\\`*_\[\]<>|#~&!])")
 
 
-def to_markdown(report: Report) -> str:
-    """The whole report; local times, with their offset where they begin."""
-    sections = (_head(report), *map(_section, outline(report)))
+def to_markdown(report: RunReport) -> str:
+    """Render the whole report. Times are local, and the header shows their UTC offset."""
+    sections = (_render_header(report), *map(_render_section, build_outline(report)))
     return "\n\n".join("\n".join(section) for section in sections) + "\n"
 
 
-def plain(text: str) -> str:
-    """As it is, on one line: no character of it is markup or is obeyed by a terminal."""
-    return _MARKUP.sub(r"\\\1", sanitize(text))
+def escape_markdown(text: str) -> str:
+    """Return the text on one line, with no character that Markdown or a terminal would interpret."""
+    return _MARKUP_PATTERN.sub(r"\\\1", sanitize(text))
 
 
-def _head(report: Report) -> list[str]:
-    nodes = ", ".join(plain(node) for node in get_strings(report.plan, "nodes")) or "no node"
-    took = format_age(report.ended - report.began)
+def _render_header(report: RunReport) -> list[str]:
+    nodes = ", ".join(escape_markdown(node) for node in get_strings(report.plan, "nodes")) or "no node"
+    duration = format_age(report.ended_at - report.started_at)
     lines = [f"# Maintenance of {nodes}: {report.status}", ""]
-    lines += [f"- run {plain(report.run_id) or 'without an id'}, by {plain(report.who) or 'an unknown user'}"]
-    lines += [f"- {_date(report.began)} to {_date(report.ended)}, {took}"]
-    place = place_in(report.plan)
-    if place is not None:
-        lines += [f"- context {plain(place.context)}, {plain(place.server)}"]
+    lines += [
+        f"- run {escape_markdown(report.run_id) or 'without an id'}, by {escape_markdown(report.user) or 'an unknown user'}"
+    ]
+    lines += [f"- {_format_date(report.started_at)} to {_format_date(report.ended_at)}, {duration}"]
+    context = parse_context(report.plan)
+    if context is not None:
+        lines += [f"- context {escape_markdown(context.context)}, {escape_markdown(context.server)}"]
     if report.parts > 1:
         lines += [f"- resumed: {report.parts} programs worked at it"]
-    if report.elsewhere:
-        lines += [f"- {elsewhere_words(report.elsewhere)}"]
-    lines += [f"- note: {plain(note)}" for note in report.notes]
-    lines += [f"- {plain(report.message)}"]
+    if report.remote_parts:
+        lines += [f"- {describe_remote_parts(report.remote_parts)}"]
+    lines += [f"- note: {escape_markdown(note)}" for note in report.notes]
+    lines += [f"- {escape_markdown(report.message)}"]
     if report.cordoned:
-        names = " ".join(plain(name) for name in report.cordoned)
-        perhaps = ", as far as its journal goes" if report.status == UNATTENDED else ""
-        # It is read anywhere, and typed in whatever shell is at hand.
-        undo = plain(reach_of(place).format_kubectl("uncordon", *report.cordoned))
-        lines += ["", f"**Still cordoned by this run{perhaps}: {names}.** To undo it: `{undo}`"]
+        names = " ".join(escape_markdown(name) for name in report.cordoned)
+        caveat = ", as far as its journal goes" if report.status == STATUS_UNATTENDED else ""
+        # The report can be read anywhere, so the command must select the cluster explicitly.
+        undo = escape_markdown(to_connection_flags(context).format_kubectl("uncordon", *report.cordoned))
+        lines += ["", f"**Still cordoned by this run{caveat}: {names}.** To undo it: `{undo}`"]
     return lines
 
 
-def _section(section: Section) -> list[str]:
+def _render_section(section: ReportSection) -> list[str]:
     lines = [f"## {section.title}", ""]
     if section.rows:
-        heads = section.heads or ("",) * len(section.rows[0])
-        lines += _table(heads, ([plain(cell.text) for cell in row] for row in section.rows))
+        headers = section.headers or ("",) * len(section.rows[0])
+        lines += _render_table(headers, ([escape_markdown(cell.text) for cell in row] for row in section.rows))
     if section.rows and section.lines:
         lines.append("")
     for line in section.lines:
-        at = "" if line.wall is None else f"{format_time(line.wall)} "
-        lines.append(f"- {at}{plain(line.text)}")
+        time_prefix = "" if line.timestamp is None else f"{format_time(line.timestamp)} "
+        lines.append(f"- {time_prefix}{escape_markdown(line.text)}")
     return lines
 
 
-def _table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
+def _render_table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
     cells = [header, ["---"] * len(header), *rows]
     return [f"| {' | '.join(row)} |" for row in cells]
 
 
-def _date(wall: float) -> str:
-    return datetime.fromtimestamp(wall).astimezone().strftime("%Y-%m-%d %H:%M:%S %z")
+def _format_date(timestamp: float) -> str:
+    return datetime.fromtimestamp(timestamp).astimezone().strftime("%Y-%m-%d %H:%M:%S %z")

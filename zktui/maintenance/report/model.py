@@ -1,6 +1,6 @@
-"""What is told about a run afterwards: made from its journal alone, so that it is known again at any time.
+"""The report of a run. It is built from the journal alone, so it can be rebuilt at any time.
 
-Times are wall seconds.
+Times are seconds since the epoch.
 """
 
 from __future__ import annotations
@@ -12,64 +12,69 @@ from msgspec.structs import replace
 
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.kube.unstructured import Document, get_float, get_objects, get_string, get_strings
-from zktui.maintenance.model.run import Event, JsonValue, RunStatus
-from zktui.maintenance.report.blind_spots import Unwatched, elsewhere, unprobed_in, unwatched_in
+from zktui.maintenance.model.run import JournalEvent, JsonValue, RunStatus
+from zktui.maintenance.report.blind_spots import (
+    BlindSpot,
+    count_remote_parts,
+    find_unprobed_periods,
+    find_unwatched_periods,
+)
 from zktui.maintenance.report.outages import (
     Election,
     Outage,
-    QuorumSeen,
-    elections_in,
-    outages_in,
-    parts_of,
-    quorums_of,
+    QuorumPeriod,
+    find_elections,
+    find_outages,
+    parse_quorum_periods,
+    split_parts,
 )
 
-UNATTENDED = "unattended"
-"""The program was left or died, and the run is not over as far as this journal goes."""
-WORDS = ("pause", "resume", "abort", "override", "note", "failed")
-"""Kinds of events that are told as they are: what stopped the run, and what people said."""
+STATUS_UNATTENDED = "unattended"
+"""The status of a run whose process exited or died before the journal recorded the run's end."""
+MESSAGE_KINDS = ("pause", "resume", "abort", "override", "note", "failed")
+"""The kinds of events that the report quotes verbatim: interruptions of the run, and the user's input."""
 
 
-class Said(Struct, frozen=True):
-    """One line of the journal."""
+class JournalMessage(Struct, frozen=True):
+    """The text of one journal event."""
 
-    wall: float
+    timestamp: float
     kind: str
     text: str
     node: str = ""
     pod: str = ""
 
 
-class Move(Struct, frozen=True):
-    """One pod that the run evicted, and what became of a member. Times are None where it did not come to that."""
+class EvictionRecord(Struct, frozen=True):
+    """One evicted pod and, for a member, its recovery. A time is None if that stage was not reached."""
 
     namespace: str
     pod: str
     node: str
-    """Where it was."""
-    member: bool
+    """The node from which the pod was evicted."""
+    is_member: bool
     uid: str
-    evicted: float
-    gone: float | None = None
-    placed_on: str = ""
-    rejoined: float | None = None
-    """When it was Ready, serving and caught up for the whole dwell."""
-    answers: tuple[str, ...] = ()
+    evicted_at: float
+    deleted_at: float | None = None
+    new_node: str = ""
+    rejoined_at: float | None = None
+    """When the member had been Ready, serving and caught up for the whole stabilization period."""
+    replies: tuple[str, ...] = ()
 
 
-class NodePart(Struct, frozen=True):
-    """What was done with one node."""
+class NodeTimeline(Struct, frozen=True):
+    """The times of the steps that were performed on one node."""
 
     name: str
-    cordoned: float | None = None
-    drained: float | None = None
-    held: float | None = None
-    uncordoned: float | None = None
-    verified: float | None = None
+    cordoned_at: float | None = None
+    drained_at: float | None = None
+    held_at: float | None = None
+    uncordoned_at: float | None = None
+    verified_at: float | None = None
 
 
 class BudgetPoint(Struct, frozen=True):
-    wall: float
+    timestamp: float
     budget: str
     allowed: int
     current: int
@@ -77,205 +82,222 @@ class BudgetPoint(Struct, frozen=True):
     expected: int
 
 
-class Report(Struct, frozen=True):
+class RunReport(Struct, frozen=True):
     run_id: str
-    who: str
+    user: str
     status: str
-    """done, aborted, failed, or unattended."""
+    """One of done, aborted, failed and unattended."""
     message: str
-    began: float
-    ended: float
-    """The last line of the journal."""
+    started_at: float
+    ended_at: float
+    """The time of the journal's last event."""
     parts: int = 1
-    """How many programs worked at it: more than one when it was resumed."""
-    elsewhere: int = 0
-    """Of how many before them the journals are on other machines: nothing here counts what those did."""
-    unwatched: tuple[Unwatched, ...] = ()
-    """When nobody read who serves, since the run was resumed later."""
-    unprobed: tuple[Unwatched, ...] = ()
-    """When no session told what clients feel; empty where the run was not probed at all."""
+    """The number of processes that executed the run, which is more than one if it was resumed."""
+    remote_parts: int = 0
+    """The number of earlier processes whose journals are on other machines. The report does not count their work."""
+    unwatched: tuple[BlindSpot, ...] = ()
+    """The periods in which no member was polled, because the run was waiting to be resumed."""
+    unprobed: tuple[BlindSpot, ...] = ()
+    """The periods without client probe results. Empty if the run was not probed at all."""
     notes: tuple[str, ...] = ()
     plan: Mapping[str, JsonValue] = {}
-    """As planned.plan_data has put it."""
-    nodes: tuple[NodePart, ...] = ()
-    moves: tuple[Move, ...] = ()
-    answers: tuple[Said, ...] = ()
-    """Each reply of the API server to a change."""
-    words: tuple[Said, ...] = ()
-    budget: tuple[BudgetPoint, ...] = ()
-    quorums: tuple[QuorumSeen, ...] = ()
+    """The data of the journal's first "plan" event."""
+    nodes: tuple[NodeTimeline, ...] = ()
+    moves: tuple[EvictionRecord, ...] = ()
+    replies: tuple[JournalMessage, ...] = ()
+    """The API server's reply to each change."""
+    messages: tuple[JournalMessage, ...] = ()
+    budget_points: tuple[BudgetPoint, ...] = ()
+    quorums: tuple[QuorumPeriod, ...] = ()
     elections: tuple[Election, ...] = ()
     outages: tuple[Outage, ...] = ()
     probe: ProbeSummary | None = None
-    readings: int = 0
-    widest: float = 0.0
-    """The longest time between the beginnings of two readings of one program."""
-    counted: bool = True
-    """Every program has told its readings: one that was killed has not."""
+    poll_count: int = 0
+    max_poll_interval: float = 0.0
+    """The longest time between the starts of two consecutive polls by one process."""
+    all_polls_counted: bool = True
+    """Whether every process reported its poll count. A killed process does not."""
     cordoned: tuple[str, ...] = ()
-    """Still, by this run, as far as this journal goes."""
+    """The nodes that this run left cordoned, according to its journal."""
 
     @property
-    def evicted(self) -> tuple[Move, ...]:
-        """Members that were moved."""
-        return tuple(move for move in self.moves if move.member)
+    def member_moves(self) -> tuple[EvictionRecord, ...]:
+        """The evictions of ensemble members."""
+        return tuple(move for move in self.moves if move.is_member)
 
-    def away(self, move: Move) -> str:
-        """How long a member was away, in words, and not more exactly than somebody looked; empty where it is not known.
+    def format_downtime(self, move: EvictionRecord) -> str:
+        """Return how long a member was down, or "" if that is unknown.
 
-        One that left, or came back, while nobody did was seen gone, or back, only by the next program.
+        If it was deleted or rejoined during a blind spot, only the next process observed that. The duration is then
+        marked as a lower or upper bound.
         """
-        if move.gone is None or move.rejoined is None:
+        if move.deleted_at is None or move.rejoined_at is None:
             return ""
         bound = ""
-        for stretch in self.unwatched:
-            if move.evicted <= stretch.ended and stretch.began < move.gone:
+        for spot in self.unwatched:
+            if move.evicted_at <= spot.ended_at and spot.started_at < move.deleted_at:
                 bound = " at least"
-            elif move.gone <= stretch.began and stretch.ended <= move.rejoined:
+            elif move.deleted_at <= spot.started_at and spot.ended_at <= move.rejoined_at:
                 bound = " at most"
-        return f"{move.rejoined - move.gone:.1f} s{bound}"
+        return f"{move.rejoined_at - move.deleted_at:.1f} s{bound}"
 
-    def outage(self, what: str) -> tuple[float, float | None]:
-        """Seconds at least and at most, over all ensembles; at most None when one was not over, or nobody looked."""
-        mine = self.outages_of(what)
-        most = [outage.at_most for outage in mine if outage.at_most is not None]
-        known = len(most) == len(mine) and not self.unwatched and not self.elsewhere
-        return sum(outage.at_least for outage in mine), sum(most) if known else None
+    def sum_outage_seconds(self, kind: str) -> tuple[float, float | None]:
+        """Return the lower and upper bound of the total outage time of this kind, over all ensembles.
 
-    def outages_of(self, what: str) -> tuple[Outage, ...]:
-        return tuple(outage for outage in self.outages if outage.what == what)
+        The upper bound is None if an outage had not ended, or if part of the run was not monitored.
+        """
+        outages = self.list_outages(kind)
+        upper_bounds = [outage.max_seconds for outage in outages if outage.max_seconds is not None]
+        is_bounded = len(upper_bounds) == len(outages) and not self.unwatched and not self.remote_parts
+        return sum(outage.min_seconds for outage in outages), sum(upper_bounds) if is_bounded else None
+
+    def list_outages(self, kind: str) -> tuple[Outage, ...]:
+        return tuple(outage for outage in self.outages if outage.kind == kind)
 
 
-def report(events: Sequence[Event], probe: ProbeSummary | None = None) -> Report:
-    """The report of a run by its journal; of one that was resumed, all of its parts in their order.
+def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = None) -> RunReport:
+    """Build the report from a run's events, which for a resumed run are those of all its parts in order.
 
-    `probe` is newer than what the journal has, while the run is under way. Raises ValueError for no events.
+    While the run is in progress, `probe` supplies newer results than the journal has. Raise ValueError if there are no
+    events.
     """
     if not events:
         raise ValueError("a run without a line in its journal")
     plans = [event for event in events if event.kind == "plan"]
     plan: Mapping[str, JsonValue] = plans[0].data if plans else {}
-    parts = tuple(parts_of(events))
-    quorums = tuple(quorums_of(parts))
-    proofs = [event.data for event in events if event.kind == "proof"]
-    status, message, cordoned = _end(events)
-    felt = probe or _felt(proofs)
-    return Report(
+    parts = tuple(split_parts(events))
+    quorums = tuple(parse_quorum_periods(parts))
+    summaries = [event.data for event in events if event.kind == "proof"]
+    status, message, cordoned = _find_outcome(events)
+    probe_summary = probe or _merge_probe_results(summaries)
+    return RunReport(
         run_id=get_string(plan, "run"),
-        who=get_string(plan, "who"),
+        user=get_string(plan, "who"),
         status=status,
         message=message,
-        began=events[0].wall,
-        ended=events[-1].wall,
+        started_at=events[0].timestamp,
+        ended_at=events[-1].timestamp,
         parts=len(parts),
-        elsewhere=elsewhere(parts),
-        unwatched=tuple(unwatched_in(parts)),
-        unprobed=tuple(unprobed_in(parts, running=probe is not None)) if felt is not None else (),
+        remote_parts=count_remote_parts(parts),
+        unwatched=tuple(find_unwatched_periods(parts)),
+        unprobed=tuple(find_unprobed_periods(parts, running=probe is not None)) if probe_summary is not None else (),
         notes=tuple(dict.fromkeys(get_string(event.data, "note") for event in events if "note" in event.data)),
         plan=plan,
-        nodes=_nodes(events, get_strings(plan, "nodes")),
-        moves=_moves(events, frozenset(member for each in plans for member in _members(each.data))),
-        answers=tuple(_said(event) for event in events if event.kind == "reply"),
-        words=tuple(_said(event) for event in events if event.kind in WORDS),
-        budget=tuple(_budget(event) for event in events if event.kind == "budget"),
+        nodes=_build_node_timelines(events, get_strings(plan, "nodes")),
+        moves=_build_eviction_records(
+            events, frozenset(member for plan_event in plans for member in _iter_member_names(plan_event.data))
+        ),
+        replies=tuple(_to_message(event) for event in events if event.kind == "reply"),
+        messages=tuple(_to_message(event) for event in events if event.kind in MESSAGE_KINDS),
+        budget_points=tuple(_parse_budget_point(event) for event in events if event.kind == "budget"),
         quorums=quorums,
-        elections=tuple(elections_in(quorums)),
-        outages=tuple(sorted(outages_in(quorums), key=lambda outage: outage.wall)),
-        probe=felt,
-        readings=sum(int(get_float(data, "readings")) for data in proofs),
-        widest=max((get_float(data, "widest") for data in proofs), default=0.0),
-        counted=len(proofs) >= len(parts),
+        elections=tuple(find_elections(quorums)),
+        outages=tuple(sorted(find_outages(quorums), key=lambda outage: outage.timestamp)),
+        probe=probe_summary,
+        poll_count=sum(int(get_float(data, "readings")) for data in summaries),
+        max_poll_interval=max((get_float(data, "widest") for data in summaries), default=0.0),
+        all_polls_counted=len(summaries) >= len(parts),
         cordoned=cordoned,
     )
 
 
-def _said(event: Event) -> Said:
-    return Said(event.wall, event.kind, event.text, event.node, event.pod)
+def _to_message(event: JournalEvent) -> JournalMessage:
+    return JournalMessage(event.timestamp, event.kind, event.text, event.node, event.pod)
 
 
-def _end(events: Sequence[Event]) -> tuple[str, str, tuple[str, ...]]:
-    """How it ended, in a word and in a sentence, and what stays cordoned. Only the newest part can have ended it."""
+def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, str, tuple[str, ...]]:
+    """Return the final status, its message, and the nodes left cordoned. Only the newest part can end the run."""
     for event in reversed(events):
         if "cordoned" in event.data:
-            return _ENDS.get(event.kind, UNATTENDED), event.text, get_strings(event.data, "cordoned")
+            return (
+                _STATUS_BY_EVENT_KIND.get(event.kind, STATUS_UNATTENDED),
+                event.text,
+                get_strings(event.data, "cordoned"),
+            )
         if event.kind in ("done", "failed"):
-            return _ENDS[event.kind], event.text, _still_cordoned(events)
+            return _STATUS_BY_EVENT_KIND[event.kind], event.text, _infer_cordoned_nodes(events)
         if event.kind == "plan":
             break
-    return UNATTENDED, "The program ended before the run did.", _still_cordoned(events)
+    return STATUS_UNATTENDED, "The program ended before the run did.", _infer_cordoned_nodes(events)
 
 
-_ENDS = {"done": RunStatus.DONE.value, "failed": RunStatus.FAILED.value, "abort": RunStatus.ABORTED.value}
+_STATUS_BY_EVENT_KIND = {
+    "done": RunStatus.DONE.value,
+    "failed": RunStatus.FAILED.value,
+    "abort": RunStatus.ABORTED.value,
+}
 
 
-def _still_cordoned(events: Sequence[Event]) -> tuple[str, ...]:
-    """Of a program that was killed: what its record said when it was written last, and what it was about to cordon."""
+def _infer_cordoned_nodes(events: Sequence[JournalEvent]) -> tuple[str, ...]:
+    """Return the nodes that a killed process had cordoned, or was about to cordon, by its last recorded state."""
     states = [state for event in events if isinstance(state := event.data.get("state"), dict)]
     if not states:
         return ()
     names = [get_string(node, "node") for node in get_objects(states[-1], "nodes") if node.get("cordoned") is True]
-    doing = get_strings(states[-1], "doing")
-    if len(doing) == 2 and doing[0] == "cordon":
-        names.append(doing[1])
+    pending_action = get_strings(states[-1], "doing")
+    if len(pending_action) == 2 and pending_action[0] == "cordon":
+        names.append(pending_action[1])
     return tuple(dict.fromkeys(names))
 
 
-def _members(plan: Mapping[str, JsonValue]) -> Iterator[str]:
+def _iter_member_names(plan: Mapping[str, JsonValue]) -> Iterator[str]:
     for member in get_objects(plan, "members"):
         yield f"{get_string(member, 'namespace')}/{get_string(member, 'pod')}"
 
 
-_STEPS = ("cordon", "drained", "hold", "uncordon", "verified")
+_NODE_STEP_KINDS = ("cordon", "drained", "hold", "uncordon", "verified")
 
 
-def _nodes(events: Sequence[Event], planned: Sequence[str]) -> tuple[NodePart, ...]:
-    at: dict[str, dict[str, float]] = {name: {} for name in planned}
+def _build_node_timelines(events: Sequence[JournalEvent], planned: Sequence[str]) -> tuple[NodeTimeline, ...]:
+    times_by_node: dict[str, dict[str, float]] = {name: {} for name in planned}
     for event in events:
         name = event.node
         if event.kind in ("cordon", "uncordon"):
-            # Only where it was sent; and a cordon ahead is not of the node at work.
+            # Count only requests that were sent. A cordon ahead concerns another node than the event's own.
             name = get_string(event.data, "node") if "unschedulable" in event.data else ""
-        if event.kind in _STEPS and name:
-            at.setdefault(name, {})[event.kind] = event.wall
-    return tuple(NodePart(name, *(found.get(step) for step in _STEPS)) for name, found in at.items())
+        if event.kind in _NODE_STEP_KINDS and name:
+            times_by_node.setdefault(name, {})[event.kind] = event.timestamp
+    return tuple(
+        NodeTimeline(name, *(times.get(step) for step in _NODE_STEP_KINDS)) for name, times in times_by_node.items()
+    )
 
 
-def _moves(events: Sequence[Event], members: frozenset[str]) -> tuple[Move, ...]:
-    """In the order in which they were evicted; what became of a pod is told by its UID."""
-    moves: dict[str, Move] = {}
+def _build_eviction_records(events: Sequence[JournalEvent], members: frozenset[str]) -> tuple[EvictionRecord, ...]:
+    """Return the evictions in order. Later events are matched to a pod by its UID."""
+    moves: dict[str, EvictionRecord] = {}
     for event in events:
         uid = get_string(event.data, "was") or event.uid
         move = moves.get(uid)
         if move is None:
             if event.kind == "evict":
                 namespace = get_string(event.data, "namespace")
-                member = f"{namespace}/{event.pod}" in members
-                moves[uid] = Move(namespace, event.pod, event.node, member, uid, event.wall)
+                is_member = f"{namespace}/{event.pod}" in members
+                moves[uid] = EvictionRecord(namespace, event.pod, event.node, is_member, uid, event.timestamp)
         elif event.kind == "reply":
-            moves[uid] = replace(move, answers=(*move.answers, event.text))
+            moves[uid] = replace(move, replies=(*move.replies, event.text))
         elif event.kind == "gone":
-            moves[uid] = replace(move, gone=event.wall)
+            moves[uid] = replace(move, deleted_at=event.timestamp)
         elif event.kind == "placed":
-            moves[uid] = replace(move, placed_on=get_string(event.data, "node"))
+            moves[uid] = replace(move, new_node=get_string(event.data, "node"))
         elif event.kind == "rejoined":
-            moves[uid] = replace(move, rejoined=event.wall)
+            moves[uid] = replace(move, rejoined_at=event.timestamp)
     return tuple(moves.values())
 
 
-def _budget(event: Event) -> BudgetPoint:
-    figures = (int(get_float(event.data, key)) for key in ("allowed", "current", "desired", "expected"))
-    return BudgetPoint(event.wall, get_string(event.data, "budget"), *figures)
+def _parse_budget_point(event: JournalEvent) -> BudgetPoint:
+    numbers = (int(get_float(event.data, key)) for key in ("allowed", "current", "desired", "expected"))
+    return BudgetPoint(event.timestamp, get_string(event.data, "budget"), *numbers)
 
 
-# --- what clients felt -----------------------------------------------------------------------------------------------
+# --- client probe ---
 
 
-def _felt(proofs: Sequence[Mapping[str, JsonValue]]) -> ProbeSummary | None:
-    """Of all parts together; None when no program has probed, or none has come to its end."""
-    found = [told for data in proofs if isinstance(told := data.get("probe"), dict)]
-    if not found:
+def _merge_probe_results(summaries: Sequence[Mapping[str, JsonValue]]) -> ProbeSummary | None:
+    """Merge the probe results of all parts. Return None if no process both probed and finished."""
+    results = [result for data in summaries if isinstance(result := data.get("probe"), dict)]
+    if not results:
         return None
-    sessions = tuple(_session(each) for told in found for each in get_objects(told, "sessions"))
+    sessions = tuple(_parse_session(document) for result in results for document in get_objects(result, "sessions"))
     by_member: dict[str, float] = {}
     for session in sessions:
         by_member[session.home] = max(session.longest_gap, by_member.get(session.home, 0.0))
@@ -285,25 +307,25 @@ def _felt(proofs: Sequence[Mapping[str, JsonValue]]) -> ProbeSummary | None:
         max(by_member.values(), default=0.0),
         by_member,
         sessions,
-        tuple(_gap(each) for told in found for each in get_objects(told, "gaps")),
+        tuple(_parse_gap(document) for result in results for document in get_objects(result, "gaps")),
     )
 
 
-def _session(told: Document) -> ProbeSession:
+def _parse_session(document: Document) -> ProbeSession:
     return ProbeSession(
-        get_string(told, "namespace"),
-        get_string(told, "home"),
-        get_string(told, "through"),
-        int(get_float(told, "operations")),
-        int(get_float(told, "failures")),
-        get_float(told, "longest_gap"),
-        int(get_float(told, "expired")),
-        int(get_float(told, "writes")),
-        int(get_float(told, "lost_writes")),
-        get_string(told, "refused"),
+        get_string(document, "namespace"),
+        get_string(document, "home"),
+        get_string(document, "through"),
+        int(get_float(document, "operations")),
+        int(get_float(document, "failures")),
+        get_float(document, "longest_gap"),
+        int(get_float(document, "expired")),
+        int(get_float(document, "writes")),
+        int(get_float(document, "lost_writes")),
+        get_string(document, "refused"),
     )
 
 
-def _gap(told: Document) -> ProbeGap:
-    words = (get_string(told, key) for key in ("session", "lost", "found", "why"))
-    return ProbeGap(get_float(told, "wall"), get_float(told, "seconds"), *words)
+def _parse_gap(document: Document) -> ProbeGap:
+    fields = (get_string(document, key) for key in ("session", "lost", "found", "why"))
+    return ProbeGap(get_float(document, "wall"), get_float(document, "seconds"), *fields)

@@ -1,4 +1,4 @@
-"""What a report says, section by section, for Markdown and for the screen: they differ in how it looks alone."""
+"""The sections of a report, shared by the Markdown and screen renderers."""
 
 from __future__ import annotations
 
@@ -10,259 +10,295 @@ from msgspec import Struct
 from zktui.core.interfaces import ProbeSession
 from zktui.core.kube.unstructured import get_objects, get_string, get_strings
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.report.blind_spots import Unwatched, not_watched
-from zktui.maintenance.report.model import Report, Said
+from zktui.maintenance.report.blind_spots import BlindSpot, format_coverage_caveat
+from zktui.maintenance.report.model import JournalMessage, RunReport
 from zktui.maintenance.report.outages import (
-    BELOW,
+    BELOW_MAJORITY,
     LEADERLESS,
-    UNKNOWN,
-    QuorumSeen,
-    at_least,
-    most_in_words,
-    seen_in_words,
+    QUORUM_UNKNOWN,
+    QuorumPeriod,
+    describe_outages,
+    format_lower_bound,
+    format_upper_bound,
 )
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
-from zktui.maintenance.state.journal_header import typed
+from zktui.maintenance.state.journal_header import format_option_flags
 from zktui.util.text import format_age, format_count, format_time
 
-LASTED = "not over when the journal ended"
-NONE = "–"
+OPEN_OUTAGE_TEXT = "not over when the journal ended"
+EMPTY_CELL = "–"
 
 
-class Look(enum.Enum):
-    """How a text is to be taken; where there are no colours it goes without saying."""
+class TextStyle(enum.Enum):
+    """The emphasis of a text. Output without colors ignores it."""
 
     PLAIN = enum.auto()
     STRONG = enum.auto()
-    ASIDE = enum.auto()
+    MUTED = enum.auto()
     GOOD = enum.auto()
-    WATCH = enum.auto()
+    WARNING = enum.auto()
     BAD = enum.auto()
     LEADER = enum.auto()
 
 
-class Cell(Struct, frozen=True):
-    """Raw: the cluster may have said it."""
+class ReportCell(Struct, frozen=True):
+    """A table cell. Its text is unescaped, and may come from the cluster."""
 
     text: str
-    look: Look = Look.PLAIN
+    style: TextStyle = TextStyle.PLAIN
 
 
-class Line(Struct, frozen=True):
-    """Raw as well. `wall` is when it was, where that is known."""
+class ReportLine(Struct, frozen=True):
+    """A line of unescaped text, with its time if that is known."""
 
     text: str
-    wall: float | None = None
-    look: Look = Look.PLAIN
+    timestamp: float | None = None
+    style: TextStyle = TextStyle.PLAIN
 
 
-class Section(Struct, frozen=True):
+class ReportSection(Struct, frozen=True):
     title: str
-    heads: tuple[str, ...] = ()
-    """Of the columns; empty where the first one names what stands in the second."""
-    rows: tuple[tuple[Cell, ...], ...] = ()
-    lines: tuple[Line, ...] = ()
+    headers: tuple[str, ...] = ()
+    """The column headers. Empty for a two-column table of labels and values."""
+    rows: tuple[tuple[ReportCell, ...], ...] = ()
+    lines: tuple[ReportLine, ...] = ()
 
 
-def outline(report: Report) -> tuple[Section, ...]:
-    """What follows the report's head; sections with nothing in them are left out.
+def build_outline(report: RunReport) -> tuple[ReportSection, ...]:
+    """Return the non-empty sections that follow the report's header.
 
-    Scripts cut reports by these titles: they stay as they were released.
+    Scripts split reports by the section titles, so released titles must not change.
     """
-    found = (
-        _summary(report),
-        _plan(report),
-        _nodes(report),
-        _moves(report),
-        _quorums(report),
-        _clients(report),
-        _budget(report),
-        _said("Answers of the API server", report.answers),
-        _said("What was said and what stopped it", report.words),
+    sections = (
+        _build_summary_section(report),
+        _build_plan_section(report),
+        _build_nodes_section(report),
+        _build_moves_section(report),
+        _build_quorum_section(report),
+        _build_clients_section(report),
+        _build_budget_section(report),
+        _build_messages_section("Answers of the API server", report.replies),
+        _build_messages_section("What was said and what stopped it", report.messages),
     )
-    return tuple(section for section in found if section.rows or section.lines)
+    return tuple(section for section in sections if section.rows or section.lines)
 
 
-def _summary(report: Report) -> Section:
-    felt = report.probe
+def _build_summary_section(report: RunReport) -> ReportSection:
+    probe = report.probe
     rows = [
-        ("members moved", _planned(len(report.evicted), report, "evictions")),
-        ("elections seen", _planned(len(report.elections), report, "elections")),
-        ("members below majority", _outage(report, BELOW)),
-        ("members without a leader", _outage(report, LEADERLESS)),
+        ("members moved", _build_planned_count_cell(len(report.member_moves), report, "evictions")),
+        ("elections seen", _build_planned_count_cell(len(report.elections), report, "elections")),
+        ("members below majority", _build_outage_cell(report, BELOW_MAJORITY)),
+        ("members without a leader", _build_outage_cell(report, LEADERLESS)),
     ]
     if report.unwatched:
-        told = ", ".join(_stretch(each) for each in report.unwatched)
-        rows.append(("not watched", Cell(f"{told}: no zktui was running", Look.WATCH)))
-    if report.outages_of(UNKNOWN):
-        rows.append(("not known who served", _outage(report, UNKNOWN)))
-    if felt is not None and felt.sessions:
-        unprobed = not_watched(report.unprobed, report.elsewhere, "probed")
-        gap = "; ".join(filter(None, (describe_longest_gap(felt), unprobed)))
-        rows.append(("longest gap in a client session", Cell(gap)))
-        failed = f"{felt.failures} of {felt.operations}"
-        rows.append(("failed client operations", Cell(failed, Look.WATCH if felt.failures else Look.GOOD)))
-        if writes := sum(session.writes for session in felt.sessions):
-            lost = sum(session.lost_writes for session in felt.sessions)
-            rows.append(("acknowledged writes lost", Cell(f"{lost} of {writes}", Look.BAD if lost else Look.GOOD)))
-    left = ", ".join(report.cordoned)
-    rows.append(("left cordoned", Cell(left or "none", Look.WATCH if left else Look.GOOD)))
-    return Section("In short", rows=tuple((Cell(name), value) for name, value in rows))
+        periods = ", ".join(_format_blind_spot(spot) for spot in report.unwatched)
+        rows.append(("not watched", ReportCell(f"{periods}: no zktui was running", TextStyle.WARNING)))
+    if report.list_outages(QUORUM_UNKNOWN):
+        rows.append(("not known who served", _build_outage_cell(report, QUORUM_UNKNOWN)))
+    if probe is not None and probe.sessions:
+        unprobed = format_coverage_caveat(report.unprobed, report.remote_parts, "probed")
+        gap = "; ".join(filter(None, (describe_longest_gap(probe), unprobed)))
+        rows.append(("longest gap in a client session", ReportCell(gap)))
+        failed = f"{probe.failures} of {probe.operations}"
+        rows.append(
+            ("failed client operations", ReportCell(failed, TextStyle.WARNING if probe.failures else TextStyle.GOOD))
+        )
+        if writes := sum(session.writes for session in probe.sessions):
+            lost = sum(session.lost_writes for session in probe.sessions)
+            rows.append(
+                (
+                    "acknowledged writes lost",
+                    ReportCell(f"{lost} of {writes}", TextStyle.BAD if lost else TextStyle.GOOD),
+                )
+            )
+    cordoned = ", ".join(report.cordoned)
+    rows.append(("left cordoned", ReportCell(cordoned or "none", TextStyle.WARNING if cordoned else TextStyle.GOOD)))
+    return ReportSection("In short", rows=tuple((ReportCell(name), value) for name, value in rows))
 
 
-def _planned(number: int, report: Report, key: str) -> Cell:
+def _build_planned_count_cell(number: int, report: RunReport, key: str) -> ReportCell:
     expected = report.plan.get(key)
     if not isinstance(expected, int):
-        return Cell(str(number))
-    return Cell(f"{number} (planned: {expected})", Look.GOOD if number <= expected else Look.WATCH)
+        return ReportCell(str(number))
+    return ReportCell(f"{number} (planned: {expected})", TextStyle.GOOD if number <= expected else TextStyle.WARNING)
 
 
-def _outage(report: Report, what: str) -> Cell:
-    unseen = not_watched(report.unwatched, report.elsewhere)
-    mine = report.outages_of(what)
-    if not mine and report.outages_of(UNKNOWN):
-        unseen = ", ".join(filter(None, (unseen, "quorum was unknown for part of the run")))
-    return Cell(seen_in_words(mine, unseen, LASTED), Look.WATCH if mine or unseen else Look.GOOD)
+def _build_outage_cell(report: RunReport, kind: str) -> ReportCell:
+    caveat = format_coverage_caveat(report.unwatched, report.remote_parts)
+    outages = report.list_outages(kind)
+    if not outages and report.list_outages(QUORUM_UNKNOWN):
+        caveat = ", ".join(filter(None, (caveat, "quorum was unknown for part of the run")))
+    return ReportCell(
+        describe_outages(outages, caveat, OPEN_OUTAGE_TEXT), TextStyle.WARNING if outages or caveat else TextStyle.GOOD
+    )
 
 
-def _stretch(stretch: Unwatched) -> str:
-    return f"{format_time(stretch.began)} to {format_time(stretch.ended)} ({format_age(stretch.seconds)})"
+def _format_blind_spot(spot: BlindSpot) -> str:
+    return f"{format_time(spot.started_at)} to {format_time(spot.ended_at)} ({format_age(spot.seconds)})"
 
 
-def _plan(report: Report) -> Section:
+def _build_plan_section(report: RunReport) -> ReportSection:
     plan = report.plan
-    lines = [Line(reason) for reason in get_strings(plan, "reasons")]
+    lines = [ReportLine(reason) for reason in get_strings(plan, "reasons")]
     if saves := get_string(plan, "saves"):
-        lines.append(Line(saves))
+        lines.append(ReportLine(saves))
     options = plan.get("options")
     if isinstance(options, Mapping) and options:
-        lines.append(Line(f"options: {' '.join(typed(options))}"))
+        lines.append(ReportLine(f"options: {' '.join(format_option_flags(options))}"))
     for finding in get_objects(plan, "findings"):
-        look = Look.WATCH if get_string(finding, "level") != "info" else Look.PLAIN
-        lines.append(Line(f"{get_string(finding, 'level')}: {get_string(finding, 'text')}", look=look))
-    return Section("Plan", lines=tuple(lines))
+        style = TextStyle.WARNING if get_string(finding, "level") != "info" else TextStyle.PLAIN
+        lines.append(ReportLine(f"{get_string(finding, 'level')}: {get_string(finding, 'text')}", style=style))
+    return ReportSection("Plan", lines=tuple(lines))
 
 
-def _nodes(report: Report) -> Section:
-    rows = [(Cell(n.name), *_times(n.cordoned, n.drained, n.held, n.uncordoned, n.verified)) for n in report.nodes]
-    return Section("Nodes", ("node", "cordoned", "drained", "held", "uncordoned", "verified"), tuple(rows))
+def _build_nodes_section(report: RunReport) -> ReportSection:
+    rows = [
+        (ReportCell(n.name), *_build_time_cells(n.cordoned_at, n.drained_at, n.held_at, n.uncordoned_at, n.verified_at))
+        for n in report.nodes
+    ]
+    return ReportSection("Nodes", ("node", "cordoned", "drained", "held", "uncordoned", "verified"), tuple(rows))
 
 
-def _moves(report: Report) -> Section:
-    rows: list[tuple[Cell, ...]] = []
+def _build_moves_section(report: RunReport) -> ReportSection:
+    rows: list[tuple[ReportCell, ...]] = []
     for move in report.moves:
-        away = report.away(move)
-        lost = move.member and not away
+        downtime = report.format_downtime(move)
+        not_rejoined = move.is_member and not downtime
         rows.append(
             (
-                Cell(move.pod, Look.STRONG) if move.member else Cell(f"{move.pod} (no member)", Look.ASIDE),
-                Cell(move.node),
-                Cell(move.placed_on or NONE),
-                *_times(move.evicted, move.gone, move.rejoined),
-                Cell(away or NONE, Look.BAD if lost else Look.PLAIN),
+                ReportCell(move.pod, TextStyle.STRONG)
+                if move.is_member
+                else ReportCell(f"{move.pod} (no member)", TextStyle.MUTED),
+                ReportCell(move.node),
+                ReportCell(move.new_node or EMPTY_CELL),
+                *_build_time_cells(move.evicted_at, move.deleted_at, move.rejoined_at),
+                ReportCell(downtime or EMPTY_CELL, TextStyle.BAD if not_rejoined else TextStyle.PLAIN),
             )
         )
-    after = Line("verified: Ready, serving and caught up for the whole dwell; away: until then", look=Look.ASIDE)
-    heads = ("pod", "from", "to", "evicted", "gone", "verified", "away")
-    return Section("Pods that were evicted", heads, tuple(rows), (after,) if rows else ())
+    legend = ReportLine(
+        "verified: Ready, serving and caught up for the whole dwell; away: until then", style=TextStyle.MUTED
+    )
+    headers = ("pod", "from", "to", "evicted", "gone", "verified", "away")
+    return ReportSection("Pods that were evicted", headers, tuple(rows), (legend,) if rows else ())
 
 
-def _quorums(report: Report) -> Section:
+def _build_quorum_section(report: RunReport) -> ReportSection:
     if not report.quorums:
-        return Section("Who served")
+        return ReportSection("Who served")
     lines = [
-        Line(
-            f"election in {each.ensemble}: {each.before} led, then {each.leader}"
-            + (f" in epoch {each.epoch}" if each.epoch is not None else ""),
-            each.wall,
+        ReportLine(
+            f"election in {election.ensemble}: {election.previous_leader} led, then {election.leader}"
+            + (f" in epoch {election.epoch}" if election.epoch is not None else ""),
+            election.timestamp,
         )
-        for each in report.elections
+        for election in report.elections
     ]
     lines += [
-        Line(f"{o.ensemble} {o.what}: {at_least(o.at_least)}, {most_in_words([o], LASTED)}", o.wall, Look.WATCH)
+        ReportLine(
+            f"{o.ensemble} {o.kind}: {format_lower_bound(o.min_seconds)}, {format_upper_bound([o], OPEN_OUTAGE_TEXT)}",
+            o.timestamp,
+            TextStyle.WARNING,
+        )
         for o in report.outages
     ]
-    if report.readings:
-        readings = (
-            f"Every member was asked {format_count(report.readings, 'time')}, at most {report.widest:.1f} s apart"
-        )
-        lines.append(Line(f"{readings}: anything shorter may have been missed.", look=Look.ASIDE))
-        if not report.counted:
+    if report.poll_count:
+        polls = f"Every member was asked {format_count(report.poll_count, 'time')}, at most {report.max_poll_interval:.1f} s apart"
+        lines.append(ReportLine(f"{polls}: anything shorter may have been missed.", style=TextStyle.MUTED))
+        if not report.all_polls_counted:
             killed = "A program that was killed has not reported how often it asked: that is not counted."
-            lines.append(Line(killed, look=Look.ASIDE))
-    lines += [Line(f"{_stretch(each)}: nobody asked; the run was resumed later.") for each in report.unwatched]
-    heads = ("time", "ensemble", "voters serving", "leader", "epoch", "quorum")
-    return Section("Who served", heads, tuple(map(_quorum, report.quorums)), tuple(lines))
+            lines.append(ReportLine(killed, style=TextStyle.MUTED))
+    lines += [
+        ReportLine(f"{_format_blind_spot(spot)}: nobody asked; the run was resumed later.") for spot in report.unwatched
+    ]
+    headers = ("time", "ensemble", "voters serving", "leader", "epoch", "quorum")
+    return ReportSection("Who served", headers, tuple(map(_build_quorum_row, report.quorums)), tuple(lines))
 
 
-def _quorum(seen: QuorumSeen) -> tuple[Cell, ...]:
-    whole = seen.serving == seen.voters and seen.health == QuorumHealth.QUORUM.value
-    health = {QuorumHealth.UNKNOWN.value: Look.WATCH, QuorumHealth.NO_QUORUM.value: Look.BAD}.get(
-        seen.health, Look.PLAIN
+def _build_quorum_row(period: QuorumPeriod) -> tuple[ReportCell, ...]:
+    is_healthy = period.serving == period.voters and period.health == QuorumHealth.QUORUM.value
+    health_style = {QuorumHealth.UNKNOWN.value: TextStyle.WARNING, QuorumHealth.NO_QUORUM.value: TextStyle.BAD}.get(
+        period.health, TextStyle.PLAIN
     )
-    counted = seen.health != QuorumHealth.UNKNOWN and seen.voters > 0
-    no_leader = "none" if seen.health == QuorumHealth.NO_QUORUM else "unknown"
+    is_known = period.health != QuorumHealth.UNKNOWN and period.voters > 0
+    no_leader = "none" if period.health == QuorumHealth.NO_QUORUM else "unknown"
     return (
-        Cell(format_time(seen.wall), Look.ASIDE),
-        Cell(seen.ensemble),
-        Cell(f"{seen.serving} of {seen.voters}" if counted else "unknown", Look.GOOD if whole else Look.WATCH),
-        Cell(seen.leader, Look.LEADER) if seen.leader else Cell(no_leader),
-        Cell(NONE if seen.epoch is None else str(seen.epoch)),
-        Cell(seen.health, health),
+        ReportCell(format_time(period.timestamp), TextStyle.MUTED),
+        ReportCell(period.ensemble),
+        ReportCell(
+            f"{period.serving} of {period.voters}" if is_known else "unknown",
+            TextStyle.GOOD if is_healthy else TextStyle.WARNING,
+        ),
+        ReportCell(period.leader, TextStyle.LEADER) if period.leader else ReportCell(no_leader),
+        ReportCell(EMPTY_CELL if period.epoch is None else str(period.epoch)),
+        ReportCell(period.health, health_style),
     )
 
 
-def _clients(report: Report) -> Section:
-    title, felt = "What clients felt", report.probe
-    if felt is None or not felt.sessions:
-        return Section(title, lines=(Line("Not measured, or the program ended before it could report it."),))
+def _build_clients_section(report: RunReport) -> ReportSection:
+    title, probe = "What clients felt", report.probe
+    if probe is None or not probe.sessions:
+        return ReportSection(
+            title, lines=(ReportLine("Not measured, or the program ended before it could report it."),)
+        )
     lines = [
-        Line(
+        ReportLine(
             f"session of {gap.session}: {gap.seconds:.1f} s without an answer from {gap.lost or 'any member'} "
             f"({gap.why})" + (f", then {gap.found}" if gap.found else ", still open when the probe stopped"),
             gap.wall,
         )
-        for gap in felt.gaps
+        for gap in probe.gaps
     ]
-    lines += [Line(f"{_stretch(each)}: no session was open, or none could report.") for each in report.unprobed]
-    how = (
+    lines += [
+        ReportLine(f"{_format_blind_spot(spot)}: no session was open, or none could report.")
+        for spot in report.unprobed
+    ]
+    method = (
         "One session per member, reading ten times a second. A session that loses its member tries the next one after "
         "a quarter of the outage so far, 0.1 to 1 s; other clients wait as their own library does. Sessions go through "
         "the API server, which may report a closed connection a second late."
     )
-    heads = ("session of", "ended at", "operations", "failed", "longest gap", "expired", "writes")
-    return Section(title, heads, tuple(map(_session, felt.sessions)), (*lines, Line(how, look=Look.ASIDE)))
-
-
-def _session(session: ProbeSession) -> tuple[Cell, ...]:
-    writes = session.refused or (f"{session.writes}, {session.lost_writes} lost" if session.writes else NONE)
-    return (
-        Cell(session.home),
-        Cell(session.through or "none"),
-        Cell(str(session.operations)),
-        Cell(str(session.failures), Look.WATCH if session.failures else Look.PLAIN),
-        Cell(f"{session.longest_gap:.1f} s"),
-        Cell(str(session.expired), Look.BAD if session.expired else Look.PLAIN),
-        Cell(writes, Look.BAD if session.lost_writes else Look.PLAIN),
+    headers = ("session of", "ended at", "operations", "failed", "longest gap", "expired", "writes")
+    return ReportSection(
+        title,
+        headers,
+        tuple(map(_build_session_row, probe.sessions)),
+        (*lines, ReportLine(method, style=TextStyle.MUTED)),
     )
 
 
-def _budget(report: Report) -> Section:
+def _build_session_row(session: ProbeSession) -> tuple[ReportCell, ...]:
+    writes = session.refused or (f"{session.writes}, {session.lost_writes} lost" if session.writes else EMPTY_CELL)
+    return (
+        ReportCell(session.home),
+        ReportCell(session.through or "none"),
+        ReportCell(str(session.operations)),
+        ReportCell(str(session.failures), TextStyle.WARNING if session.failures else TextStyle.PLAIN),
+        ReportCell(f"{session.longest_gap:.1f} s"),
+        ReportCell(str(session.expired), TextStyle.BAD if session.expired else TextStyle.PLAIN),
+        ReportCell(writes, TextStyle.BAD if session.lost_writes else TextStyle.PLAIN),
+    )
+
+
+def _build_budget_section(report: RunReport) -> ReportSection:
     rows = [
         (
-            Cell(format_time(point.wall), Look.ASIDE),
-            Cell(point.budget),
-            Cell(str(point.allowed), Look.GOOD if point.allowed else Look.WATCH),
-            *(Cell(str(number)) for number in (point.current, point.desired, point.expected)),
+            ReportCell(format_time(point.timestamp), TextStyle.MUTED),
+            ReportCell(point.budget),
+            ReportCell(str(point.allowed), TextStyle.GOOD if point.allowed else TextStyle.WARNING),
+            *(ReportCell(str(number)) for number in (point.current, point.desired, point.expected)),
         )
-        for point in report.budget
+        for point in report.budget_points
     ]
-    return Section("Budget", ("time", "budget", "allowed", "healthy", "needed", "expected"), tuple(rows))
+    return ReportSection("Budget", ("time", "budget", "allowed", "healthy", "needed", "expected"), tuple(rows))
 
 
-def _said(title: str, said: Iterable[Said]) -> Section:
-    return Section(title, lines=tuple(Line(each.text, each.wall) for each in said))
+def _build_messages_section(title: str, messages: Iterable[JournalMessage]) -> ReportSection:
+    return ReportSection(title, lines=tuple(ReportLine(message.text, message.timestamp) for message in messages))
 
 
-def _times(*walls: float | None) -> Sequence[Cell]:
-    return [Cell(NONE, Look.ASIDE) if wall is None else Cell(format_time(wall)) for wall in walls]
+def _build_time_cells(*timestamps: float | None) -> Sequence[ReportCell]:
+    return [
+        ReportCell(EMPTY_CELL, TextStyle.MUTED) if timestamp is None else ReportCell(format_time(timestamp))
+        for timestamp in timestamps
+    ]

@@ -1,4 +1,4 @@
-"""Describes the client probe's gaps. A gap that was open when the probe stopped is only a lower bound."""
+"""Describe the client probe's gaps. A gap that was open when the probe stopped is only a lower bound."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from zktui.core.interfaces import ProbeGap, ProbeSummary
 
 
 def list_open_gaps(probe: ProbeSummary) -> list[ProbeGap]:
-    """Return the gaps that no answer had ended when the summary was taken."""
+    """Return the gaps that no response had ended when the summary was taken."""
     return [gap for gap in probe.gaps if not gap.found]
 
 

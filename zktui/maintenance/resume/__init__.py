@@ -1,1 +1,1 @@
-"""Runs that are not over: finding them, and taking one up again."""
+"""Finding and resuming unfinished runs."""

@@ -1,7 +1,7 @@
-"""Runs that are not over as far as the journals of this machine tell, whichever cluster they are of.
+"""Unfinished runs according to this machine's journals, in any cluster.
 
-A lease has the last word on a run, and can't be asked everywhere: it is another cluster's, or it may not be read. What
-was seen to be over there is noted beside the journal (`RUN.over`), so that it is not brought up again.
+The Lease is authoritative, but it may be in another cluster or be unreadable. Once a Lease shows that a run has ended,
+a marker file next to the journal (`RUN.over`) keeps the run from being reported again.
 """
 
 from __future__ import annotations
@@ -15,117 +15,119 @@ from msgspec import Struct
 
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
-from zktui.maintenance.model.run import Event, JsonValue, NodeRun, RunStatus
-from zktui.maintenance.resume.restore import is_ours
-from zktui.maintenance.state.journal import from_json, is_written, journals, part_of
-from zktui.maintenance.state.journal_header import PLACE, place_of, reach_of
-from zktui.maintenance.state.lease_payload import Record, RecordError, from_record
+from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeRun, RunStatus
+from zktui.maintenance.resume.restore import is_cordoned_by_run
+from zktui.maintenance.state.journal import from_json, has_live_writer, iter_journals, parse_journal_name
+from zktui.maintenance.state.journal_header import CONTEXT_KEY, find_context, to_connection_flags
+from zktui.maintenance.state.lease_payload import LeaseRecord, LeaseRecordError, decode_record
 
-OVER = ".over"
+ENDED_MARKER_SUFFIX = ".over"
 
 
-class Remembered(Struct, frozen=True):
-    """One such run."""
+class JournaledRun(Struct, frozen=True):
+    """A run that is unfinished according to its local journal."""
 
     run_id: str
-    place: ClusterContext | None
-    """None: its journal was written by a zktui that did not say."""
-    who: str
+    context: ClusterContext | None
+    """The run's cluster, or None if the version that wrote the journal did not record it."""
+    holder: str
     status: RunStatus
     nodes: tuple[NodeRun, ...]
     cordoned: tuple[str, ...]
-    """By this run, when its journal ended."""
+    """The nodes that the run had cordoned when its journal ended."""
     namespaces: frozenset[str]
-    """Of its ensembles: one of them has its lease."""
-    told: float
-    """Wall seconds of the journal's last line."""
-    under_way: bool
-    """A program on this machine is at it."""
-    over: Path
-    """A file that, once it is there, says that the run is over whatever its journal says."""
-    here: bool = False
-    """It is of the cluster that was looked at, where its lease could not be read."""
+    """The namespaces of the run's ensembles. One of them has its primary Lease."""
+    last_event_time: float
+    """The time of the journal's last line, in epoch seconds."""
+    in_progress: bool
+    """Whether a process on this machine is driving the run."""
+    ended_marker: Path
+    """The path of the file whose existence marks the run as ended, whatever the journal shows."""
+    in_this_cluster: bool = False
+    """Whether the run belongs to the scanned cluster, where its Lease could not be read."""
 
     @property
-    def reach(self) -> ConnectionFlags:
-        """What a command line needs to lead to its cluster, whatever the shell's own context is."""
-        return reach_of(self.place)
+    def connection_flags(self) -> ConnectionFlags:
+        """The flags that reach the run's cluster, whatever the shell's current context is."""
+        return to_connection_flags(self.context)
 
     @property
     def namespace(self) -> str:
-        """Where `zktui where` is to look; it finds the other ones from there."""
-        own = self.place.namespace if self.place is not None else ""
-        return own if own in self.namespaces else min(self.namespaces, default=own)
+        """The namespace to pass to `zktui where`, which finds the run's other namespaces from there."""
+        preferred = self.context.namespace if self.context is not None else ""
+        return preferred if preferred in self.namespaces else min(self.namespaces, default=preferred)
 
 
-def remembered(folder: Path) -> tuple[Remembered, ...]:
-    """Newest first. Raises nothing: a file that is no journal is none."""
+def list_journaled_runs(folder: Path) -> tuple[JournaledRun, ...]:
+    """Return the unfinished runs, newest first. Never raises, and ignores files that are not journals."""
     runs: dict[str, list[Path]] = {}
     with contextlib.suppress(OSError):
-        for path in journals(folder):
-            runs.setdefault((part_of(path) or ("", 0))[0], []).append(path)
-    found = (_one(run, runs[run]) for run in sorted(runs, reverse=True))
-    return tuple(each for each in found if each is not None)
+        for path in iter_journals(folder):
+            runs.setdefault((parse_journal_name(path) or ("", 0))[0], []).append(path)
+    results = (_load_run(run, runs[run]) for run in sorted(runs, reverse=True))
+    return tuple(result for result in results if result is not None)
 
 
-def forget(which: Remembered) -> None:
-    """It was seen to be over. Where that can't be noted, it is looked for once more."""
+def mark_ended(run: JournaledRun) -> None:
+    """Mark the run as ended. If the marker cannot be written, the run is checked again next time."""
     with contextlib.suppress(OSError):
-        which.over.touch(mode=0o600)
+        run.ended_marker.touch(mode=0o600)
 
 
-def _one(run: str, paths: Sequence[Path]) -> Remembered | None:
-    over = paths[0].with_name(f"{run}{OVER}")
-    if over.exists():
+def _load_run(run_id: str, paths: Sequence[Path]) -> JournaledRun | None:
+    marker = paths[0].with_name(f"{run_id}{ENDED_MARKER_SUFFIX}")
+    if marker.exists():
         return None
-    lines = [line for path in paths for line in _lines(path)]
-    states = (event for line in reversed(lines) if b'"state"' in line and (event := _event(line)) is not None)
-    record = next((found for event in states if (found := _record_in(event)) is not None), None)
+    lines = [line for path in paths for line in _read_lines(path)]
+    states = (event for line in reversed(lines) if b'"state"' in line and (event := _parse_event(line)) is not None)
+    record = next((decoded for event in states if (decoded := _extract_record(event)) is not None), None)
     if record is None:
-        return None  # it never held a lease, or what it wrote is not for us to read
-    cordoned = tuple(node.name for node in record.nodes if is_ours(record, node, None))
-    if record.status is RunStatus.DONE or (record.status.ended and not cordoned):
+        return None  # the run never held a Lease, or this version cannot read its record
+    cordoned = tuple(node.name for node in record.nodes if is_cordoned_by_run(record, node, None))
+    if record.status is RunStatus.DONE or (record.status.has_ended and not cordoned):
         return None
-    places = (event for line in lines if PLACE_KEY in line and (event := _event(line)) is not None)
-    last = _event(lines[-1])
-    return Remembered(
-        run,
-        place_of([*places]),
-        record.who,
+    context_events = (
+        event for line in lines if CONTEXT_KEY_BYTES in line and (event := _parse_event(line)) is not None
+    )
+    last_event = _parse_event(lines[-1])
+    return JournaledRun(
+        run_id,
+        find_context([*context_events]),
+        record.holder,
         record.status,
         record.nodes,
         cordoned,
         frozenset(key.namespace for key in record.ensembles),
-        last.wall if last is not None else record.started,
-        any(is_written(path) for path in paths),
-        over,
+        last_event.timestamp if last_event is not None else record.started,
+        any(has_live_writer(path) for path in paths),
+        marker,
     )
 
 
-PLACE_KEY = f'"{PLACE}"'.encode()
+CONTEXT_KEY_BYTES = f'"{CONTEXT_KEY}"'.encode()
 
 
-def _lines(path: Path) -> list[bytes]:
-    """Without what follows the last newline, which is torn or nothing."""
+def _read_lines(path: Path) -> list[bytes]:
+    """Return the file's complete lines, without any partial line after the last newline."""
     try:
         return path.read_bytes().split(b"\n")[:-1] if path.is_file() else []
     except OSError:
         return []
 
 
-def _event(line: bytes) -> Event | None:
-    """A journal has thousands of lines: only those that are needed are decoded."""
+def _parse_event(line: bytes) -> JournalEvent | None:
+    """Decode one line, or return None. A journal has thousands of lines, so callers decode only those they need."""
     try:
-        found: JsonValue = json.loads(line)
-        return from_json(found) if isinstance(found, dict) else None
+        parsed: JsonValue = json.loads(line)
+        return from_json(parsed) if isinstance(parsed, dict) else None
     except (ValueError, RecursionError):
         return None
 
 
-def _record_in(event: Event) -> Record | None:
+def _extract_record(event: JournalEvent) -> LeaseRecord | None:
     if "state" not in event.data:
         return None
     try:
-        return from_record(json.dumps(event.data["state"], ensure_ascii=False))
-    except RecordError:
+        return decode_record(json.dumps(event.data["state"], ensure_ascii=False))
+    except LeaseRecordError:
         return None

@@ -1,8 +1,8 @@
-"""Finding runs that are not over, by their leases; and runs that ended and left something cordoned.
+"""Discovery of unfinished runs, and of ended runs that left a node cordoned, from their Leases.
 
-Whether one may be taken is judged by the rule of client-go's leader election: its lease was seen unchanged for its
-whole duration by our own clock. Or at once, when the run's own journal is in our state folder, was written on this
-machine, and nobody holds its lock any more: then its process is gone.
+A run can be taken over by the rule of client-go's leader election, once its Lease has been observed unchanged for its
+whole duration by the local clock. It can be taken over immediately if its journal is in the local state folder, was
+written on this machine and is no longer locked, because its process has then exited.
 """
 
 from __future__ import annotations
@@ -20,327 +20,361 @@ from zktui.core.interfaces import Clock, ClusterContext, KubeClient, Rejection, 
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.lease_renewal import LEASE_SECONDS
-from zktui.maintenance.model.read_errors import Unread, unread
+from zktui.maintenance.model.read_errors import ReadFailure, to_read_failure
 from zktui.maintenance.model.run import (
-    HOME_ANNOTATION,
     LEASE_NAME,
+    PRIMARY_NAMESPACE_ANNOTATION,
     RUN_ANNOTATION,
     STATE_ANNOTATION,
-    Event,
+    JournalEvent,
     NodeRun,
     Options,
     RunStatus,
-    Unfinished,
+    UnfinishedRun,
 )
-from zktui.maintenance.resume.from_journals import Remembered, forget, remembered
-from zktui.maintenance.resume.restore import is_ours, members_away, names_left, next_step
+from zktui.maintenance.resume.from_journals import JournaledRun, list_journaled_runs, mark_ended
+from zktui.maintenance.resume.restore import (
+    describe_next_step,
+    is_cordoned_by_run,
+    list_members_down,
+    list_remaining_nodes,
+)
 from zktui.maintenance.state.journal import (
     JournalError,
-    is_written,
-    journals,
-    journals_of,
-    last_holder,
-    last_state,
-    part_of,
-    read,
+    find_last_holder,
+    find_last_state,
+    has_live_writer,
+    iter_journals,
+    list_run_journals,
+    parse_journal_name,
+    read_journal,
 )
-from zktui.maintenance.state.journal_header import same_context
-from zktui.maintenance.state.lease import signature
-from zktui.maintenance.state.lease_payload import NewerRecord, Record, RecordError, from_record
-from zktui.maintenance.state.node_annotations import run_of, undo_by_hand
+from zktui.maintenance.state.journal_header import is_same_context
+from zktui.maintenance.state.lease import parse_holder
+from zktui.maintenance.state.lease_payload import LeaseRecord, LeaseRecordError, NewerRecordError, decode_record
+from zktui.maintenance.state.node_annotations import format_uncordon_commands, get_cordon_run_id
 
-REMEMBERED = 5
-"""Runs, the newest ones, whose journals are looked through for namespaces and for states whose lease is gone."""
+MAX_LOCAL_RUNS = 5
+"""The number of recent runs whose journals are searched for namespaces, and for the state of a deleted Lease."""
 
 
-class Found(Struct, frozen=True):
-    """A run on its lease, and what of it is here."""
+class LeasedRun(Struct, frozen=True):
+    """A run found in a Lease, together with its local journal."""
 
     lease: Lease
-    """Without a version when it has been deleted, and the state is the journal's."""
+    """The run's primary Lease. It has no resourceVersion if it was deleted and the state comes from the journal."""
     run_id: str
-    record: Record | None
-    problem: str
-    """Why there is no record."""
+    record: LeaseRecord | None
+    error: str
+    """The reason why there is no record."""
     nodes: tuple[Node, ...] | None
-    """All nodes of the cluster as just read; None when they could not be."""
-    events: tuple[Event, ...] = ()
-    """The run's own journal, all its parts, when what wrote the lease last was written here; else empty."""
-    gone: bool = False
-    """Its process was on this machine, and is no more."""
-    alive: bool = False
-    """Its process is on this machine, or that is not known."""
-    newer: bool = False
-    """There is no record because a newer zktui has written it."""
+    """All nodes of the cluster as just read, or None if they could not be read."""
+    events: tuple[JournalEvent, ...] = ()
+    """All parts of the run's journal if the Lease's last writer wrote it locally, else empty."""
+    process_dead: bool = False
+    """Whether the run's process ran on this machine and has exited."""
+    process_alive: bool = False
+    """Whether the run's process is running on this machine, or may be."""
+    from_newer_version: bool = False
+    """Whether the record is missing because a newer zktui wrote it."""
 
 
-class Sight(Struct, frozen=True):
-    """What one look has shown, and what it could not show."""
+class LeaseScan(Struct, frozen=True):
+    """The runs found by one scan of the Leases, and the reads that failed."""
 
-    found: tuple[Found, ...]
+    runs: tuple[LeasedRun, ...]
     nodes: tuple[Node, ...] | None
-    """All of the cluster; None when they could not be read."""
-    unread: tuple[Unread, ...] = ()
-    """While there is any, that nothing was found does not mean that nothing is unfinished."""
-    remembered: tuple[Remembered, ...] = ()
-    """Unfinished by the journals of this machine alone: of other clusters, or of leases that could not be read."""
+    """All nodes of the cluster, or None if they could not be read."""
+    read_failures: tuple[ReadFailure, ...] = ()
+    """The failed reads. If there are any, an empty `runs` does not prove that no run is unfinished."""
+    journaled_runs: tuple[JournaledRun, ...] = ()
+    """The runs that only local journals show as unfinished, in other clusters or with unreadable Leases."""
 
 
-class Lookout:
-    """Looks at leases again and again: only so can it tell that one is not renewed."""
+class LeaseObserver:
+    """Scans the Leases for runs. Only repeated scans can show that a Lease is no longer being renewed."""
 
     def __init__(
-        self, cluster: KubeClient, clock: Clock, folder: Path, holder: str, place: ClusterContext | None = None
+        self, cluster: KubeClient, clock: Clock, folder: Path, holder: str, context: ClusterContext | None = None
     ) -> None:
-        """`place` is where `cluster` is, to tell its journals from those of other clusters."""
-        self._place = place
+        """`context` identifies `cluster`, to distinguish its journals from those of other clusters."""
+        self._context = context
         self._cluster = cluster
         self._clock = clock
         self._folder = folder
-        self._machine = signature(holder).machine
-        self._seen: dict[str, tuple[str, float]] = {}
-        """Namespace to (resourceVersion of its lease, since when it is seen unchanged)."""
-        self._read: dict[Path, tuple[int, tuple[Event, ...]]] = {}
-        """Journal to (its size, what was in it): they only grow."""
-        self.unread: tuple[Unread, ...] = ()
-        """What the last look could not see."""
+        self._machine = parse_holder(holder).machine
+        self._observations: dict[str, tuple[str, float]] = {}
+        """By namespace, the Lease's resourceVersion and the time since which it has been unchanged."""
+        self._journal_cache: dict[Path, tuple[int, tuple[JournalEvent, ...]]] = {}
+        """The size and the events of each journal. Journals only grow, so a changed size marks a stale entry."""
+        self.read_failures: tuple[ReadFailure, ...] = ()
+        """The reads that failed in the last call of `find_runs`."""
 
-    async def look(self, namespaces: Iterable[str]) -> tuple[Found, ...]:
-        """Every run of zktui on the leases of these namespaces, and on those of runs whose journals are here."""
-        seen = await self._look(namespaces)
-        self.unread = seen.unread
-        return seen.found
+    async def find_runs(self, namespaces: Iterable[str]) -> tuple[LeasedRun, ...]:
+        """Return the runs in the Leases of these namespaces, and in the Leases of the runs with local journals."""
+        scan = await self._scan_leases(namespaces)
+        self.read_failures = scan.read_failures
+        return scan.runs
 
-    async def sight(self, namespaces: Iterable[str]) -> Sight:
-        """As `look`, with what could not be seen, and with what only journals tell. Reads all journals: not for a loop.
+    async def scan(self, namespaces: Iterable[str]) -> LeaseScan:
+        """Like `find_runs`, but include the failed reads and the runs known only from journals.
 
-        A run that has come to its end elsewhere is noted as over beside its journal.
+        This reads all journals, so do not call it in a loop. A run that ended elsewhere is marked as ended next to its
+        journal.
         """
-        told = remembered(self._folder)
+        journaled = list_journaled_runs(self._folder)
         nodes = await self._cluster.list_nodes()
-        here = {each.run_id for each in told if self._is_here(each, nodes)}
-        asked = {*namespaces, *(name for each in told if each.run_id in here for name in each.namespaces)}
-        seen = await self._look(asked, nodes)
-        known = {each.run_id: each for each in seen.found}
-        left: list[Remembered] = []
-        for each in told:
-            if each.run_id in known:
-                over = not matters(known[each.run_id])
+        in_cluster = {run.run_id for run in journaled if self._is_in_this_cluster(run, nodes)}
+        all_namespaces = {
+            *namespaces,
+            *(name for run in journaled if run.run_id in in_cluster for name in run.namespaces),
+        }
+        scan = await self._scan_leases(all_namespaces, nodes)
+        leased = {run.run_id: run for run in scan.runs}
+        unfinished: list[JournaledRun] = []
+        for run in journaled:
+            if run.run_id in leased:
+                ended = not needs_attention(leased[run.run_id])
             else:
-                # The lease is another run's by now, or is gone with the run's nodes.
-                over = each.run_id in here and not seen.unread
-                demo = each.place is not None and each.place.demo
-                if not over and (each.run_id in here or not demo):  # a rehearsal cluster ends with its program
-                    left.append(replace(each, here=each.run_id in here))
-            if over and not each.under_way:
-                forget(each)
-        return replace(seen, remembered=tuple(left))
+                # The Lease now belongs to another run, or was deleted along with the run's nodes.
+                ended = run.run_id in in_cluster and not scan.read_failures
+                demo = run.context is not None and run.context.demo
+                if not ended and (run.run_id in in_cluster or not demo):  # a demo cluster ends with its process
+                    unfinished.append(replace(run, in_this_cluster=run.run_id in in_cluster))
+            if ended and not run.in_progress:
+                mark_ended(run)
+        return replace(scan, journaled_runs=tuple(unfinished))
 
-    def _is_here(self, told: Remembered, nodes: Reply[tuple[Node, ...]]) -> bool:
-        """By the UIDs of its nodes, or by what it says itself: nodes may have been replaced, or be unreadable."""
+    def _is_in_this_cluster(self, run: JournaledRun, nodes: Reply[tuple[Node, ...]]) -> bool:
+        """Match the run by its node UIDs or, since nodes may be replaced or unreadable, by its recorded context."""
         uids = {node.uid for node in nodes.value} if isinstance(nodes, Success) else set[str]()
-        return same_context(told.place, self._place) or any(node.uid in uids for node in told.nodes)
+        return is_same_context(run.context, self._context) or any(node.uid in uids for node in run.nodes)
 
-    async def _look(self, namespaces: Iterable[str], nodes: Reply[tuple[Node, ...]] | None = None) -> Sight:
-        local = self._local()
+    async def _scan_leases(self, namespaces: Iterable[str], nodes: Reply[tuple[Node, ...]] | None = None) -> LeaseScan:
+        local = self._load_local_journals()
         needed = set(namespaces)
-        others = {n for events in local.values() for n in _namespaces(events)} - needed
-        leases, missing = await self._leases(needed)
-        more, _ = await self._leases(others)  # whoever may not read these has not asked for them either
-        leases |= more
-        homes = {lease.annotations.get(HOME_ANNOTATION, "") for lease in leases.values() if lease is not None}
-        last, missing_too = await self._leases(homes - needed - others - {""})
-        leases |= last
+        others = {n for events in local.values() for n in _list_lease_namespaces(events)} - needed
+        leases, failures = await self._read_leases(needed)
+        other_leases, _ = await self._read_leases(others)  # these were not requested, so ignore failed reads
+        leases |= other_leases
+        primary_namespaces = {
+            lease.annotations.get(PRIMARY_NAMESPACE_ANNOTATION, "") for lease in leases.values() if lease is not None
+        }
+        primary_leases, primary_failures = await self._read_leases(primary_namespaces - needed - others - {""})
+        leases |= primary_leases
         nodes = nodes or await self._cluster.list_nodes()
-        seen = tuple(nodes.value) if isinstance(nodes, Success) else None
-        found = [self._found(lease, local, seen) for lease in leases.values() if _is_home(lease)]
-        known = {each.run_id for each in found}
-        orphans = (_orphan(run, events, leases, seen) for run, events in local.items() if run not in known)
-        untold = (*missing, *missing_too, unread(nodes, "nodes"))
-        return Sight(
-            (*found, *(each for each in orphans if each is not None)),
-            seen,
-            tuple(each for each in untold if each is not None),
+        cluster_nodes = tuple(nodes.value) if isinstance(nodes, Success) else None
+        runs = [self._build_run(lease, local, cluster_nodes) for lease in leases.values() if _is_primary_lease(lease)]
+        run_ids = {run.run_id for run in runs}
+        orphans = (
+            _recover_from_journal(run_id, events, leases, cluster_nodes)
+            for run_id, events in local.items()
+            if run_id not in run_ids
+        )
+        all_failures = (*failures, *primary_failures, to_read_failure(nodes, "nodes"))
+        return LeaseScan(
+            (*runs, *(run for run in orphans if run is not None)),
+            cluster_nodes,
+            tuple(failure for failure in all_failures if failure is not None),
         )
 
-    async def _leases(self, namespaces: Iterable[str]) -> tuple[dict[str, Lease | None], list[Unread]]:
-        """By namespace, None where there is none; and those that can't be read."""
+    async def _read_leases(self, namespaces: Iterable[str]) -> tuple[dict[str, Lease | None], list[ReadFailure]]:
+        """Return the Leases by namespace, with None for a missing one, and the failed reads."""
         names = sorted(namespaces)
         replies = await asyncio.gather(*(self._cluster.get_lease(name, LEASE_NAME) for name in names))
-        found: dict[str, Lease | None] = {}
-        missing: list[Unread] = []
+        leases: dict[str, Lease | None] = {}
+        failures: list[ReadFailure] = []
         for name, reply in zip(names, replies, strict=True):
             if isinstance(reply, Success):
-                found[name] = reply.value
-                version, _ = self._seen.get(name, ("", 0.0))
+                leases[name] = reply.value
+                version, _ = self._observations.get(name, ("", 0.0))
                 if version != reply.value.resource_version:
-                    self._seen[name] = (reply.value.resource_version, self._clock.now())
+                    self._observations[name] = (reply.value.resource_version, self._clock.now())
             elif isinstance(reply, Rejection) and reply.is_not_found:
-                found[name] = None
-            elif (untold := unread(reply, f"the lease {name}/{LEASE_NAME}")) is not None:
-                missing.append(untold)
-        return found, missing
+                leases[name] = None
+            elif (failure := to_read_failure(reply, f"the lease {name}/{LEASE_NAME}")) is not None:
+                failures.append(failure)
+        return leases, failures
 
-    def _local(self) -> dict[str, tuple[Event, ...]]:
-        """The newest runs of our own state folder, with all they have written; foreign files are left out."""
-        parts = [part for path in journals(self._folder) if (part := part_of(path)) is not None]
-        newest = list(dict.fromkeys(run for run, _ in reversed(parts)))[:REMEMBERED]
-        found: dict[str, tuple[Event, ...]] = {}
-        for run in newest:
+    def _load_local_journals(self) -> dict[str, tuple[JournalEvent, ...]]:
+        """Return all events of the newest runs in the local state folder, skipping invalid journals."""
+        parts = [part for path in iter_journals(self._folder) if (part := parse_journal_name(path)) is not None]
+        newest = list(dict.fromkeys(run_id for run_id, _ in reversed(parts)))[:MAX_LOCAL_RUNS]
+        events_by_run: dict[str, tuple[JournalEvent, ...]] = {}
+        for run_id in newest:
             try:
-                found[run] = tuple(e for path in journals_of(self._folder, run) for e in self._events(path))
+                events_by_run[run_id] = tuple(
+                    e for path in list_run_journals(self._folder, run_id) for e in self._read_events(path)
+                )
             except (JournalError, OSError):
                 continue
-        return found
+        return events_by_run
 
-    def _events(self, path: Path) -> tuple[Event, ...]:
+    def _read_events(self, path: Path) -> tuple[JournalEvent, ...]:
         size = path.stat().st_size
-        if self._read.get(path, (-1, ()))[0] != size:
-            self._read[path] = (size, read(path))
-        return self._read[path][1]
+        if self._journal_cache.get(path, (-1, ()))[0] != size:
+            self._journal_cache[path] = (size, read_journal(path))
+        return self._journal_cache[path][1]
 
-    def _found(self, lease: Lease | None, local: dict[str, tuple[Event, ...]], nodes: tuple[Node, ...] | None) -> Found:
+    def _build_run(
+        self, lease: Lease | None, local: dict[str, tuple[JournalEvent, ...]], nodes: tuple[Node, ...] | None
+    ) -> LeasedRun:
         assert lease is not None, "a home is a lease that is there"
         run_id = lease.annotations[RUN_ANNOTATION]
-        record, problem, newer = _parsed(lease.annotations[STATE_ANNOTATION])
+        record, error, newer = _try_decode(lease.annotations[STATE_ANNOTATION])
         events = local.get(run_id, ())
         if record is None and not newer and events:
-            # What an annotation has lost, the journal of the same holder still has.
-            holder, text = last_state(events)
+            # If the annotation is corrupted, the same holder's journal still has the record.
+            holder, text = find_last_state(events)
             if holder == lease.holder:
-                record, problem, newer = _parsed(text)
-        writer = record.who if record is not None else lease.holder
-        if last_holder(events) != writer:
+                record, error, newer = _try_decode(text)
+        writer = record.holder if record is not None else lease.holder
+        if find_last_holder(events) != writer:
             events = ()
-        paths = journals_of(self._folder, run_id) if events and signature(writer).machine == self._machine else ()
-        alive = any(is_written(path) for path in paths)
-        return Found(
-            lease, run_id, record, problem, nodes, events, gone=bool(paths) and not alive, alive=alive, newer=newer
+        paths = (
+            list_run_journals(self._folder, run_id) if events and parse_holder(writer).machine == self._machine else ()
+        )
+        alive = any(has_live_writer(path) for path in paths)
+        return LeasedRun(
+            lease,
+            run_id,
+            record,
+            error,
+            nodes,
+            events,
+            process_dead=bool(paths) and not alive,
+            process_alive=alive,
+            from_newer_version=newer,
         )
 
-    def standing(self, found: Found) -> tuple[bool, float | None, str]:
-        """(may be taken, seconds until then, what must be typed) of a run found by `look`."""
-        lease = found.lease
-        if not lease.holder or not lease.resource_version or found.gone:
+    def get_takeover_status(self, run: LeasedRun) -> tuple[bool, float | None, str]:
+        """Return (can be taken over, seconds until then, required confirmation) for a run from `find_runs`."""
+        lease = run.lease
+        if not lease.holder or not lease.resource_version or run.process_dead:
             return True, 0.0, ""
-        if found.alive:
-            return False, None, found.run_id
-        version, since = self._seen.get(lease.namespace, ("", self._clock.now()))
+        if run.process_alive:
+            return False, None, run.run_id
+        version, since = self._observations.get(lease.namespace, ("", self._clock.now()))
         unchanged = self._clock.now() - since if version == lease.resource_version else 0.0
-        left = max(0.0, (lease.duration or LEASE_SECONDS) - unchanged)
-        return left <= 0, left, found.run_id
+        remaining = max(0.0, (lease.duration or LEASE_SECONDS) - unchanged)
+        return remaining <= 0, remaining, run.run_id
 
 
-def _is_home(lease: Lease | None) -> bool:
+def _is_primary_lease(lease: Lease | None) -> bool:
     return lease is not None and RUN_ANNOTATION in lease.annotations and STATE_ANNOTATION in lease.annotations
 
 
-def _parsed(text: str) -> tuple[Record | None, str, bool]:
-    """The record; or why there is none, and whether that is because a newer zktui has written it."""
+def _try_decode(text: str) -> tuple[LeaseRecord | None, str, bool]:
+    """Return (record, error, whether the error is due to a newer zktui). The record is None on an error."""
     try:
-        return from_record(text), "", False
-    except RecordError as error:
-        return None, str(error), isinstance(error, NewerRecord)
+        return decode_record(text), "", False
+    except LeaseRecordError as error:
+        return None, str(error), isinstance(error, NewerRecordError)
 
 
-def _namespaces(events: Sequence[Event]) -> set[str]:
+def _list_lease_namespaces(events: Sequence[JournalEvent]) -> set[str]:
     return {str(e.data["namespace"]) for e in events if e.kind == "claim" and "namespace" in e.data}
 
 
-def _orphan(
-    run: str, events: tuple[Event, ...], leases: dict[str, Lease | None], nodes: tuple[Node, ...] | None
-) -> Found | None:
-    """A run whose lease somebody has deleted, by its journal; only if it is of this very cluster."""
-    _, text = last_state(events)
-    record, problem, _ = _parsed(text) if text else (None, "", False)
-    homes = [n for n in _namespaces(events) if n in leases and leases[n] is None]
-    if record is None or nodes is None or not homes:
+def _recover_from_journal(
+    run_id: str, events: tuple[JournalEvent, ...], leases: dict[str, Lease | None], nodes: tuple[Node, ...] | None
+) -> LeasedRun | None:
+    """Use the journal to rebuild a run whose Lease was deleted, provided that the run belongs to this cluster."""
+    _, text = find_last_state(events)
+    record, error, _ = _try_decode(text) if text else (None, "", False)
+    deleted_in = [n for n in _list_lease_namespaces(events) if n in leases and leases[n] is None]
+    if record is None or nodes is None or not deleted_in:
         return None
     if not {n.uid for n in record.nodes} & {n.uid for n in nodes}:
         return None
-    lease = Lease(min(homes), LEASE_NAME, renewed_at=events[-1].wall)
-    return Found(lease, run, record, problem, nodes, events, gone=True)
+    lease = Lease(min(deleted_in), LEASE_NAME, renewed_at=events[-1].timestamp)
+    return LeasedRun(lease, run_id, record, error, nodes, events, process_dead=True)
 
 
-# --- in words ---------------------------------------------------------------------------------------------------------
+# --- describing -------------------------------------------------------------------------------------------------------
 
 
-def left_cordoned(found: Found) -> tuple[str, ...]:
-    """Nodes that the run has cordoned and that are cordoned still, by its own id on them."""
-    if found.record is None:
-        return tuple(node.name for node in found.nodes or () if run_of(node) == found.run_id)
-    ours = [n.name for n in found.record.nodes if is_ours(found.record, n, found.nodes)]
-    return tuple(ours)
+def list_cordoned_nodes(run: LeasedRun) -> tuple[str, ...]:
+    """Return the nodes that the run cordoned and that are still cordoned with its id."""
+    if run.record is None:
+        return tuple(node.name for node in run.nodes or () if get_cordon_run_id(node) == run.run_id)
+    names = [n.name for n in run.record.nodes if is_cordoned_by_run(run.record, n, run.nodes)]
+    return tuple(names)
 
 
-def matters(found: Found) -> bool:
-    """Not over; or failed or aborted, and something is still cordoned."""
-    if found.record is None:
-        return bool(found.lease.holder or left_cordoned(found))
-    status = found.record.status
-    return not status.ended or (status is not RunStatus.DONE and bool(left_cordoned(found)))
+def needs_attention(run: LeasedRun) -> bool:
+    """Return whether the run is unfinished, or failed or was aborted and left a node cordoned."""
+    if run.record is None:
+        return bool(run.lease.holder or list_cordoned_nodes(run))
+    status = run.record.status
+    return not status.has_ended or (status is not RunStatus.DONE and bool(list_cordoned_nodes(run)))
 
 
-def describe(found: Found, standing: tuple[bool, float | None, str], selectors: dict[EnsembleKey, str]) -> Unfinished:
-    """What a person has to know. `selectors` are those of the ensembles that are known, for kubectl's -l."""
-    record, lease = found.record, found.lease
-    free, wait, word = standing
-    cordoned = left_cordoned(found)
+def to_unfinished_run(
+    run: LeasedRun, takeover: tuple[bool, float | None, str], selectors: dict[EnsembleKey, str]
+) -> UnfinishedRun:
+    """Summarize the run for the user. `selectors` has the known ensembles' label selectors, for kubectl's -l."""
+    record, lease = run.record, run.lease
+    free, wait, confirmation = takeover
+    cordoned = list_cordoned_nodes(run)
     nodes = record.nodes if record is not None else ()
     nodes = tuple(replace(n, cordoned_by_us=n.name in cordoned) for n in nodes)
-    return Unfinished(
-        run_id=found.run_id,
+    return UnfinishedRun(
+        run_id=run.run_id,
         namespace=lease.namespace,
         holder=lease.holder,
         started=record.started if record is not None else lease.acquired_at or 0.0,
         renewed=lease.renewed_at or 0.0,
         status=record.status if record is not None else RunStatus.RUNNING,
-        message=record.message if record is not None else found.problem,
+        message=record.message if record is not None else run.error,
         nodes=nodes,
         cordoned=cordoned,
-        away=members_away(record) if record is not None else (),
+        members_down=list_members_down(record) if record is not None else (),
         note=record.note if record is not None else "",
         options=record.options if record is not None else Options(),
         free=free,
         wait=wait,
-        word=word,
-        next_step=next_step(record) if record is not None else "",
-        by_hand=by_hand(found, nodes, cordoned, selectors),
-        refused=_refused(found),
-        here=bool(found.events),
+        confirmation=confirmation,
+        next_step=describe_next_step(record) if record is not None else "",
+        manual_commands=build_manual_commands(run, nodes, cordoned, selectors),
+        blocking_reason=_blocking_reason(run),
+        has_local_journal=bool(run.events),
     )
 
 
-def _refused(found: Found) -> str:
-    if found.record is None:
-        end = command_hints.format_zktui("abort", found.run_id, namespace=found.lease.namespace)
-        return f"{found.problem} End it with {end}, or by hand."
-    if found.record.status is RunStatus.DONE:
+def _blocking_reason(run: LeasedRun) -> str:
+    if run.record is None:
+        abort_command = command_hints.format_zktui("abort", run.run_id, namespace=run.lease.namespace)
+        return f"{run.error} End it with {abort_command}, or by hand."
+    if run.record.status is RunStatus.DONE:
         return "It is done."
     return ""
 
 
-def can_be_ended(found: Found) -> bool:
-    """Whether its state may be written again: a newer program's is left to that program."""
-    return found.record is not None or not found.newer
+def can_be_ended(run: LeasedRun) -> bool:
+    """Return whether the run's state may be rewritten. A newer version's record is left to that version."""
+    return run.record is not None or not run.from_newer_version
 
 
-def by_hand(
-    found: Found, nodes: Sequence[NodeRun], cordoned: Sequence[str], selectors: dict[EnsembleKey, str]
+def build_manual_commands(
+    run: LeasedRun, nodes: Sequence[NodeRun], cordoned: Sequence[str], selectors: dict[EnsembleKey, str]
 ) -> tuple[str, ...]:
-    """kubectl's lines to look, to undo what was cordoned, and to give up the lease; then what was not begun."""
-    record = found.record
+    """Return the kubectl commands to inspect the pods, undo the cordons and delete the Lease.
+
+    Comment lines at the end list the nodes that were not started.
+    """
+    record = run.record
     lines: list[str] = []
-    for number, key in enumerate(record.ensembles if record is not None else ()):
+    for index, key in enumerate(record.ensembles if record is not None else ()):
         selector = selectors.get(key, "")
-        single = record is not None and not any(record.crews[number : number + 1])
-        what = ("pods", "-l", selector, "-o", "wide") if selector else ("statefulset", key.name)
-        what = what if selector or single else ("pods", "-o", "wide")
-        lines.append(command_hints.format_kubectl("get", *what, namespace=key.namespace))
-    keep = record is not None and record.options.keep_node
-    lines += undo_by_hand(cordoned, keep=keep)
-    if found.lease.resource_version:
-        lines.append(command_hints.format_kubectl("delete", "lease", LEASE_NAME, namespace=found.lease.namespace))
-    left = names_left(record) if record is not None else ()
-    untouched = [n.name for n in nodes if n.name in left and n.step.untouched]
+        is_statefulset = record is not None and not any(record.owner_groups[index : index + 1])
+        target = ("pods", "-l", selector, "-o", "wide") if selector else ("statefulset", key.name)
+        target = target if selector or is_statefulset else ("pods", "-o", "wide")
+        lines.append(command_hints.format_kubectl("get", *target, namespace=key.namespace))
+    keep_node = record is not None and record.options.keep_node
+    lines += format_uncordon_commands(cordoned, keep_node=keep_node)
+    if run.lease.resource_version:
+        lines.append(command_hints.format_kubectl("delete", "lease", LEASE_NAME, namespace=run.lease.namespace))
+    remaining = list_remaining_nodes(record) if record is not None else ()
+    untouched = [n.name for n in nodes if n.name in remaining and n.step.is_untouched]
     return (*lines, *(f"# not begun: {shlex.quote(name)}" for name in untouched))

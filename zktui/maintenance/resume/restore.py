@@ -1,7 +1,7 @@
-"""Taking a run up where its record says that it stands: pure, from the record and what was just read.
+"""Pure reconstruction of a run's state from its record and a fresh snapshot.
 
-Nothing in a record is believed that a reading shows better. What a reading can't tell is whether a change that was
-about to be sent has been, and may still arrive: such an eviction is in doubt, and while it is no other is sent.
+The snapshot takes precedence over the record. It cannot show whether an announced change was sent and may still arrive.
+Such an eviction is in doubt, and no other eviction is sent until it is resolved.
 """
 
 from __future__ import annotations
@@ -14,217 +14,236 @@ from msgspec.structs import replace
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import NodePlan, NodeRun, NodeStep, Options, Plan, PodRun, PodStep, Run, RunStatus
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.state.history import Earlier
-from zktui.maintenance.state.journal import Fate
-from zktui.maintenance.state.lease_payload import Record
-from zktui.maintenance.state.node_annotations import run_of
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.state.history import PastEviction
+from zktui.maintenance.state.journal import EvictionStatus
+from zktui.maintenance.state.lease_payload import LeaseRecord
+from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.maintenance.state.run_state import MachineState
 
-IN_DOUBT = 60.0
-"""Seconds for which an eviction that may have been sent is awaited before the pod counts as not evicted: the API
-server gives up on a request after so long (kube-apiserver --request-timeout, one minute by default)."""
+IN_DOUBT_TIMEOUT = 60.0
+"""Seconds to wait for an eviction that may have been sent, before the pod counts as not evicted.
+
+The API server abandons a request after this time (kube-apiserver --request-timeout, one minute by default).
+"""
 
 
-class Circumstances(Struct, frozen=True):
-    """What a run is resumed with."""
+class ResumeInput(Struct, frozen=True):
+    """Everything besides the record that is needed to resume a run."""
 
     ensembles: tuple[Ensemble, ...]
-    facts: Facts
+    snapshot: ClusterSnapshot
     plan: Plan
-    """As recreated for the nodes that are not over; `merged` puts the others in."""
+    """A new plan for the unfinished nodes. `merge_plan` adds the finished ones."""
     holder: str
     now: float
-    fate: Callable[[str], Fate] = lambda _: Fate.UNKNOWN
-    """By pod UID, from the run's own journal where that is here; nothing is known without it."""
-    takes: Mapping[str, str] = {}
-    source: str = ""
-    """Where the run is resumed from, in words for its journal."""
-    winding_up: bool = False
-    earlier: Mapping[str, Earlier] = {}
-    """By UID, what earlier programs did with the pods that they evicted, from the run's journal where that is here."""
+    eviction_status: Callable[[str], EvictionStatus] = lambda _: EvictionStatus.UNKNOWN
+    """Looks up a pod UID in the run's local journal. Without that journal, every status is UNKNOWN."""
+    takeover_versions: Mapping[str, str] = {}
+    message: str = ""
+    """The first message of the new journal, which states where the run is resumed from."""
+    abandoning: bool = False
+    past_evictions: Mapping[str, PastEviction] = {}
+    """The evictions by the run's earlier processes, by pod UID, if the journal is local."""
     same_clock: bool = False
-    """The record was written on this machine: its times mean the same here."""
+    """Whether the record was written on this machine, so that its times can be trusted."""
 
 
-def restore(record: Record, found: Circumstances) -> State:
-    """The state before Begin."""
-    nodes = tuple(_node(record, index, node, found) for index, node in enumerate(record.nodes))
-    wall = found.facts.wall + (found.now - found.facts.at)
+def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
+    """Return the state of the resumed run before its `StartInput`."""
+    nodes = tuple(_restore_node(record, index, node, inputs) for index, node in enumerate(record.nodes))
+    timestamp = inputs.snapshot.timestamp + (inputs.now - inputs.snapshot.at)
     run = Run(
         record.run_id,
-        merged(record, found.plan, nodes),
+        merge_plan(record, inputs.plan, nodes),
         RunStatus.READY,
         nodes,
         record.current,
-        started_at=found.now - max(0.0, wall - record.started),
+        started_at=inputs.now - max(0.0, timestamp - record.started),
         note=record.note,
     )
-    sent = {uid for uid in record.sent if found.fate(uid) is not Fate.NEVER}
+    evicted = {uid for uid in record.evicted if inputs.eviction_status(uid) is not EvictionStatus.NOT_SENT}
     cordon = record.intent[1] if record.intent is not None and record.intent[0] == "cordon" else ""
-    doubt = {cordon} if cordon else set[str]()
-    doubt |= {n.name for i, n in enumerate(record.nodes) if i == record.current and _at(record, n) is NodeStep.CORDON}
-    if found.facts.nodes.value is not None:
-        doubt -= {n.name for n in nodes if n.cordoned_by_us}  # it was just read, with the run's id on it
-    return State(
+    unconfirmed = {cordon} if cordon else set[str]()
+    unconfirmed |= {
+        n.name
+        for i, n in enumerate(record.nodes)
+        if i == record.current and _get_effective_step(record, n) is NodeStep.CORDON
+    }
+    if inputs.snapshot.nodes.value is not None:
+        unconfirmed -= {n.name for n in nodes if n.cordoned_by_us}  # just read with the run's id on them
+    return MachineState(
         run,
-        found.ensembles,
-        found.holder,
-        evicted=frozenset(sent | _intended(record, found)),
+        inputs.ensembles,
+        inputs.holder,
+        evicted=frozenset(evicted | _get_intended_eviction(record, inputs)),
         overrides=record.overrides,
-        started_wall=record.started,
+        start_timestamp=record.started,
         part=record.part + 1,
-        taken_up=found.source or f"resumed: run {record.run_id}",
-        takes=found.takes,
-        winding_up=found.winding_up,
+        resume_message=inputs.message or f"resumed: run {record.run_id}",
+        takeover_versions=inputs.takeover_versions,
+        abandoning=inputs.abandoning,
         skipping=record.skipping,
-        doubt=frozenset(doubt),
-        ahead=frozenset(n.name for n in nodes if n.step is NodeStep.PENDING and n.cordoned_by_us),
+        unconfirmed_cordons=frozenset(unconfirmed),
+        cordon_ahead_done=frozenset(n.name for n in nodes if n.step is NodeStep.PENDING and n.cordoned_by_us),
     )
 
 
-def _intended(record: Record, found: Circumstances) -> set[str]:
-    """UID of the pod whose eviction was about to be sent, unless the journal shows that it was not."""
+def _get_intended_eviction(record: LeaseRecord, inputs: ResumeInput) -> set[str]:
+    """Return the UID of the pod whose eviction was about to be sent, unless the journal shows that it was not."""
     if record.intent is None or record.intent[0] != "evict":
         return set()
-    return {record.intent[1]} if found.fate(record.intent[1]) is not Fate.NEVER else set()
+    return {record.intent[1]} if inputs.eviction_status(record.intent[1]) is not EvictionStatus.NOT_SENT else set()
 
 
-def _at(record: Record, node: NodeRun) -> NodeStep:
-    return record.stopped_at if node.step is NodeStep.STOPPED and record.stopped_at is not None else node.step
+def _get_effective_step(record: LeaseRecord, node: NodeRun) -> NodeStep:
+    return record.stopped_step if node.step is NodeStep.STOPPED and record.stopped_step is not None else node.step
 
 
-def _node(record: Record, index: int, node: NodeRun, found: Circumstances) -> NodeRun:
-    """Where clocks may differ by minutes a step begins again: a hold that ends too late does no harm."""
-    facts = found.facts
-    since = found.now
-    if node.since is not None and found.same_clock:
-        since -= max(0.0, facts.wall + (found.now - facts.at) - node.since)
-    ours = is_ours(record, node, facts.nodes.value)
-    step = _at(record, node) if index == record.current else node.step
-    if step is NodeStep.STOPPED:
-        step = NodeStep.DRAIN  # a record that does not say where: what has to go is told by reading
-    elif step is NodeStep.CLAIM:
-        step = NodeStep.PENDING
-    pods = tuple(_pod(pod, record, found) for pod in node.pods)
-    there = replace(node, step=step, since=since, cordoned_by_us=ours, pods=pods)
-    return replace(there, pods=_told(there, record, found))
+def _restore_node(record: LeaseRecord, index: int, node: NodeRun, inputs: ResumeInput) -> NodeRun:
+    """Restore one node. On another machine its step timer restarts, because clocks may differ by minutes.
 
-
-def is_ours(record: Record, node: NodeRun, nodes: Sequence[Node] | None) -> bool:
-    """Whether the run's own cordon is on this node now.
-
-    The cordon and the run's id came in one request, so that one without the other is somebody else's. Where the nodes
-    could not be read, what may have been cordoned is named as ours: nothing may stay so unnamed.
+    A hold that ends too late does no harm.
     """
-    perhaps = node.cordoned_by_us or record.intent == ("cordon", node.name) or node.step is NodeStep.CORDON
-    if nodes is None or not perhaps:
-        return perhaps
-    seen = next((n for n in nodes if n.name == node.name and n.uid == node.uid), None)
-    return seen is not None and run_of(seen) == record.run_id
+    snapshot = inputs.snapshot
+    since = inputs.now
+    if node.since is not None and inputs.same_clock:
+        since -= max(0.0, snapshot.timestamp + (inputs.now - snapshot.at) - node.since)
+    cordoned = is_cordoned_by_run(record, node, snapshot.nodes.value)
+    step = _get_effective_step(record, node) if index == record.current else node.step
+    if step is NodeStep.STOPPED:
+        step = NodeStep.DRAIN  # the record lacks the step, so a read decides what to evict
+    elif step is NodeStep.ACQUIRE:
+        step = NodeStep.PENDING
+    pods = tuple(_restore_pod(pod, record, inputs) for pod in node.pods)
+    restored = replace(node, step=step, since=since, cordoned_by_us=cordoned, pods=pods)
+    return replace(restored, pods=_merge_past_evictions(restored, record, inputs))
 
 
-def _pod(pod: PodRun, record: Record, found: Circumstances) -> PodRun:
-    """A pod whose eviction may be on its way waits until that can't be any more; reading may tell sooner."""
+def is_cordoned_by_run(record: LeaseRecord, node: NodeRun, nodes: Sequence[Node] | None) -> bool:
+    """Return whether the node currently has this run's cordon.
+
+    The cordon and the run's id are written in one request, so a cordon without the id is someone else's. If the nodes
+    could not be read, a possible cordon counts as the run's, so that none goes unreported.
+    """
+    possibly = node.cordoned_by_us or record.intent == ("cordon", node.name) or node.step is NodeStep.CORDON
+    if nodes is None or not possibly:
+        return possibly
+    observed = next((n for n in nodes if n.name == node.name and n.uid == node.uid), None)
+    return observed is not None and get_cordon_run_id(observed) == record.run_id
+
+
+def _restore_pod(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRun:
+    """Restore one pod. If its eviction may be in flight, it waits out `IN_DOUBT_TIMEOUT` unless a read resolves it."""
     intended = record.intent == ("evict", pod.pod.uid)
     if pod.step is not PodStep.EVICT and not (intended and pod.step is PodStep.PENDING):
         return pod
-    match found.fate(pod.pod.uid):
-        case Fate.NEVER | Fate.REFUSED:
+    match inputs.eviction_status(pod.pod.uid):
+        case EvictionStatus.NOT_SENT | EvictionStatus.REFUSED:
             return replace(pod, step=PodStep.PENDING)
-        case Fate.GRANTED:
-            return replace(pod, step=PodStep.LEAVING, note="terminating")
-        case Fate.UNKNOWN:
+        case EvictionStatus.GRANTED:
+            return replace(pod, step=PodStep.TERMINATING, note="terminating")
+        case EvictionStatus.UNKNOWN:
             note = "its eviction may have been sent: reading before anything else"
-            return replace(pod, step=PodStep.EVICT, retry_at=found.now + IN_DOUBT, note=note)
+            return replace(pod, step=PodStep.EVICT, retry_at=inputs.now + IN_DOUBT_TIMEOUT, note=note)
 
 
-def _told(node: NodeRun, record: Record, found: Circumstances) -> tuple[PodRun, ...]:
-    """The node's pods with what earlier programs did with them: the end of a run counts all of it.
+def _merge_past_evictions(node: NodeRun, record: LeaseRecord, inputs: ResumeInput) -> tuple[PodRun, ...]:
+    """Return the node's pods with the evictions by earlier processes, which the run's final summary counts.
 
-    Of a node that is over the record keeps its members only; who else was evicted from it, the journal tells.
+    The record keeps only the members of a finished node, so its other evicted pods come from the journal.
     """
-    pods = tuple(_timed(pod, record, found) for pod in node.pods)
-    if not node.step.over:
+    pods = tuple(_restore_times(pod, record, inputs) for pod in node.pods)
+    if not node.step.is_finished:
         return pods
     known = {pod.pod.uid for pod in pods}
-    others = (each for uid, each in found.earlier.items() if each.node == node.name and uid not in known)
-    gone = (PodRun(each.pod, False, PodStep.GONE) for each in others if each.gone is not None)
-    return (*(_timed(pod, record, found) for pod in gone), *pods)
+    others = (
+        eviction for uid, eviction in inputs.past_evictions.items() if eviction.node == node.name and uid not in known
+    )
+    deleted = (PodRun(eviction.pod, False, PodStep.DELETED) for eviction in others if eviction.deleted_at is not None)
+    return (*(_restore_times(pod, record, inputs) for pod in deleted), *pods)
 
 
-def _timed(pod: PodRun, record: Record, found: Circumstances) -> PodRun:
-    told = found.earlier.get(pod.pod.uid)
-    if not (pod.step is PodStep.LEAVING or pod.step.left) or (told is None and pod.pod.uid not in record.sent):
+def _restore_times(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRun:
+    past = inputs.past_evictions.get(pod.pod.uid)
+    if not (pod.step is PodStep.TERMINATING or pod.step.is_deleted) or (
+        past is None and pod.pod.uid not in record.evicted
+    ):
         return pod
-    if told is None:
-        return replace(pod, tries=max(1, pod.tries))  # on another machine: that it was is known, and not when
-    wall = found.facts.wall + (found.now - found.facts.at)
+    if past is None:
+        return replace(pod, attempts=max(1, pod.attempts))  # evicted from another machine, at an unknown time
+    timestamp = inputs.snapshot.timestamp + (inputs.now - inputs.snapshot.at)
 
-    def clocked(at: float | None) -> float | None:
-        return found.now - max(0.0, wall - at) if at is not None else None
+    def to_monotonic(at: float | None) -> float | None:
+        return inputs.now - max(0.0, timestamp - at) if at is not None else None
 
-    evicted, gone, rejoined = clocked(told.evicted), clocked(told.gone), clocked(told.rejoined)
-    return replace(pod, tries=max(1, pod.tries), evicted_at=evicted, gone_at=gone, rejoined_at=rejoined)
-
-
-def merged(record: Record, fresh: Plan, nodes: Sequence[NodeRun]) -> Plan:
-    """The fresh plan in the run's own order, with a line for each node that is over, and our cordons named as ours."""
-    anew = {node.name: node for node in fresh.nodes}
-    rows: list[NodePlan] = []
-    for node in nodes:
-        plan = anew.get(node.name)
-        if plan is None:
-            plan = NodePlan(node.name, node.uid, False, (), ())
-        elif node.cordoned_by_us:
-            told = tuple(f for f in plan.findings if f.code != "was-cordoned")
-            plan = replace(plan, was_cordoned=False, findings=told)
-        # It is the node that was planned: one of the same name with another UID is never touched.
-        rows.append(replace(plan, uid=node.uid))
-    keys = tuple(dict.fromkeys((*record.ensembles, *fresh.ensembles)))
-    return replace(fresh, ensembles=keys, nodes=tuple(rows), options=record.options)
-
-
-def unplanned(options: Options, wall: float) -> Plan:
-    """For a run that is only to be ended."""
-    return Plan((), (), options, (), wall, 0, 0)
-
-
-def names_left(record: Record) -> tuple[str, ...]:
-    """Nodes that the run still has to do with, in their order."""
-    return tuple(node.name for node in record.nodes[record.current :] if not node.step.over)
-
-
-def members_away(record: Record) -> tuple[str, ...]:
-    """Names of members that were moved, or may be, and are not known to be back."""
-    return _away(record, record.nodes)
-
-
-def _away(record: Record, nodes: Sequence[NodeRun]) -> tuple[str, ...]:
-    members = (p for n in nodes for p in n.pods if p.member)
-    found = (p.pod.name for p in members if p.step.maybe_away or record.intent == ("evict", p.pod.uid))
-    return tuple(dict.fromkeys(found))
-
-
-def next_step(record: Record) -> str:
-    """What the run would do next if it were resumed, in one sentence."""
-    if record.current >= len(record.nodes):
-        return "Every node is done: it would only be ended."
-    node = record.nodes[record.current]
-    words = _NEXT.get(_at(record, node), "Read what became of {node}, and go on.")
-    pods = _pods_words(record, node)
-    several = not pods or ", " in pods
-    return words.format(
-        node=node.name,
-        pods=pods or "its members",
-        serve="serve" if several else "serves",
-        hold=_hold_words(record.options),
+    evicted_at, deleted_at, rejoined_at = (
+        to_monotonic(past.evicted_at),
+        to_monotonic(past.deleted_at),
+        to_monotonic(past.rejoined_at),
+    )
+    return replace(
+        pod, attempts=max(1, pod.attempts), evicted_at=evicted_at, deleted_at=deleted_at, rejoined_at=rejoined_at
     )
 
 
-_NEXT = {
+def merge_plan(record: LeaseRecord, new_plan: Plan, nodes: Sequence[NodeRun]) -> Plan:
+    """Return the new plan in the run's node order, with the finished nodes added and its own cordons recognized."""
+    replanned = {node.name: node for node in new_plan.nodes}
+    node_plans: list[NodePlan] = []
+    for node in nodes:
+        plan = replanned.get(node.name)
+        if plan is None:
+            plan = NodePlan(node.name, node.uid, False, (), ())
+        elif node.cordoned_by_us:
+            findings = tuple(f for f in plan.findings if f.code != "was-cordoned")
+            plan = replace(plan, was_cordoned=False, findings=findings)
+        # Keep the originally planned UID, so that another node of the same name is never touched.
+        node_plans.append(replace(plan, uid=node.uid))
+    keys = tuple(dict.fromkeys((*record.ensembles, *new_plan.ensembles)))
+    return replace(new_plan, ensembles=keys, nodes=tuple(node_plans), options=record.options)
+
+
+def build_empty_plan(options: Options, timestamp: float) -> Plan:
+    """Return the plan for a run that is resumed only to be ended."""
+    return Plan((), (), options, (), timestamp, 0, 0)
+
+
+def list_remaining_nodes(record: LeaseRecord) -> tuple[str, ...]:
+    """Return the names of the nodes that the run has not finished, in order."""
+    return tuple(node.name for node in record.nodes[record.current :] if not node.step.is_finished)
+
+
+def list_members_down(record: LeaseRecord) -> tuple[str, ...]:
+    """Return the names of the members that were or may have been evicted and are not known to have rejoined."""
+    return _list_members_down_on(record, record.nodes)
+
+
+def _list_members_down_on(record: LeaseRecord, nodes: Sequence[NodeRun]) -> tuple[str, ...]:
+    members = (p for n in nodes for p in n.pods if p.member)
+    names = (p.pod.name for p in members if p.step.is_possibly_down or record.intent == ("evict", p.pod.uid))
+    return tuple(dict.fromkeys(names))
+
+
+def describe_next_step(record: LeaseRecord) -> str:
+    """Describe in one sentence what the run would do next if it were resumed."""
+    if record.current >= len(record.nodes):
+        return "Every node is done: it would only be ended."
+    node = record.nodes[record.current]
+    template = _NEXT_STEP_TEMPLATES.get(_get_effective_step(record, node), "Read what became of {node}, and go on.")
+    pods = _describe_pods(record, node)
+    plural = not pods or ", " in pods
+    return template.format(
+        node=node.name,
+        pods=pods or "its members",
+        serve="serve" if plural else "serves",
+        hold=_describe_hold(record.options),
+    )
+
+
+_NEXT_STEP_TEMPLATES = {
     NodeStep.PENDING: "Begin with {node}: pass the first gate, then cordon it.",
-    NodeStep.CLAIM: "Begin with {node}: pass the first gate, then cordon it.",
+    NodeStep.ACQUIRE: "Begin with {node}: pass the first gate, then cordon it.",
     NodeStep.CORDON: "Read whether {node} was cordoned, then drain it.",
     NodeStep.DRAIN: "Continue draining {node}: {pods}.",
     NodeStep.DRAINED: "Wait until {pods} of {node} {serve} again, then hold {node}.",
@@ -234,17 +253,17 @@ _NEXT = {
 }
 
 
-def _pods_words(record: Record, node: NodeRun) -> str:
-    if _at(record, node) is not NodeStep.DRAIN:
-        return ", ".join(_away(record, (node,)))
+def _describe_pods(record: LeaseRecord, node: NodeRun) -> str:
+    if _get_effective_step(record, node) is not NodeStep.DRAIN:
+        return ", ".join(_list_members_down_on(record, (node,)))
     for pod in node.pods:
         if pod.step is PodStep.EVICT or record.intent == ("evict", pod.pod.uid):
             return f"read whether {pod.pod.name} was evicted"
-        if pod.step is PodStep.LEAVING:
+        if pod.step is PodStep.TERMINATING:
             return f"wait until {pod.pod.name} has left"
-    left = [pod.pod.name for pod in node.pods if pod.step in (PodStep.PENDING, PodStep.GATE)]
-    return f"evict {left[0]} once its gates are open" if left else "read which pods are left"
+    remaining = [pod.pod.name for pod in node.pods if pod.step in (PodStep.PENDING, PodStep.GATE)]
+    return f"evict {remaining[0]} once its gates are open" if remaining else "read which pods are left"
 
 
-def _hold_words(options: Options) -> str:
+def _describe_hold(options: Options) -> str:
     return f"for {options.hold.seconds:.0f} s" if options.hold.seconds else "until you confirm"

@@ -1,4 +1,4 @@
-"""Taking a run up again: from its lease and its journal to the state in which the engine goes on."""
+"""Takeover of a run: from its Lease and journal to the state with which the engine continues."""
 
 from __future__ import annotations
 
@@ -15,58 +15,65 @@ from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, failure_reason
 from zktui.core.kube.objects import Lease, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
-from zktui.maintenance.model.errors import CannotBegin, NotFree, WordMissing
+from zktui.maintenance.model.errors import ConfirmationMissingError, RunStartError, RunStillHeldError
 from zktui.maintenance.model.run import (
     LEASE_NAME,
     RUN_ANNOTATION,
     Finding,
+    FindingLevel,
     Hold,
-    Level,
     NodeRun,
     NodeStep,
     Options,
     Plan,
     RunStatus,
-    Unfinished,
+    UnfinishedRun,
 )
-from zktui.maintenance.planner.build_plan import plan
-from zktui.maintenance.resume.from_leases import Found, can_be_ended, left_cordoned
-from zktui.maintenance.resume.restore import Circumstances, names_left, restore, unplanned
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
-from zktui.maintenance.snapshot.collect import survey
-from zktui.maintenance.snapshot.scope import Scope
-from zktui.maintenance.state.history import evicted_in
-from zktui.maintenance.state.journal import Fate, fate_of, journals_of, path_for
-from zktui.maintenance.state.lease_payload import Record
-from zktui.maintenance.state.run_state import State
-from zktui.maintenance.state.stored_ensemble import crews_from_json, crews_in_record, list_namespaces
+from zktui.maintenance.planner.build_plan import build_plan
+from zktui.maintenance.resume.from_leases import LeasedRun, can_be_ended, list_cordoned_nodes
+from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.maintenance.snapshot.collect import read_snapshot
+from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.history import collect_evictions
+from zktui.maintenance.state.journal import EvictionStatus, get_eviction_status, get_journal_path, list_run_journals
+from zktui.maintenance.state.lease_payload import LeaseRecord
+from zktui.maintenance.state.run_state import MachineState
+from zktui.maintenance.state.stored_ensemble import ensemble_from_json, get_statefulset_names, list_namespaces
 
 
-def may_be_taken(which: Unfinished, found: Found, standing: tuple[bool, float | None, str], typed: str) -> None:
-    """Raises NotFree, WordMissing or CannotBegin. `found` is as just read, `which` what the person has seen."""
-    free, wait, word = standing
-    if found.lease.holder not in (which.holder, ""):
-        raise NotFree(
-            f"Run {found.run_id} is {found.lease.holder}'s now.", f"Look again: {command_hints.format_zktui('where')}"
+def require_takeover_allowed(
+    unfinished: UnfinishedRun, run: LeasedRun, takeover: tuple[bool, float | None, str], confirmation: str
+) -> None:
+    """Raise `RunStillHeldError` or `ConfirmationMissingError` unless the run can be taken over.
+
+    `run` was just read, and `unfinished` is the version that the user saw.
+    """
+    free, wait, required = takeover
+    if run.lease.holder not in (unfinished.holder, ""):
+        raise RunStillHeldError(
+            f"Run {run.run_id} is {run.lease.holder}'s now.", f"Look again: {command_hints.format_zktui('where')}"
         )
     if not free and wait is None:
-        raise NotFree(f"Run {found.run_id} is under way: {found.lease.holder} is alive on this machine.", "Go there.")
+        raise RunStillHeldError(
+            f"Run {run.run_id} is under way: {run.lease.holder} is alive on this machine.", "Go there."
+        )
     if not free:
-        text = f"Run {found.run_id} is {found.lease.holder}'s, and whether it is still active is not known yet."
-        raise NotFree(text, f"Watch its lease for {wait:.0f} s more.", wait)
-    if word and typed != word:
-        text = f"Run {found.run_id} was begun by {found.lease.holder}: to take it over, type its id."
-        raise WordMissing(
-            text, command_hints.format_zktui("resume", "--take-over", word, namespace=found.lease.namespace)
+        text = f"Run {run.run_id} is {run.lease.holder}'s, and whether it is still active is not known yet."
+        raise RunStillHeldError(text, f"Watch its lease for {wait:.0f} s more.", wait)
+    if required and confirmation != required:
+        text = f"Run {run.run_id} was begun by {run.lease.holder}: to take it over, type its id."
+        raise ConfirmationMissingError(
+            text, command_hints.format_zktui("resume", "--take-over", required, namespace=run.lease.namespace)
         )
 
 
-ReviewCheck = Callable[[Facts, Plan, Sequence[Ensemble]], Awaitable[Sequence[Finding]]]
+ReviewCheck = Callable[[ClusterSnapshot, Plan, Sequence[Ensemble]], Awaitable[Sequence[Finding]]]
 """A part of the review that is repeated before a run resumes, because no gate covers it."""
 
 
-class TakeUp:
-    """Reads what one run needs to be resumed, and makes its state. Changes nothing: the engine does."""
+class RunLoader:
+    """Reads the data needed to resume a run and builds its state. It changes nothing in the cluster."""
 
     def __init__(self, cluster: KubeClient, members: MemberClient, clock: Clock, folder: Path, holder: str) -> None:
         self._cluster = cluster
@@ -75,142 +82,166 @@ class TakeUp:
         self._folder = folder
         self._holder = holder
 
-    async def to_resume(self, found: Found, hold: Hold | None = None, check: ReviewCheck | None = None) -> State:
-        """The state from which the run goes on; `hold` in place of its own. Raises CannotBegin."""
-        record = found.record
+    async def load_for_resume(
+        self, run: LeasedRun, hold: Hold | None = None, check: ReviewCheck | None = None
+    ) -> MachineState:
+        """Return the state from which the run continues, or raise `RunStartError`. `hold` replaces the run's own."""
+        record = run.record
         if record is None:
-            raise CannotBegin(
-                found.problem,
+            raise RunStartError(
+                run.error,
                 f"End it with {command_hints.format_zktui('abort')}, or by hand: {command_hints.format_zktui('where')}",
             )
         if record.status is RunStatus.DONE:
-            raise CannotBegin(f"Run {found.run_id} is done.")
+            raise RunStartError(f"Run {run.run_id} is done.")
         if hold is not None:
             record = replace(record, options=replace(record.options, hold=hold))
-        ensembles = await self._ensembles(record, stubs=False)
-        names = names_left(record)
-        scope = Scope(ensembles, names, decide=True, everywhere=True, select=True, permissions=True)
-        facts = await survey(self._cluster, self._members, self._clock, scope)
-        ensembles = tuple(each.with_timing(facts.config(each)) for each in ensembles)
-        there = tuple(name for name in names if not facts.node[name].absent)
-        fresh = plan(facts, there, record.options, facts.wall, ensembles)
-        lacking = [stop for stop in fresh.stops if stop.code == "permission"]
-        if lacking:
-            raise CannotBegin(f"The run can't continue: {lacking[0].text}.", "Ask for a role that allows it.")
-        findings = await check(facts, fresh, ensembles) if check is not None else ()
-        if stop := next((finding for finding in findings if finding.level is Level.STOP), None):
+        ensembles = await self._read_ensembles(record, allow_missing=False)
+        names = list_remaining_nodes(record)
+        scope = SnapshotScope(
+            ensembles, names, for_gates=True, exhaustive=True, for_drain_filters=True, permissions=True
+        )
+        snapshot = await read_snapshot(self._cluster, self._members, self._clock, scope)
+        ensembles = tuple(ensemble.with_timing(snapshot.get_config(ensemble)) for ensemble in ensembles)
+        existing = tuple(name for name in names if not snapshot.target_nodes[name].absent)
+        new_plan = build_plan(snapshot, existing, record.options, snapshot.timestamp, ensembles)
+        denied = [stop for stop in new_plan.stops if stop.code == "permission"]
+        if denied:
+            raise RunStartError(f"The run can't continue: {denied[0].text}.", "Ask for a role that allows it.")
+        findings = await check(snapshot, new_plan, ensembles) if check is not None else ()
+        if stop := next((finding for finding in findings if finding.level is FindingLevel.STOP), None):
             advice = f"Fix that and resume, or end the run ({command_hints.format_zktui('abort')}) and start a new one."
-            raise CannotBegin(f"The run can't continue: {stop.text.rstrip('.')}. Nothing was changed.", advice)
-        leases = {n: r.value for n, r in facts.leases.items() if r.value is not None}
-        return self._state(found, record, Circumstances(ensembles, facts, fresh, "", facts.at), leases)
+            raise RunStartError(f"The run can't continue: {stop.text.rstrip('.')}. Nothing was changed.", advice)
+        leases = {n: r.value for n, r in snapshot.leases.items() if r.value is not None}
+        return self._build_state(run, record, ResumeInput(ensembles, snapshot, new_plan, "", snapshot.at), leases)
 
-    async def to_end(self, found: Found) -> State:
-        """The state of a run that only gives up its lease and names what it leaves. Raises CannotBegin."""
-        if not can_be_ended(found):
-            raise CannotBegin(
-                found.problem, f"End it with that zktui, or by hand: {command_hints.format_zktui('where')}"
-            )
-        record = found.record or _conjectured(found, await self._keys_in(found.lease.namespace))
-        ensembles = await self._ensembles(record, stubs=True)
+    async def load_for_abandon(self, run: LeasedRun) -> MachineState:
+        """Return the state of a run that only releases its Lease and reports its leftovers.
+
+        Raise `RunStartError` if a newer zktui wrote the run's record.
+        """
+        if not can_be_ended(run):
+            raise RunStartError(run.error, f"End it with that zktui, or by hand: {command_hints.format_zktui('where')}")
+        record = run.record or _reconstruct_record(run, await self._list_ensemble_keys(run.lease.namespace))
+        ensembles = await self._read_ensembles(record, allow_missing=True)
         now = self._clock.now()
-        nodes = Reading(now, found.nodes, "" if found.nodes is not None else "nodes can't be read")
-        leases = await self._leases({part.namespace for e in ensembles for part in e.parts})
-        facts = Facts(now, self._clock.timestamp(), nodes=nodes)
-        fresh = unplanned(record.options, facts.wall)
-        return self._state(found, record, Circumstances(ensembles, facts, fresh, "", now, winding_up=True), leases)
+        nodes = Observation(now, run.nodes, "" if run.nodes is not None else "nodes can't be read")
+        leases = await self._read_leases({part.namespace for e in ensembles for part in e.parts})
+        snapshot = ClusterSnapshot(now, self._clock.timestamp(), nodes=nodes)
+        new_plan = build_empty_plan(record.options, snapshot.timestamp)
+        return self._build_state(
+            run, record, ResumeInput(ensembles, snapshot, new_plan, "", now, abandoning=True), leases
+        )
 
-    def _state(self, found: Found, record: Record, given: Circumstances, leases: dict[str, Lease]) -> State:
+    def _build_state(
+        self, run: LeasedRun, record: LeaseRecord, inputs: ResumeInput, leases: dict[str, Lease]
+    ) -> MachineState:
         part = record.part + 1
-        while path_for(self._folder, record.run_id, part).exists():
+        while get_journal_path(self._folder, record.run_id, part).exists():
             part += 1
-        mine = {n: lease for n, lease in leases.items() if lease.annotations.get(RUN_ANNOTATION) == record.run_id}
-        mine[found.lease.namespace] = found.lease
-        whole = replace(
-            given,
+        own_leases = {n: lease for n, lease in leases.items() if lease.annotations.get(RUN_ANNOTATION) == record.run_id}
+        own_leases[run.lease.namespace] = run.lease
+        completed = replace(
+            inputs,
             holder=f"{self._holder} ({record.run_id}.{part})",
             now=self._clock.now(),
-            fate=partial(fate_of, found.events) if found.events else _nobody_knows,
-            earlier=evicted_in(found.events),
-            takes={n: lease.resource_version for n, lease in mine.items() if lease.resource_version},
-            same_clock=bool(found.events),
-            source=self._source(found, record, ending=given.winding_up),
+            eviction_status=partial(get_eviction_status, run.events) if run.events else _get_unknown_status,
+            past_evictions=collect_evictions(run.events),
+            takeover_versions={n: lease.resource_version for n, lease in own_leases.items() if lease.resource_version},
+            same_clock=bool(run.events),
+            message=self._describe_takeover(run, record, abandoning=inputs.abandoning),
         )
-        return replace(restore(record, whole), part=part)
+        return replace(restore_state(record, completed), part=part)
 
-    def _source(self, found: Found, record: Record, *, ending: bool) -> str:
-        """What the new journal begins with."""
-        here = journals_of(self._folder, record.run_id)
-        old = f"its journal was {here[-1].name}" if here else "its journal is elsewhere"
-        whose = f"{record.who} had it, " if found.lease.holder else f"{record.who} had released it, "
-        verb = "taken up to be ended" if ending else "resumed"
-        return f"{verb}: run {record.run_id}; {whose}{old}"
+    def _describe_takeover(self, run: LeasedRun, record: LeaseRecord, *, abandoning: bool) -> str:
+        """Return the first message of the new journal."""
+        local_journals = list_run_journals(self._folder, record.run_id)
+        journal_note = f"its journal was {local_journals[-1].name}" if local_journals else "its journal is elsewhere"
+        holder_note = f"{record.holder} had it, " if run.lease.holder else f"{record.holder} had released it, "
+        verb = "taken up to be ended" if abandoning else "resumed"
+        return f"{verb}: run {record.run_id}; {holder_note}{journal_note}"
 
-    async def _ensembles(self, record: Record, *, stubs: bool) -> tuple[Ensemble, ...]:
-        """The very ensembles of the run, as they are now; with `stubs`, those that are gone by name only."""
+    async def _read_ensembles(self, record: LeaseRecord, *, allow_missing: bool) -> tuple[Ensemble, ...]:
+        """Read the run's ensembles, matched by UID. With `allow_missing`, a deleted one becomes a placeholder."""
         keys = record.ensembles
-        namespaces = sorted(list_namespaces(keys, record.crews))
+        namespaces = sorted(list_namespaces(keys, record.owner_groups))
         replies = await asyncio.gather(*(self._cluster.list_statefulsets(n) for n in namespaces))
         known: dict[EnsembleKey, Ensemble] = {}
         for namespace, reply in zip(namespaces, replies, strict=True):
             if isinstance(reply, Success):
                 known.update((e.key, e) for e in detect_ensembles(reply.value))
-            elif not stubs:
-                why = failure_reason(reply)
-                raise CannotBegin(f"The StatefulSets of {namespace} can't be read: {why}.", "Nothing was changed.")
-        known.update(_of_crews(record, known))
+            elif not allow_missing:
+                reason = failure_reason(reply)
+                raise RunStartError(f"The StatefulSets of {namespace} can't be read: {reason}.", "Nothing was changed.")
+        known.update(_restore_grouped_ensembles(record, known))
         missing = [key for key in keys if key not in known]
-        if missing and not stubs:
-            there = {each.uid for reply in replies if isinstance(reply, Success) for each in reply.value}
-            raise _gone(record, missing[0], there, {key.uid for key in known})
+        if missing and not allow_missing:
+            existing_uids = {
+                statefulset.uid for reply in replies if isinstance(reply, Success) for statefulset in reply.value
+            }
+            raise _build_missing_ensemble_error(record, missing[0], existing_uids, {key.uid for key in known})
         return tuple(known.get(key) or Ensemble(StatefulSet(*key), "") for key in keys)
 
-    async def _keys_in(self, namespace: str) -> tuple[EnsembleKey, ...]:
-        """Every ensemble there is; one without a name where there is none."""
+    async def _list_ensemble_keys(self, namespace: str) -> tuple[EnsembleKey, ...]:
+        """Return the keys of the namespace's ensembles, or one nameless key if it has none."""
         reply = await self._cluster.list_statefulsets(namespace)
-        known = tuple(e.key for e in detect_ensembles(reply.value)) if isinstance(reply, Success) else ()
-        return known or (EnsembleKey(namespace, "", ""),)
+        keys = tuple(e.key for e in detect_ensembles(reply.value)) if isinstance(reply, Success) else ()
+        return keys or (EnsembleKey(namespace, "", ""),)
 
-    async def _leases(self, namespaces: set[str]) -> dict[str, Lease]:
+    async def _read_leases(self, namespaces: set[str]) -> dict[str, Lease]:
         names = sorted(namespaces)
         replies = await asyncio.gather(*(self._cluster.get_lease(name, LEASE_NAME) for name in names))
         return {n: reply.value for n, reply in zip(names, replies, strict=True) if isinstance(reply, Success)}
 
 
-def _gone(record: Record, key: EnsembleKey, there: Collection[str], known: Collection[str]) -> CannotBegin:
-    """Why this ensemble of the run is none now. `there`: UIDs of all StatefulSets; `known`: of those taken for one."""
-    crews = crews_in_record(dict(zip(record.ensembles, record.crews, strict=False)).get(key))
-    strange = [name for uid, name in (crews or {key.uid: key.name}).items() if uid in there and uid not in known]
-    if not strange:
+def _build_missing_ensemble_error(
+    record: LeaseRecord, key: EnsembleKey, existing_uids: Collection[str], ensemble_uids: Collection[str]
+) -> RunStartError:
+    """Return the error that explains why one of the run's ensembles was not found.
+
+    `existing_uids` covers all StatefulSets, and `ensemble_uids` those that were recognized as ZooKeeper.
+    """
+    names = get_statefulset_names(dict(zip(record.ensembles, record.owner_groups, strict=False)).get(key))
+    unrecognized = [
+        name
+        for uid, name in (names or {key.uid: key.name}).items()
+        if uid in existing_uids and uid not in ensemble_uids
+    ]
+    if not unrecognized:
         text = f"StatefulSet {key.namespace}/{key.name} was deleted or recreated in the meantime."
-        return CannotBegin(text, f"There is nothing to resume: {command_hints.format_zktui('abort')} ends the run.")
-    look = command_hints.format_zktui("status", "--explain", namespace=key.namespace)
-    text = f"StatefulSet {key.namespace}/{strange[0]} exists, and nothing here says that it runs ZooKeeper."
-    return CannotBegin(text, f"The run was begun with a config.toml that did: use that one. To see why: {look}")
+        return RunStartError(text, f"There is nothing to resume: {command_hints.format_zktui('abort')} ends the run.")
+    command = command_hints.format_zktui("status", "--explain", namespace=key.namespace)
+    text = f"StatefulSet {key.namespace}/{unrecognized[0]} exists, and nothing here says that it runs ZooKeeper."
+    return RunStartError(text, f"The run was begun with a config.toml that did: use that one. To see why: {command}")
 
 
-def _of_crews(record: Record, sets: Mapping[EnsembleKey, Ensemble]) -> dict[EnsembleKey, Ensemble]:
-    """Those that are more than one StatefulSet. One whose record can't be used is left out, as if it were gone."""
-    by_uid = {key.uid: ensemble for key, ensemble in sets.items()}
-    found: dict[EnsembleKey, Ensemble] = {}
-    for key, crews in zip(record.ensembles, record.crews, strict=False):
+def _restore_grouped_ensembles(
+    record: LeaseRecord, statefulset_ensembles: Mapping[EnsembleKey, Ensemble]
+) -> dict[EnsembleKey, Ensemble]:
+    """Rebuild the ensembles that are not a single StatefulSet. One with an unusable record counts as deleted."""
+    by_uid = {key.uid: ensemble for key, ensemble in statefulset_ensembles.items()}
+    ensembles: dict[EnsembleKey, Ensemble] = {}
+    for key, groups in zip(record.ensembles, record.owner_groups, strict=False):
         with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError):
-            ensemble = crews_from_json(key, crews, by_uid) if crews else None
+            ensemble = ensemble_from_json(key, groups, by_uid) if groups else None
             if ensemble is not None:
-                found[key] = ensemble
-    return found
+                ensembles[key] = ensemble
+    return ensembles
 
 
-def _nobody_knows(_: str) -> Fate:
-    return Fate.UNKNOWN
+def _get_unknown_status(_: str) -> EvictionStatus:
+    return EvictionStatus.UNKNOWN
 
 
-def _conjectured(found: Found, ensembles: tuple[EnsembleKey, ...]) -> Record:
-    """Of a run whose state is corrupted: what its nodes and its lease still tell."""
-    names = left_cordoned(found)
+def _reconstruct_record(run: LeasedRun, ensembles: tuple[EnsembleKey, ...]) -> LeaseRecord:
+    """Build a minimal record from the nodes and the Lease of a run whose state is corrupted."""
+    names = list_cordoned_nodes(run)
     nodes = tuple(
         NodeRun(node.name, node.uid, NodeStep.STOPPED, cordoned_by_us=True)
-        for node in found.nodes or ()
+        for node in run.nodes or ()
         if node.name in names
     )
-    started = found.lease.acquired_at or 0.0
-    return Record(found.run_id, found.lease.holder, started, RunStatus.RUNNING, Options(), ensembles, nodes, len(nodes))
+    started = run.lease.acquired_at or 0.0
+    return LeaseRecord(
+        run.run_id, run.lease.holder, started, RunStatus.RUNNING, Options(), ensembles, nodes, len(nodes)
+    )

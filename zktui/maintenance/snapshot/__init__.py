@@ -1,1 +1,1 @@
-"""What is read for one decision: nodes, pods and members, and where a pod finds room."""
+"""The fresh reads of nodes, pods and members behind each decision, and the rules for pod placement."""

@@ -1,7 +1,7 @@
-"""Which ensembles a maintenance has to do with: those on the screen, and any with a server on one of its nodes.
+"""Find the ensembles that a maintenance affects: those displayed, and any with a server on one of its nodes.
 
-Who belongs together is asked of the servers now, where there is more than one owner of such pods. Voters in
-several namespaces become one ensemble, so that they move one at a time and share one quorum.
+Where ZooKeeper pods have more than one owner, the servers are queried to learn which belong together. Voters in several
+namespaces are merged into one ensemble, so that they move one at a time and share one quorum.
 """
 
 from __future__ import annotations
@@ -21,39 +21,52 @@ from zktui.core.discovery.remote_voters import find_remote_parts
 from zktui.core.interfaces import KubeClient, MemberClient, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, ServerMode
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Pods
-from zktui.maintenance.snapshot.collect import ensembles_in, pods_of
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
+from zktui.maintenance.snapshot.collect import discover_ensembles, read_ensemble_pods
 
-OTHERS = "!statefulset.kubernetes.io/pod-name"
-"""Selects the pods that no StatefulSet has made."""
+NON_STATEFULSET_SELECTOR = "!statefulset.kubernetes.io/pod-name"
 
 
 async def find_ensembles(
-    cluster: KubeClient, members: MemberClient, shown: Iterable[Ensemble], facts: Facts
+    cluster: KubeClient, members: MemberClient, displayed: Iterable[Ensemble], snapshot: ClusterSnapshot
 ) -> tuple[Ensemble, ...]:
-    """`facts`: the nodes' pods, and the StatefulSets of their namespaces.
+    """Return the affected ensembles, given a `snapshot` of the nodes' pods and the StatefulSets of their namespaces.
 
-    Servers that no StatefulSet has made, and that do not tell which ensemble is theirs, are of none: see `unguarded`.
+    A server that has no StatefulSet and does not report its membership is left out. The drain treats it as a server of
+    an unknown ensemble.
     """
-    known = tuple(shown)
-    crews = {crew.key: crew for ensemble in known for crew in ensemble.parts}
-    here = [pod for listed in facts.on_node.values() for pod in listed.value or ()]
-    sets = ensembles_in(facts)
-    # One with no pod here may be the rest of an ensemble that has.
-    spaces = {each.namespace for each in sets if each.key not in crews and any(each.owns(pod) for pod in here)}
-    crews.update((each.key, each) for each in sets if each.namespace in spaces)
-    strange = {
-        pod.namespace for _, pods in group_pods_by_owner(here) for pod in pods if not _owned(pod, crews.values())
+    known = tuple(displayed)
+    groups = {group.key: group for ensemble in known for group in ensemble.parts}
+    node_pods = [pod for observation in snapshot.pods_by_node.values() for pod in observation.value or ()]
+    statefulset_groups = discover_ensembles(snapshot)
+    # A StatefulSet with no pod on these nodes may be part of an ensemble that has one there.
+    namespaces = {
+        group.namespace
+        for group in statefulset_groups
+        if group.key not in groups and any(group.owns(pod) for pod in node_pods)
     }
-    replies = await asyncio.gather(*(cluster.list_pods(namespace, OTHERS) for namespace in sorted(strange)))
-    found = [pod for reply in replies if isinstance(reply, Success) for pod in reply.value]
-    crews.update((crew.key, crew) for crew, pods in group_pods_by_owner(found) if not _owned(pods[0], crews.values()))
-    joined = await _joined(cluster, members, known, tuple(crews.values()))
-    keys = {crew.key for ensemble in known for crew in ensemble.parts}
-    involved = tuple(
-        each for each in joined if any(crew.key in keys for crew in each.parts) or any(each.owns(pod) for pod in here)
+    groups.update((group.key, group) for group in statefulset_groups if group.namespace in namespaces)
+    unowned_namespaces = {
+        pod.namespace
+        for _, pods in group_pods_by_owner(node_pods)
+        for pod in pods
+        if not _is_owned(pod, groups.values())
+    }
+    replies = await asyncio.gather(
+        *(cluster.list_pods(namespace, NON_STATEFULSET_SELECTOR) for namespace in sorted(unowned_namespaces))
     )
-    return await _join_namespaces(cluster, members, involved)
+    other_pods = [pod for reply in replies if isinstance(reply, Success) for pod in reply.value]
+    groups.update(
+        (group.key, group) for group, pods in group_pods_by_owner(other_pods) if not _is_owned(pods[0], groups.values())
+    )
+    joined = await _join_groups(cluster, members, known, tuple(groups.values()))
+    known_keys = {group.key for ensemble in known for group in ensemble.parts}
+    affected = tuple(
+        ensemble
+        for ensemble in joined
+        if any(group.key in known_keys for group in ensemble.parts) or any(ensemble.owns(pod) for pod in node_pods)
+    )
+    return await _join_namespaces(cluster, members, affected)
 
 
 async def _join_namespaces(
@@ -64,62 +77,78 @@ async def _join_namespaces(
         return ensembles
 
     async def read_part(ensemble: Ensemble) -> MergedEnsemble:
-        crews = await asyncio.gather(*(_ask(cluster, members, crew) for crew in ensemble.parts))
-        return MergedEnsemble(ensemble, tuple(crews), merge_configs(crews))
+        groups = await asyncio.gather(*(_query_group(cluster, members, group) for group in ensemble.parts))
+        return MergedEnsemble(ensemble, tuple(groups), merge_configs(groups))
 
     parts = await asyncio.gather(*map(read_part, ensembles))
-    groups = {part.ensemble.key: {part.ensemble.key: part} for part in parts}
+    merge_sets = {part.ensemble.key: {part.ensemble.key: part} for part in parts}
     for part in parts:
         for remote in find_remote_parts(part, parts):
-            group = groups[part.ensemble.key] | groups[remote.ensemble.key]
-            if not _has_duplicate_ids(group.values()):
-                groups.update(dict.fromkeys(group, group))
-    merged = {min(group): _merge([group[key].ensemble for key in sorted(group)]) for group in groups.values()}
+            merge_set = merge_sets[part.ensemble.key] | merge_sets[remote.ensemble.key]
+            if not _has_duplicate_ids(merge_set.values()):
+                merge_sets.update(dict.fromkeys(merge_set, merge_set))
+    merged = {
+        min(merge_set): _merge([merge_set[key].ensemble for key in sorted(merge_set)])
+        for merge_set in merge_sets.values()
+    }
     return tuple(merged.values())
 
 
 def _has_duplicate_ids(parts: Iterable[MergedEnsemble]) -> bool:
     """Return whether two pods claim one server id, as in a namespace that holds a copy of another's manifest."""
-    crews = [crew for part in parts for crew in part.owner_groups]
-    config = merge_configs(crews)
-    return config is not None and bool(config.find_duplicate_id_error(pod for crew in crews for pod in crew.pods))
+    groups = [group for part in parts for group in part.owner_groups]
+    config = merge_configs(groups)
+    return config is not None and bool(config.find_duplicate_id_error(pod for group in groups for pod in group.pods))
 
 
 def _merge(parts: Sequence[Ensemble]) -> Ensemble:
-    return combine_ensembles([crew for part in parts for crew in part.parts], parts[0].name) if parts[1:] else parts[0]
+    return (
+        combine_ensembles([group for part in parts for group in part.parts], parts[0].name) if parts[1:] else parts[0]
+    )
 
 
-def _owned(pod: Pod, crews: Iterable[Ensemble]) -> bool:
-    return any(crew.owns(pod) for crew in crews)
+def _is_owned(pod: Pod, groups: Iterable[Ensemble]) -> bool:
+    return any(group.owns(pod) for group in groups)
 
 
-async def _joined(
-    cluster: KubeClient, members: MemberClient, known: Sequence[Ensemble], crews: Sequence[Ensemble]
+async def _join_groups(
+    cluster: KubeClient, members: MemberClient, known: Sequence[Ensemble], groups: Sequence[Ensemble]
 ) -> tuple[Ensemble, ...]:
-    """A StatefulSet that is the only owner in its namespace is its ensemble, whatever it tells."""
-    spaces = [crew.namespace for crew in crews]
-    alone = [crew for crew in crews if spaces.count(crew.namespace) == 1 and crew.controller is None]
-    others = [crew for crew in crews if crew not in alone]
-    told = await asyncio.gather(*(_ask(cluster, members, crew) for crew in others))
-    found = [each.ensemble for each in merge_owner_groups(told) if await _is_one(members, each)]
-    before = {ensemble.key: number for number, ensemble in enumerate(known)}
-    return tuple(sorted((*alone, *found), key=lambda ensemble: before.get(ensemble.key, len(before))))
+    """Join owner groups into ensembles, with the `known` ensembles first.
+
+    A StatefulSet that is the only owner in its namespace is an ensemble by itself, and is not queried.
+    """
+    namespaces = [group.namespace for group in groups]
+    sole_owners = [group for group in groups if namespaces.count(group.namespace) == 1 and group.controller is None]
+    others = [group for group in groups if group not in sole_owners]
+    queried = await asyncio.gather(*(_query_group(cluster, members, group) for group in others))
+    joined = [merged.ensemble for merged in merge_owner_groups(queried) if await _is_ensemble(members, merged)]
+    positions = {ensemble.key: position for position, ensemble in enumerate(known)}
+    return tuple(sorted((*sole_owners, *joined), key=lambda ensemble: positions.get(ensemble.key, len(positions))))
 
 
-async def _ask(cluster: KubeClient, members: MemberClient, crew: Ensemble) -> OwnerGroup:
-    listed = await pods_of(cluster, crew)
-    pods: Pods = tuple(pod for pod in listed.value or () if crew.owns(pod))
-    reply = await members.read_config(crew, [pod for pod in pods if pod.phase == "Running" and not pod.is_terminating])
-    return OwnerGroup(crew, pods, reply.value if isinstance(reply, Success) else None)
+async def _query_group(cluster: KubeClient, members: MemberClient, group: Ensemble) -> OwnerGroup:
+    """Read the group's pods, and ask its running servers for their membership."""
+    observation = await read_ensemble_pods(cluster, group)
+    pods: Pods = tuple(pod for pod in observation.value or () if group.owns(pod))
+    reply = await members.read_config(group, [pod for pod in pods if pod.phase == "Running" and not pod.is_terminating])
+    return OwnerGroup(group, pods, reply.value if isinstance(reply, Success) else None)
 
 
-async def _is_one(members: MemberClient, found: MergedEnsemble) -> bool:
-    """It has told its membership, the user has said which it is, or it is a server by itself; a StatefulSet is always
-    taken for one."""
-    said = any(crew.ensemble.statefulset.override.ensemble is not None for crew in found.owner_groups)
-    if found.config is not None or said or any(crew.ensemble.controller is None for crew in found.owner_groups):
+async def _is_ensemble(members: MemberClient, merged: MergedEnsemble) -> bool:
+    """Return whether the merged groups count as an ensemble.
+
+    They do if they reported a membership, are assigned to an ensemble by an override, include a StatefulSet, or consist
+    of one standalone server.
+    """
+    has_override = any(group.ensemble.statefulset.override.ensemble is not None for group in merged.owner_groups)
+    if (
+        merged.config is not None
+        or has_override
+        or any(group.ensemble.controller is None for group in merged.owner_groups)
+    ):
         return True
-    if len(found.pods) != 1:
+    if len(merged.pods) != 1:
         return False
-    report = await members.poll(found.ensemble, found.pods[0], detail=False)
+    report = await members.poll(merged.ensemble, merged.pods[0], detail=False)
     return report.mode is ServerMode.STANDALONE

@@ -1,7 +1,8 @@
-"""Looking for room: which pods of other nodes are read to tell where a member can land.
+"""Read the pods of other nodes, as far as needed to find where a member can be scheduled.
 
-Most of a large cluster's pods say nothing about that. Nodes that rule themselves out are not looked at; of the others a
-few at a time, until there is room for all who leave. Only a review that finds none reads all pods, in one list.
+Most pods of a large cluster are irrelevant to that. Nodes that fail the other scheduling filters are skipped. The rest
+are read in batches until there is capacity for all evicted pods. Only a review that finds none lists all pods, with a
+single request.
 """
 
 from __future__ import annotations
@@ -15,104 +16,115 @@ from msgspec.structs import replace
 
 from zktui.core.interfaces import KubeClient
 from zktui.core.kube.objects import Pod
-from zktui.maintenance.snapshot.cluster_snapshot import Ask, Facts, Pods, Reading, reading_of
-from zktui.maintenance.snapshot.node_filters import attachable
-from zktui.maintenance.snapshot.placement import candidates, landing
-from zktui.maintenance.snapshot.pod_affinity import wanted_lists
-from zktui.maintenance.snapshot.scheduling_state import terrain_of
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, PodQuery, Pods, to_observation
+from zktui.maintenance.snapshot.node_filters import get_csi_volumes
+from zktui.maintenance.snapshot.placement import find_placement, iter_candidate_nodes
+from zktui.maintenance.snapshot.pod_affinity import list_required_queries
+from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
 
-AT_ONCE = 24
-"""Nodes whose pods are read together, each by a question of its own."""
-BATCHES = 3
-"""How often a gate asks for as many more: its evidence is good for 2 s."""
+NODE_BATCH_SIZE = 24
+"""The number of nodes whose pods are read concurrently, with one request per node."""
+MAX_BATCHES = 3
+"""The most batches that are read for a gate, whose evidence expires after 2 s."""
 
 
-class Rooms(Struct, frozen=True):
-    """What is looked for."""
+class CapacitySearch(Struct, frozen=True):
+    """The parameters of a search for nodes that can take the evicted pods."""
 
     cluster: KubeClient
     leaving: Mapping[str, Sequence[Pod]]
-    """Members that go, by the node at work."""
-    begun: Mapping[str, asyncio.Task[Reading[Pods]]]
-    """Readings of nodes' pods that are under way."""
-    hopeful: Sequence[str] = ()
-    everywhere: bool = False
+    """The pods to be evicted, by the name of the drained node."""
+    prefetched: Mapping[str, asyncio.Task[Observation[Pods]]]
+    """Reads of a node's pods that are already in progress, by node name."""
+    preferred_nodes: Sequence[str] = ()
+    exhaustive: bool = False
 
 
-async def look_for_room(rooms: Rooms, facts: Facts) -> Facts:
-    """The facts with the pods, by node and by label, and the attach limits that decide where members land."""
-    facts = await _beside(rooms, facts)
-    names = _promising(rooms, facts)
+async def read_capacity(search: CapacitySearch, snapshot: ClusterSnapshot) -> ClusterSnapshot:
+    """Return the snapshot extended with the pods (by node and by label) and attach limits that decide placement."""
+    snapshot = await _read_constraints(search, snapshot)
+    names = _iter_unread_candidates(search, snapshot)
     batches = 0
-    while more := tuple(islice(names, AT_ONCE)):
+    while batch := tuple(islice(names, NODE_BATCH_SIZE)):
         batches += 1
-        if batches > 1 and rooms.everywhere:
-            return await _everywhere(rooms, facts)
-        read = await asyncio.gather(*(_pods_on(rooms, name) for name in more))
-        facts = replace(facts, on_node={**facts.on_node, **dict(zip(more, read, strict=True))})
-        if batches == BATCHES or _enough(rooms, facts):
+        if batches > 1 and search.exhaustive:
+            return await _read_all_pods(search, snapshot)
+        observations = await asyncio.gather(*(_read_node_pods(search, name) for name in batch))
+        snapshot = replace(
+            snapshot, pods_by_node={**snapshot.pods_by_node, **dict(zip(batch, observations, strict=True))}
+        )
+        if batches == MAX_BATCHES or _has_enough_capacity(search, snapshot):
             break
-    return facts
+    return snapshot
 
 
-async def _beside(rooms: Rooms, facts: Facts) -> Facts:
-    """Pods that the members' own rules are about, and how many volumes nodes can attach; each only where it matters."""
-    asks: set[Ask] = set()
-    attach = False
-    for drained, pods in rooms.leaving.items():
-        terrain = terrain_of(facts, drained=drained)
-        asks.update(ask for pod in pods for ask in wanted_lists(pod, terrain))
-        attach = attach or any(attachable(pod, terrain) for pod in pods)
+async def _read_constraints(search: CapacitySearch, snapshot: ClusterSnapshot) -> ClusterSnapshot:
+    """Read the pods that affinity and spread rules select, and the nodes' attach limits, each only if needed."""
+    queries: set[PodQuery] = set()
+    needs_limits = False
+    for drained, pods in search.leaving.items():
+        state = build_scheduling_state(snapshot, drained=drained)
+        queries.update(query for pod in pods for query in list_required_queries(pod, state))
+        needs_limits = needs_limits or any(get_csi_volumes(pod, state) for pod in pods)
     async with asyncio.TaskGroup() as group:
-        limits = group.create_task(rooms.cluster.list_attach_limits()) if attach else None
-        found = {ask: group.create_task(_labelled(rooms.cluster, ask)) for ask in asks - facts.labelled.keys()}
+        limits = group.create_task(search.cluster.list_attach_limits()) if needs_limits else None
+        tasks = {
+            query: group.create_task(_read_matching_pods(search.cluster, query))
+            for query in queries - snapshot.pods_by_query.keys()
+        }
     if limits is not None:
-        facts = replace(facts, attach=reading_of(limits.result(), "CSINodes"))
-    return replace(facts, labelled={**facts.labelled, **{ask: task.result() for ask, task in found.items()}})
+        snapshot = replace(snapshot, attach_limits=to_observation(limits.result(), "CSINodes"))
+    return replace(
+        snapshot, pods_by_query={**snapshot.pods_by_query, **{query: task.result() for query, task in tasks.items()}}
+    )
 
 
-async def _labelled(cluster: KubeClient, ask: Ask) -> Reading[Pods]:
-    namespace, selector = ask
-    where = f"in {namespace}" if namespace else "of all namespaces"
-    return reading_of(await cluster.list_pods(namespace, str(selector)), f"pods with {selector} {where}")
+async def _read_matching_pods(cluster: KubeClient, query: PodQuery) -> Observation[Pods]:
+    namespace, selector = query
+    location = f"in {namespace}" if namespace else "of all namespaces"
+    return to_observation(await cluster.list_pods(namespace, str(selector)), f"pods with {selector} {location}")
 
 
-async def _pods_on(rooms: Rooms, name: str) -> Reading[Pods]:
-    if name in rooms.begun:
-        return await rooms.begun[name]
-    return reading_of(await rooms.cluster.list_pods_on_node(name), f"pods on {name}")
+async def _read_node_pods(search: CapacitySearch, name: str) -> Observation[Pods]:
+    if name in search.prefetched:
+        return await search.prefetched[name]
+    return to_observation(await search.cluster.list_pods_on_node(name), f"pods on {name}")
 
 
-def _promising(rooms: Rooms, facts: Facts) -> Iterator[str]:
-    """Nodes that may take a member by all but room, and whose pods are not read yet; the hopeful ones first."""
-    fit = (candidates(pods, terrain_of(facts, drained=drained)) for drained, pods in rooms.leaving.items() if pods)
-    seen = set(facts.on_node)
-    hopeful = [name for name in rooms.hopeful if name not in seen]
-    for name in chain(hopeful, chain.from_iterable(fit)):
-        if name not in seen:
-            seen.add(name)
+def _iter_unread_candidates(search: CapacitySearch, snapshot: ClusterSnapshot) -> Iterator[str]:
+    """Yield the unread nodes that pass all filters except capacity, starting with the preferred nodes."""
+    candidate_lists = (
+        iter_candidate_nodes(pods, build_scheduling_state(snapshot, drained=drained))
+        for drained, pods in search.leaving.items()
+        if pods
+    )
+    visited = set(snapshot.pods_by_node)
+    preferred = [name for name in search.preferred_nodes if name not in visited]
+    for name in chain(preferred, chain.from_iterable(candidate_lists)):
+        if name not in visited:
+            visited.add(name)
             yield name
 
 
-def _enough(rooms: Rooms, facts: Facts) -> bool:
-    """Each member that leaves has a place for itself on nodes that stay."""
-    going = sum(map(len, rooms.leaving.values()))
-    for drained, pods in rooms.leaving.items():
-        terrain = terrain_of(facts, drained=drained)
-        if any(len(set(landing(pod, terrain).nodes) - rooms.leaving.keys()) < going for pod in pods):
+def _has_enough_capacity(search: CapacitySearch, snapshot: ClusterSnapshot) -> bool:
+    """Return whether every evicted pod can have a node of its own among those that are not drained."""
+    leaving_count = sum(map(len, search.leaving.values()))
+    for drained, pods in search.leaving.items():
+        state = build_scheduling_state(snapshot, drained=drained)
+        if any(len(set(find_placement(pod, state).nodes) - search.leaving.keys()) < leaving_count for pod in pods):
             return False
     return True
 
 
-async def _everywhere(rooms: Rooms, facts: Facts) -> Facts:
-    """All pods in one paged list, sorted by their node."""
-    listed = reading_of(await rooms.cluster.list_pods(""), "pods of all namespaces")
-    unread = [node.name for node in facts.nodes.value or () if node.name not in facts.on_node]
-    if listed.value is None:
-        return replace(facts, on_node={**dict.fromkeys(unread, listed), **facts.on_node})
+async def _read_all_pods(search: CapacitySearch, snapshot: ClusterSnapshot) -> ClusterSnapshot:
+    """Read all pods with one paginated list, and add them to the snapshot by node."""
+    all_pods = to_observation(await search.cluster.list_pods(""), "pods of all namespaces")
+    unread = [node.name for node in snapshot.nodes.value or () if node.name not in snapshot.pods_by_node]
+    if all_pods.value is None:
+        return replace(snapshot, pods_by_node={**dict.fromkeys(unread, all_pods), **snapshot.pods_by_node})
     by_node: dict[str, list[Pod]] = {name: [] for name in unread}
-    for pod in listed.value:
+    for pod in all_pods.value:
         if pod.node in by_node:
             by_node[pod.node].append(pod)
-    found = {name: Reading(listed.at, tuple(pods), "") for name, pods in by_node.items()}
-    return replace(facts, on_node={**found, **facts.on_node})
+    observations = {name: Observation(all_pods.at, tuple(pods), "") for name, pods in by_node.items()}
+    return replace(snapshot, pods_by_node={**observations, **snapshot.pods_by_node})

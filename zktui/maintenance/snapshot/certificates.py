@@ -16,28 +16,28 @@ from typing import cast
 from zktui.core.interfaces import LogBatch, LogRange, LogSource, PodExecutor
 from zktui.core.kube.objects import Container, Pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import Finding, Level, Needs
-from zktui.maintenance.snapshot.keystore import Expiry, KeyStoreReader, Unreadable
+from zktui.maintenance.model.run import Finding, FindingLevel, RemedyKind
+from zktui.maintenance.snapshot.keystore import CertificateExpiry, KeyStoreReader, KeyStoreReadError
 from zktui.util.text import format_age, join_names
 
-EXPIRED = "expired-certificate"
+EXPIRED_CODE = "expired-certificate"
 """Only `--acknowledge` with this code accepts an expired certificate."""
-EXPIRING = "expiring-certificate"
-UNKNOWN = "certificate-unknown"
+EXPIRING_CODE = "expiring-certificate"
+UNKNOWN_CODE = "certificate-unknown"
 
-WARN_BEFORE = 7 * 24 * 3600.0
+WARN_BEFORE_SECONDS = 7 * 24 * 3600.0
 TIMEOUT = 15.0
-"""The commands in all members together get this many seconds."""
+"""The time limit in seconds for the commands in all members together."""
 STRAGGLER_TIMEOUT = 1.0
-"""Once a member has shown that it does not use `sslQuorum`, the others get this many seconds to show otherwise."""
+"""The seconds to wait for the other members after one has reported that it does not use `sslQuorum`."""
 LOG_TIMEOUT = 2.0
 STARTUP_LINES = 500
 STARTUP_SECONDS = 30.0
 """A start script may still write the key store this long after the container has started."""
 
-_LOGGED = re.compile(r"Using (TLS encrypted|insecure \(non-TLS\)) quorum communication")
-_ENABLED = re.compile(r"(ssl_?quorum|tls_quorum_enable)\s*[=:]\s*[\"']?(true|yes)", re.IGNORECASE)
-_TLS_MOUNT = re.compile(r"tls|ssl|cert|keystore|jks", re.IGNORECASE)
+_TLS_LOG_PATTERN = re.compile(r"Using (TLS encrypted|insecure \(non-TLS\)) quorum communication")
+_TLS_SETTING_PATTERN = re.compile(r"(ssl_?quorum|tls_quorum_enable)\s*[=:]\s*[\"']?(true|yes)", re.IGNORECASE)
+_TLS_MOUNT_PATTERN = re.compile(r"tls|ssl|cert|keystore|jks", re.IGNORECASE)
 
 
 async def check_certificates(
@@ -45,34 +45,36 @@ async def check_certificates(
     logs: LogSource | None,
     ensemble: Ensemble,
     pods: Sequence[Pod],
-    wall: float,
+    timestamp: float,
     acknowledged: Collection[str] = (),
 ) -> tuple[Finding, ...]:
-    """Return the findings about the quorum certificates of all `pods`, as of `wall` (seconds since the epoch).
+    """Return the findings about the quorum certificates of all `pods`, as of `timestamp` (seconds since the epoch).
 
     An ensemble that shows no sign of `sslQuorum` has none. This raises nothing and changes nothing. It can take longer
     than evidence about members stays fresh, so never call it between reading that evidence and acting on it.
     """
     members = [
-        _Member(executor, pod, ensemble.get_owner_group(pod).container) for pod in pods if not pod.is_terminating
+        _MemberTls(executor, pod, ensemble.get_owner_group(pod).container) for pod in pods if not pod.is_terminating
     ]
     await _read_all(members)
-    known = [member.uses_tls for member in members if member.uses_tls is not None]
-    if not (any(known) if known else await _has_sign_of_tls(logs, members)):
+    tls_flags = [member.uses_tls for member in members if member.uses_tls is not None]
+    if not (any(tls_flags) if tls_flags else await _has_sign_of_tls(logs, members)):
         return ()
     name = f"{ensemble.namespace}/{ensemble.name}"
-    return tuple(_evaluate(name, [member for member in members if member.uses_tls is not False], wall, acknowledged))
+    return tuple(
+        _evaluate(name, [member for member in members if member.uses_tls is not False], timestamp, acknowledged)
+    )
 
 
-class _Member:
-    """Holds what is known of one member so far, so that a timeout loses only the rest."""
+class _MemberTls:
+    """The TLS state of one member, filled in step by step so that a timeout loses only the remaining steps."""
 
     def __init__(self, executor: PodExecutor, pod: Pod, container: str) -> None:
         self._reader = KeyStoreReader(executor, pod, container)
         self.pod = pod
         self.container = container
         self.uses_tls: bool | None = None
-        self.expiry: Expiry | None = None
+        self.expiry: CertificateExpiry | None = None
         self.read_error = "the container did not answer in time"
 
     async def read(self) -> None:
@@ -84,7 +86,7 @@ class _Member:
             self.uses_tls = settings is not None
             if settings is not None:
                 self.expiry = await self._reader.read_expiry(settings)
-        except Unreadable as error:
+        except KeyStoreReadError as error:
             self.read_error = str(error)
 
     @property
@@ -106,7 +108,7 @@ class _Member:
         return ""
 
 
-async def _read_all(members: Sequence[_Member]) -> None:
+async def _read_all(members: Sequence[_MemberTls]) -> None:
     """Read all members at once. An unresponsive member hardly delays an ensemble without `sslQuorum`."""
     with suppress(TimeoutError):
         async with asyncio.timeout(TIMEOUT), asyncio.TaskGroup() as group:
@@ -120,8 +122,11 @@ async def _read_all(members: Sequence[_Member]) -> None:
                     task.cancel()
 
 
-async def _has_sign_of_tls(logs: LogSource | None, members: Sequence[_Member]) -> bool:
-    """Decide without exec: by the server's own log line, or by the pod's spec if that line was rotated away."""
+async def _has_sign_of_tls(logs: LogSource | None, members: Sequence[_MemberTls]) -> bool:
+    """Return whether quorum TLS appears to be enabled, without using exec.
+
+    The server's log line decides. If that line was rotated away, the pod's spec does.
+    """
     running = [member for member in members if member.pod.phase == "Running"]
     if logs is not None and running:
         newest = max(running, key=lambda member: (member.pod.ready, member.pod.get_start_time(member.container) or 0.0))
@@ -130,20 +135,20 @@ async def _has_sign_of_tls(logs: LogSource | None, members: Sequence[_Member]) -
     for member in members:
         settings = (*member.spec.command, *(f"{name}={value}" for name, value in member.spec.env))
         mounts = (f"{name} {path}" for name, path in member.pod.spec.get_mounts(member.container))
-        if any(map(_ENABLED.search, settings)) or any(map(_TLS_MOUNT.search, mounts)):
+        if any(map(_TLS_SETTING_PATTERN.search, settings)) or any(map(_TLS_MOUNT_PATTERN.search, mounts)):
             return True
     return False
 
 
-async def _read_logged_mode(logs: LogSource, member: _Member) -> bool | None:
-    """Return whether the start of the log announces quorum TLS, or None if it does not say."""
+async def _read_logged_mode(logs: LogSource, member: _MemberTls) -> bool | None:
+    """Return whether the start of the log announces quorum TLS, or None if it has no such line."""
     remaining = STARTUP_LINES
     stream = cast("AsyncGenerator[LogBatch]", logs.read(member.pod.key, member.container, LogRange()))
     with suppress(TimeoutError):
         async with asyncio.timeout(LOG_TIMEOUT), aclosing(stream):
             async for batch in stream:
                 for line in batch.lines[:remaining]:
-                    if match := _LOGGED.search(line.text):
+                    if match := _TLS_LOG_PATTERN.search(line.text):
                         return match[1] == "TLS encrypted"
                 remaining -= len(batch.lines)
                 if remaining <= 0:
@@ -151,35 +156,43 @@ async def _read_logged_mode(logs: LogSource, member: _Member) -> bool | None:
     return None
 
 
-def _evaluate(name: str, members: Sequence[_Member], wall: float, acknowledged: Collection[str]) -> Iterator[Finding]:
+def _evaluate(
+    name: str, members: Sequence[_MemberTls], timestamp: float, acknowledged: Collection[str]
+) -> Iterator[Finding]:
     expiries = {member.pod.name: member.expiry for member in members if member.expiry is not None}
-    expired = {pod: expiry for pod, expiry in expiries.items() if expiry.not_after < wall}
-    expiring = {pod: expiry for pod, expiry in expiries.items() if 0 <= expiry.not_after - wall < WARN_BEFORE}
+    expired = {pod: expiry for pod, expiry in expiries.items() if expiry.not_after < timestamp}
+    expiring = {
+        pod: expiry for pod, expiry in expiries.items() if 0 <= expiry.not_after - timestamp < WARN_BEFORE_SECONDS
+    }
     if expired:
         text = (
             f"{name}: the quorum certificate expired on {_format_dates(expired)}. "
             "A restarted member cannot rejoin, and an election can stop the whole ensemble"
         )
-        if EXPIRED in acknowledged:
-            yield Finding(Level.WARN, text, "renew the certificate", EXPIRED, acknowledge=True)
+        if EXPIRED_CODE in acknowledged:
+            yield Finding(FindingLevel.WARN, text, "renew the certificate", EXPIRED_CODE, needs_acknowledgment=True)
         else:
-            unblock = f"renew the certificate; or --acknowledge {EXPIRED}"
-            yield Finding(Level.STOP, text, unblock, EXPIRED, acknowledge=True, needs=Needs.OPTION)
+            remedy = f"renew the certificate; or --acknowledge {EXPIRED_CODE}"
+            yield Finding(
+                FindingLevel.STOP, text, remedy, EXPIRED_CODE, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION
+            )
     if expiring:
-        remaining = format_age(min(expiry.not_after for expiry in expiring.values()) - wall)
+        remaining = format_age(min(expiry.not_after for expiry in expiring.values()) - timestamp)
         text = (
             f"{name}: the quorum certificate expires in {remaining}, on {_format_dates(expiring)}. "
             "After that, a restarted member cannot rejoin"
         )
-        yield Finding(Level.WARN, text, "renew the certificate", EXPIRING)
+        yield Finding(FindingLevel.WARN, text, "renew the certificate", EXPIRING_CODE)
     reasons = {m.pod.name: reason for m in members if m.pod.name not in expired and (reason := m.unknown_reason())}
     if reasons:
         uses = "uses" if any(member.uses_tls for member in members) else "appears to use"
         text = f"{name} {uses} quorum TLS, and the certificate's expiry date is unknown: {_format_by_pod(reasons)}"
-        yield Finding(Level.WARN, text, "check that it has not expired, or a restarted member cannot rejoin", UNKNOWN)
+        yield Finding(
+            FindingLevel.WARN, text, "check that it has not expired, or a restarted member cannot rejoin", UNKNOWN_CODE
+        )
 
 
-def _format_dates(expiries: Mapping[str, Expiry]) -> str:
+def _format_dates(expiries: Mapping[str, CertificateExpiry]) -> str:
     ordered = sorted(expiries.items(), key=lambda item: item[1].not_after)
     return _format_by_pod(
         {pod: f"{datetime.fromtimestamp(e.not_after, UTC):%Y-%m-%d %H:%M:%S} UTC in {e.path}" for pod, e in ordered}
@@ -187,7 +200,7 @@ def _format_dates(expiries: Mapping[str, Expiry]) -> str:
 
 
 def _format_by_pod(texts: Mapping[str, str]) -> str:
-    """Give each text once, followed by the pods that it applies to."""
+    """Format each distinct text once, followed by the pods that it applies to."""
     return "; ".join(
         f"{text} ({join_names(pod for pod in texts if texts[pod] == text)})" for text in dict.fromkeys(texts.values())
     )

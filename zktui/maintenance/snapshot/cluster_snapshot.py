@@ -1,4 +1,4 @@
-"""What was read fresh for one decision. Immutable; each reading carries when it was asked for."""
+"""The immutable snapshot that is read for one decision. Each observation in it records when it was requested."""
 
 from __future__ import annotations
 
@@ -39,41 +39,46 @@ T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
 
-class Reading(Struct, Generic[T_co], frozen=True):
-    """One question's outcome. `value` None means unknown, and `why` says why; unless `absent`: known not to exist."""
+class Observation(Struct, Generic[T_co], frozen=True):
+    """The outcome of one read.
+
+    A `value` of None means unknown, and `reason` explains why. If `absent` is set, the object is known not to exist.
+    """
 
     at: float = float("-inf")
-    """Monotonic seconds, when it was asked."""
+    """When the read was requested, in monotonic seconds."""
     value: T_co | None = None
-    why: str = "not read"
+    reason: str = "not read"
     absent: bool = False
     denied: bool = False
-    """Unknown because it is not permitted: waiting can't help."""
+    """Whether the value is unknown because access was denied, so that retrying cannot help."""
     pending: bool = False
-    """Unknown because it was asked for the first time: it may be told soon."""
+    """Whether the value is unknown because its first read is still in progress, so that it may arrive soon."""
 
-    def fresh(self, now: float) -> bool:
-        """Known, and young enough to decide on."""
+    def is_fresh(self, now: float) -> bool:
+        """Return whether the outcome is known and recent enough to base a decision on."""
         return (self.value is not None or self.absent) and now - self.at <= EVIDENCE_MAX_AGE
 
 
-def reading_of(reply: Reply[T], what: str) -> Reading[T]:
-    """A reply as a reading: whatever is not an answer is unknown, save for 404."""
+def to_observation(reply: Reply[T], subject: str) -> Observation[T]:
+    """Convert a reply to an observation. A 404 means absent, and any other failure means unknown."""
     match reply:
         case Success(value=value, at=at):
-            return Reading(at, value, "")
+            return Observation(at, value, "")
         case Rejection(at=at, code=404):
-            return Reading(at, None, f"{what} does not exist", absent=True)
+            return Observation(at, None, f"{subject} does not exist", absent=True)
         case Rejection(at=at, code=401, message="Unauthorized"):
-            return Reading(at, None, f"{what} can't be read: the login is not accepted, log in again", denied=True)
+            return Observation(
+                at, None, f"{subject} can't be read: the login is not accepted, log in again", denied=True
+            )
         case Rejection(at=at, code=code, message=message):
-            return Reading(at, None, f"{what} can't be read: {message}", denied=code in (401, 403))
+            return Observation(at, None, f"{subject} can't be read: {message}", denied=code in (401, 403))
         case _:
-            return Reading(reply.at, None, f"{what} can't be read: {reply.error}", pending=reply.pending)
+            return Observation(reply.at, None, f"{subject} can't be read: {reply.error}", pending=reply.pending)
 
 
-async def await_reading(reply: Awaitable[Reply[T]], what: str) -> Reading[T]:
-    return reading_of(await reply, what)
+async def observe(reply: Awaitable[Reply[T]], subject: str) -> Observation[T]:
+    return to_observation(await reply, subject)
 
 
 async def gather_by_key(reads: Mapping[K, Awaitable[T]]) -> dict[K, T]:
@@ -82,101 +87,105 @@ async def gather_by_key(reads: Mapping[K, Awaitable[T]]) -> dict[K, T]:
 
 
 Pods = tuple[Pod, ...]
-Ask = tuple[str, Selector]
-"""Pods by namespace and labels; an empty namespace stands for all of them."""
+PodQuery = tuple[str, Selector]
+"""A namespace and a label selector. An empty namespace means all namespaces."""
 
 
 class OwnerKey(Struct, frozen=True):
-    """Names a controller whose existence was asked for."""
+    """The identity of a controller whose existence is checked."""
 
     namespace: str
     kind: str
     name: str
 
 
-class Facts(Struct, frozen=True):
-    """Everything one decision rests on. A key that is missing from a mapping was not asked for."""
+class ClusterSnapshot(Struct, frozen=True):
+    """All the evidence for one decision. A key that is missing from a mapping was not requested."""
 
     at: float
-    """Monotonic seconds at which the reading began."""
-    wall: float
-    pods: Mapping[EnsembleKey, Reading[Pods]] = {}
-    """By the selectors of what makes them."""
-    statefulsets: Mapping[str, Reading[tuple[StatefulSet, ...]]] = {}
-    """By namespace."""
-    budgets: Mapping[str, Reading[tuple[DisruptionBudget, ...]]] = {}
-    """By namespace."""
-    configs: Mapping[EnsembleKey, Reading[EnsembleConfig]] = {}
+    """When the snapshot's first read began, in monotonic seconds."""
+    timestamp: float
+    pods: Mapping[EnsembleKey, Observation[Pods]] = {}
+    """The pods that match the selectors of each ensemble's owners."""
+    statefulsets: Mapping[str, Observation[tuple[StatefulSet, ...]]] = {}
+    """The StatefulSets, by namespace."""
+    budgets: Mapping[str, Observation[tuple[DisruptionBudget, ...]]] = {}
+    """The PDBs, by namespace."""
+    configs: Mapping[EnsembleKey, Observation[EnsembleConfig]] = {}
     reports: Mapping[str, MemberReport] = {}
-    """By pod UID. The presumed leader was asked before the others (see `core.zookeeper.quorum.caught_up`)."""
+    """The members' reports, by pod UID. The presumed leader is polled first, as the reference for zxids."""
     synced: frozenset[str] = frozenset()
-    """UIDs of the pods through which a sync and a read succeeded."""
+    """The UIDs of the pods through which a sync and a read succeeded."""
     sessions: Mapping[str, MemberSessions] = {}
-    """By pod UID, what its member tells of its clients; asked for in review only."""
+    """The client sessions that members report, by pod UID. Read only for a review."""
     data_dirs: Mapping[str, DataDirs] = {}
     """The data directories that members report, by pod UID."""
-    node: Mapping[str, Reading[Node]] = {}
-    """The nodes at work, by name."""
-    node_lease: Reading[Lease] = Reading()
+    target_nodes: Mapping[str, Observation[Node]] = {}
+    """The nodes under maintenance, by name."""
+    node_lease: Observation[Lease] = Observation()
     """The kubelet's Lease of the node that is waiting to be uncordoned."""
-    on_node: Mapping[str, Reading[Pods]] = {}
-    """All pods bound to a node, by its name: the nodes at work and those where a member might land."""
-    nodes: Reading[tuple[Node, ...]] = Reading()
-    claims: Mapping[str, Reading[tuple[VolumeClaim, ...]]] = {}
-    """By namespace."""
-    volumes: Reading[tuple[PersistentVolume, ...]] = Reading()
-    labelled: Mapping[Ask, Reading[Pods]] = {}
-    """Pods that a rule about a member's next place is about, on whatever node."""
-    attach: Reading[tuple[AttachLimits, ...]] = Reading()
-    """Asked for where a member's volume has to be attached."""
-    leases: Mapping[str, Reading[Lease]] = {}
-    """The lease `zktui-maintenance` of a namespace."""
-    owners: Mapping[OwnerKey, Reading[bool]] = {}
-    permissions: Mapping[str, Reading[bool]] = {}
-    """`verb resource[/subresource] in namespace` to whether it is allowed; asked for in review only."""
+    pods_by_node: Mapping[str, Observation[Pods]] = {}
+    """All pods bound to a node, by node name. This covers the target nodes and the candidates for placement."""
+    nodes: Observation[tuple[Node, ...]] = Observation()
+    claims: Mapping[str, Observation[tuple[VolumeClaim, ...]]] = {}
+    """The PVCs, by namespace."""
+    volumes: Observation[tuple[PersistentVolume, ...]] = Observation()
+    pods_by_query: Mapping[PodQuery, Observation[Pods]] = {}
+    """The pods on any node that a member's affinity or topology spread rules select."""
+    attach_limits: Observation[tuple[AttachLimits, ...]] = Observation()
+    """The nodes' volume attach limits. Read only if a member has a volume that must be attached."""
+    leases: Mapping[str, Observation[Lease]] = {}
+    """The `zktui-maintenance` Lease, by namespace."""
+    owners: Mapping[OwnerKey, Observation[bool]] = {}
+    permissions: Mapping[str, Observation[bool]] = {}
+    """Whether each `verb resource[/subresource] in namespace` is allowed. Read only for a review."""
 
-    def members_pods(self, ensemble: Ensemble) -> Pods:
-        """The ensemble's pods as far as known; terminating ones included."""
-        found = self.pods.get(ensemble.key)
-        return tuple(p for p in found.value if ensemble.owns(p)) if found is not None and found.value else ()
+    def get_member_pods(self, ensemble: Ensemble) -> Pods:
+        """Return the ensemble's known pods, including terminating ones."""
+        observation = self.pods.get(ensemble.key)
+        return (
+            tuple(p for p in observation.value if ensemble.owns(p))
+            if observation is not None and observation.value
+            else ()
+        )
 
-    def statefulset(self, ensemble: Ensemble) -> Reading[StatefulSet]:
-        """Of one crew, where a StatefulSet makes that."""
-        listed = self.statefulsets.get(ensemble.namespace, Reading[tuple[StatefulSet, ...]]())
-        if listed.value is None:
-            return Reading(listed.at, None, listed.why, denied=listed.denied)
-        mine = next((s for s in listed.value if s.uid == ensemble.key.uid), None)
-        why = "" if mine else f"StatefulSet {ensemble.name} does not exist any more"
-        return Reading(listed.at, mine, why, absent=mine is None)
+    def get_statefulset(self, ensemble: Ensemble) -> Observation[StatefulSet]:
+        """Return the StatefulSet of an ensemble that is a single owner group."""
+        observation = self.statefulsets.get(ensemble.namespace, Observation[tuple[StatefulSet, ...]]())
+        if observation.value is None:
+            return Observation(observation.at, None, observation.reason, denied=observation.denied)
+        statefulset = next((s for s in observation.value if s.uid == ensemble.key.uid), None)
+        reason = "" if statefulset else f"StatefulSet {ensemble.name} does not exist any more"
+        return Observation(observation.at, statefulset, reason, absent=statefulset is None)
 
-    def config(self, ensemble: Ensemble) -> EnsembleConfig | None:
-        found = self.configs.get(ensemble.key)
-        return found.value if found is not None else None
+    def get_config(self, ensemble: Ensemble) -> EnsembleConfig | None:
+        observation = self.configs.get(ensemble.key)
+        return observation.value if observation is not None else None
 
-    def members(self, ensemble: Ensemble) -> tuple[Member, ...]:
-        return assemble_members(self.members_pods(ensemble), self.reports, self.config(ensemble))
+    def list_members(self, ensemble: Ensemble) -> tuple[Member, ...]:
+        return assemble_members(self.get_member_pods(ensemble), self.reports, self.get_config(ensemble))
 
-    def quorum(self, ensemble: Ensemble, now: float) -> QuorumStatus:
-        return evaluate_quorum(self.members(ensemble), self.config(ensemble), now)
+    def evaluate_quorum(self, ensemble: Ensemble, now: float) -> QuorumStatus:
+        return evaluate_quorum(self.list_members(ensemble), self.get_config(ensemble), now)
 
-    def odd_leader(self, ensemble: Ensemble, now: float) -> Member | None:
-        """A leader that has to go first, not last: see `core.zookeeper.quorum.odd_leader`."""
-        return find_blocking_leader(self.members(ensemble), self.config(ensemble), now)
+    def find_blocking_leader(self, ensemble: Ensemble, now: float) -> Member | None:
+        """Return the leader if it must be evicted first instead of last, because its voter view blocks the others."""
+        return find_blocking_leader(self.list_members(ensemble), self.get_config(ensemble), now)
 
-    def leader(self, ensemble: Ensemble) -> MemberReport | None:
-        """The report of the one member that says it leads; None when there is none or more than one."""
-        pods = self.members_pods(ensemble)
-        reports = mark_standalone(pods, self.reports, self.config(ensemble))
-        mine = [reports[p.uid] for p in pods if p.uid in reports]
-        leaders = [r for r in mine if r.mode in (ServerMode.LEADER, ServerMode.STANDALONE) and not r.separate]
+    def find_leader(self, ensemble: Ensemble) -> MemberReport | None:
+        """Return the leader's report, or None unless exactly one member reports that it leads."""
+        pods = self.get_member_pods(ensemble)
+        reports = mark_standalone(pods, self.reports, self.get_config(ensemble))
+        member_reports = [reports[p.uid] for p in pods if p.uid in reports]
+        leaders = [r for r in member_reports if r.mode in (ServerMode.LEADER, ServerMode.STANDALONE) and not r.separate]
         return leaders[0] if len(leaders) == 1 else None
 
-    def budgets_in(self, namespace: str) -> Reading[tuple[DisruptionBudget, ...]]:
-        return self.budgets.get(namespace, Reading[tuple[DisruptionBudget, ...]]())
+    def get_budgets(self, namespace: str) -> Observation[tuple[DisruptionBudget, ...]]:
+        return self.budgets.get(namespace, Observation[tuple[DisruptionBudget, ...]]())
 
-    def bound_pods(self) -> Pods:
-        """Every pod known to be bound to a node, each once."""
-        found: dict[str, Pod] = {}
-        for listed in (*self.on_node.values(), *self.pods.values(), *self.labelled.values()):
-            found.update((pod.uid, pod) for pod in listed.value or () if pod.node)
-        return tuple(found.values())
+    def list_bound_pods(self) -> Pods:
+        """Return every pod that is known to be bound to a node, without duplicates."""
+        pods_by_uid: dict[str, Pod] = {}
+        for observation in (*self.pods_by_node.values(), *self.pods.values(), *self.pods_by_query.values()):
+            pods_by_uid.update((pod.uid, pod) for pod in observation.value or () if pod.node)
+        return tuple(pods_by_uid.values())

@@ -1,6 +1,6 @@
-"""Reading what one decision needs, in parallel, fresh from the API server and from the members themselves.
+"""Read the snapshot for one decision, in parallel, from the API server and from the members.
 
-A read that fails becomes an unknown reading with its reason, never an exception.
+A failed read becomes an unknown observation with a reason, never an exception.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ from zktui.core.kube.objects import DisruptionBudget, Lease, Pod, StatefulSet
 from zktui.core.zookeeper.leader_inference import has_hidden_leader, infer_leader
 from zktui.core.zookeeper.types import Ensemble, MemberReport, Reports
 from zktui.maintenance.model.run import LEASE_NAME
-from zktui.maintenance.snapshot.capacity import AT_ONCE, Rooms, look_for_room
+from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE, CapacitySearch, read_capacity
 from zktui.maintenance.snapshot.cluster_snapshot import (
-    Facts,
+    ClusterSnapshot,
+    Observation,
     OwnerKey,
     Pods,
-    Reading,
-    await_reading,
     gather_by_key,
-    reading_of,
+    observe,
+    to_observation,
 )
 from zktui.maintenance.snapshot.member_queries import (
     has_responded,
@@ -38,221 +38,272 @@ from zktui.maintenance.snapshot.member_queries import (
     read_sessions,
     sync_members,
 )
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.snapshot.scope import SnapshotScope
 
 MAX_DELAY = 0.8
-"""Seconds by which an unresponsive member may delay a survey before everything else is read again."""
+"""The seconds by which an unresponsive member may delay a snapshot before everything else is read again."""
 NODE_LEASE_NAMESPACE = "kube-node-lease"
 
 
-class _Begun(Struct, frozen=True):
-    """Questions that the last reading let foresee, and that were put at once, beside the one whether it still holds.
+class _Prefetch(Struct, frozen=True):
+    """Requests that are predicted from the previous snapshot, and sent without waiting for the new pod list.
 
-    Far from the API server, one round trip after another takes longer than evidence lasts.
+    With a distant API server, sequential round trips take longer than the evidence stays fresh.
     """
 
     polls: dict[str, asyncio.Task[MemberReport]]
-    """By pod UID."""
-    on_node: dict[str, asyncio.Task[Reading[Pods]]]
+    """The polls in progress, by pod UID."""
+    pods_by_node: dict[str, asyncio.Task[Observation[Pods]]]
     unresponsive: Reports
-    """Reports of the members that are not asked again."""
+    """The reports of the members that are not polled again."""
 
 
-async def survey(
-    cluster: KubeClient, members: MemberClient, clock: Clock, scope: Scope, last: Facts | None = None
-) -> Facts:
-    """Read all that the scope asks for.
+async def read_snapshot(
+    cluster: KubeClient,
+    members: MemberClient,
+    clock: Clock,
+    scope: SnapshotScope,
+    previous: ClusterSnapshot | None = None,
+) -> ClusterSnapshot:
+    """Read everything in `scope`.
 
     Waiting for an unresponsive member would let all other evidence expire. If one causes a delay, its report is kept
-    and everything else is read again without it. `last` only says what to request early; none of it is in the result.
+    and everything else is read again without it. `previous` only selects what to prefetch, and none of it is in the
+    result.
     """
-    facts = await _read_all(cluster, members, clock, scope, last, {})
-    if unresponsive := _find_delaying_members(facts, clock.now()):
-        hints = replace(facts, on_node=last.on_node) if last is not None else facts
+    snapshot = await _read_all(cluster, members, clock, scope, previous, {})
+    if unresponsive := _find_delaying_members(snapshot, clock.now()):
+        hints = replace(snapshot, pods_by_node=previous.pods_by_node) if previous is not None else snapshot
         return await _read_all(cluster, members, clock, scope, hints, unresponsive)
-    return facts
+    return snapshot
 
 
-def _find_delaying_members(facts: Facts, now: float) -> dict[str, MemberReport]:
-    """Return the reports of the members that did not respond, if the survey was slow and another member did."""
-    if now - facts.at <= MAX_DELAY or not any(map(has_responded, facts.reports.values())):
+def _find_delaying_members(snapshot: ClusterSnapshot, now: float) -> dict[str, MemberReport]:
+    """Return the reports of the members that did not respond, if the snapshot was slow and another member did."""
+    if now - snapshot.at <= MAX_DELAY or not any(map(has_responded, snapshot.reports.values())):
         return {}
-    running = {pod.uid for pods in facts.pods.values() for pod in pods.value or () if pod.phase == "Running"}
-    return {uid: report for uid, report in facts.reports.items() if uid in running and not has_responded(report)}
+    running = {pod.uid for pods in snapshot.pods.values() for pod in pods.value or () if pod.phase == "Running"}
+    return {uid: report for uid, report in snapshot.reports.items() if uid in running and not has_responded(report)}
 
 
 async def _read_all(
-    cluster: KubeClient, members: MemberClient, clock: Clock, scope: Scope, last: Facts | None, unresponsive: Reports
-) -> Facts:
-    """Read everything once, without asking the `unresponsive` members.
+    cluster: KubeClient,
+    members: MemberClient,
+    clock: Clock,
+    scope: SnapshotScope,
+    previous: ClusterSnapshot | None,
+    unresponsive: Reports,
+) -> ClusterSnapshot:
+    """Read everything once, without querying the `unresponsive` members.
 
     A first pass that an unresponsive member has delayed returns early, with only the pods and the reports.
     """
-    begun, wall = clock.now(), clock.timestamp()
-    early = _Begun({}, {}, unresponsive)
+    started_at, timestamp = clock.now(), clock.timestamp()
+    prefetch = _Prefetch({}, {}, unresponsive)
     async with asyncio.TaskGroup() as group:
-        _foresee(group, cluster, members, scope, last, early)
-        plain = group.create_task(_plain(cluster, scope, Facts(begun, wall)))
-        pods = await gather_by_key({e.key: pods_of(cluster, e, waiting=scope.waits) for e in scope.ensembles})
-        facts = Facts(begun, wall, pods=pods)
-        objects = group.create_task(_objects(cluster, scope, facts, plain, early))
-        synced = group.create_task(sync_members(members, scope, facts, unresponsive))
-        configs = group.create_task(read_configs(members, scope, facts, unresponsive))
-        facts = replace(facts, reports=await poll_members(members, scope, facts, early.polls, unresponsive))
-        for poll in early.polls.values():  # Polls of pods that no longer exist are still pending.
+        _start_prefetch(group, cluster, members, scope, previous, prefetch)
+        base_objects = group.create_task(_read_base_objects(cluster, scope, ClusterSnapshot(started_at, timestamp)))
+        pods = await gather_by_key(
+            {e.key: read_ensemble_pods(cluster, e, allow_cached=scope.allows_cached) for e in scope.ensembles}
+        )
+        snapshot = ClusterSnapshot(started_at, timestamp, pods=pods)
+        objects = group.create_task(_read_objects(cluster, scope, snapshot, base_objects, prefetch))
+        synced = group.create_task(sync_members(members, scope, snapshot, unresponsive))
+        configs = group.create_task(read_configs(members, scope, snapshot, unresponsive))
+        snapshot = replace(snapshot, reports=await poll_members(members, scope, snapshot, prefetch.polls, unresponsive))
+        for poll in prefetch.polls.values():  # Polls of pods that no longer exist are still pending.
             poll.cancel()
-        if not unresponsive and _find_delaying_members(facts, clock.now()):
-            for task in (plain, objects, synced, configs, *early.on_node.values()):
+        if not unresponsive and _find_delaying_members(snapshot, clock.now()):
+            for task in (base_objects, objects, synced, configs, *prefetch.pods_by_node.values()):
                 task.cancel()
-            return facts
-        # These come after the polls, whose pre-dialled connections they would otherwise take.
-        sessions = group.create_task(read_sessions(members, scope, facts))
-        data_dirs = group.create_task(read_data_dirs(members, scope, facts))
-    reports, told = facts.reports, configs.result()
+            return snapshot
+        # These come after the polls, whose pre-dialed connections they would otherwise take.
+        sessions = group.create_task(read_sessions(members, scope, snapshot))
+        data_dirs = group.create_task(read_data_dirs(members, scope, snapshot))
+    reports, known_configs = snapshot.reports, configs.result()
     for ensemble in scope.ensembles:
-        pods = facts.members_pods(ensemble)
-        if ensemble.key not in told and has_hidden_leader(pods, reports):  # who leads is told by who else there is
-            told[ensemble.key] = await read_config(members, scope, facts, ensemble, unresponsive)
-        reports = infer_leader(pods, reports, told[ensemble.key].value if ensemble.key in told else None)
+        pods = snapshot.get_member_pods(ensemble)
+        if ensemble.key not in known_configs and has_hidden_leader(pods, reports):  # The membership reveals who leads.
+            known_configs[ensemble.key] = await read_config(members, scope, snapshot, ensemble, unresponsive)
+        reports = infer_leader(
+            pods, reports, known_configs[ensemble.key].value if ensemble.key in known_configs else None
+        )
     return replace(
         objects.result(),
         reports=reports,
         synced=synced.result(),
-        configs=told,
+        configs=known_configs,
         sessions=sessions.result(),
         data_dirs=data_dirs.result(),
     )
 
 
-def _foresee(
+def _start_prefetch(
     group: asyncio.TaskGroup,
     cluster: KubeClient,
     members: MemberClient,
-    scope: Scope,
-    last: Facts | None,
-    early: _Begun,
+    scope: SnapshotScope,
+    previous: ClusterSnapshot | None,
+    prefetch: _Prefetch,
 ) -> None:
-    """Members that need not be compared with their leader, and nodes that had room."""
-    if last is None:
+    """Start polling the members that need no zxid comparison with the leader, and read earlier candidate nodes."""
+    if previous is None:
         return
     for ensemble in scope.ensembles:
-        for pod in last.members_pods(ensemble) if ensemble.key in last.pods else ():
-            if pod.phase == "Running" and pod.uid in (scope.leaders | scope.proven) - early.unresponsive.keys():
-                early.polls[pod.uid] = group.create_task(poll_member(members, scope, ensemble, pod))
-    again = (name for name in last.on_node if name not in scope.nodes) if scope.decide else ()
-    for name in islice(again, AT_ONCE):
-        early.on_node[name] = group.create_task(await_reading(cluster.list_pods_on_node(name), f"pods on {name}"))
+        for pod in previous.get_member_pods(ensemble) if ensemble.key in previous.pods else ():
+            if pod.phase == "Running" and pod.uid in (scope.leaders | scope.caught_up) - prefetch.unresponsive.keys():
+                prefetch.polls[pod.uid] = group.create_task(poll_member(members, scope, ensemble, pod))
+    candidate_nodes = (name for name in previous.pods_by_node if name not in scope.nodes) if scope.for_gates else ()
+    for name in islice(candidate_nodes, NODE_BATCH_SIZE):
+        prefetch.pods_by_node[name] = group.create_task(observe(cluster.list_pods_on_node(name), f"pods on {name}"))
 
 
-async def pods_of(cluster: KubeClient, ensemble: Ensemble, *, waiting: bool = False) -> Reading[Pods]:
-    """The pods of all its crews, and whatever else their selectors find. Unknown as soon as those of one crew are."""
+async def read_ensemble_pods(
+    cluster: KubeClient, ensemble: Ensemble, *, allow_cached: bool = False
+) -> Observation[Pods]:
+    """Read all pods that match the selectors of the ensemble's owner groups, which can include unrelated pods.
 
-    async def read(namespace: str, selector: str) -> Reading[Pods]:
-        return reading_of(await cluster.list_pods(namespace, selector, allow_cached=waiting), "pods")
+    The result is unknown if the read fails for any group.
+    """
 
-    selectors = dict.fromkeys((crew.namespace, str(crew.statefulset.selector or "")) for crew in ensemble.parts)
-    found = await asyncio.gather(*(read(*selector) for selector in selectors))
-    if len(found) == 1 or any(reading.value is None for reading in found):
-        return next((reading for reading in found if reading.value is None), found[0])
-    pods = {pod.uid: pod for reading in found for pod in reading.value or ()}
-    return Reading(min(reading.at for reading in found), tuple(pods.values()), "")
+    async def read(namespace: str, selector: str) -> Observation[Pods]:
+        return to_observation(await cluster.list_pods(namespace, selector, allow_cached=allow_cached), "pods")
 
-
-def ensembles_in(facts: Facts) -> tuple[Ensemble, ...]:
-    """Every ensemble among the StatefulSets that were read."""
-    return detect_ensembles(s for listed in facts.statefulsets.values() for s in listed.value or ())
+    selectors = dict.fromkeys((group.namespace, str(group.statefulset.selector or "")) for group in ensemble.parts)
+    observations = await asyncio.gather(*(read(*selector) for selector in selectors))
+    if len(observations) == 1 or any(observation.value is None for observation in observations):
+        return next((observation for observation in observations if observation.value is None), observations[0])
+    pods = {pod.uid: pod for observation in observations for pod in observation.value or ()}
+    return Observation(min(observation.at for observation in observations), tuple(pods.values()), "")
 
 
-async def _plain(cluster: KubeClient, scope: Scope, facts: Facts) -> Facts:
-    """What the API server can be asked without knowing the ensembles' pods."""
+def discover_ensembles(snapshot: ClusterSnapshot) -> tuple[Ensemble, ...]:
+    """Return every ensemble among the snapshot's StatefulSets."""
+    return detect_ensembles(s for observation in snapshot.statefulsets.values() for s in observation.value or ())
+
+
+async def _read_base_objects(cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot) -> ClusterSnapshot:
+    """Read the objects that can be requested without knowing the ensembles' pods."""
     async with asyncio.TaskGroup() as group:
-        node = group.create_task(
-            gather_by_key({n: await_reading(cluster.get_node(n), f"node {n}") for n in scope.nodes})
+        target_nodes = group.create_task(
+            gather_by_key({n: observe(cluster.get_node(n), f"node {n}") for n in scope.nodes})
         )
-        on_node = group.create_task(
-            gather_by_key({n: await_reading(cluster.list_pods_on_node(n), f"pods on {n}") for n in scope.nodes})
+        pods_by_node = group.create_task(
+            gather_by_key({n: observe(cluster.list_pods_on_node(n), f"pods on {n}") for n in scope.nodes})
         )
-        own = {part.namespace for e in scope.ensembles for part in e.parts}
-        node_lease = group.create_task(_node_lease(cluster, scope.node_lease))
-        budgets = group.create_task(_budgets(cluster, own | scope.namespaces, waiting=scope.waits))
-        decided = group.create_task(_decisive(cluster, own, facts, waiting=scope.waits)) if scope.decide else None
-    facts = replace(
-        facts, node=node.result(), on_node=on_node.result(), budgets=budgets.result(), node_lease=node_lease.result()
+        ensemble_namespaces = {part.namespace for e in scope.ensembles for part in e.parts}
+        node_lease = group.create_task(_read_node_lease(cluster, scope.node_lease))
+        budgets = group.create_task(
+            _read_budgets(cluster, ensemble_namespaces | scope.namespaces, allow_cached=scope.allows_cached)
+        )
+        gate_task = (
+            group.create_task(
+                _read_gate_objects(cluster, ensemble_namespaces, snapshot, allow_cached=scope.allows_cached)
+            )
+            if scope.for_gates
+            else None
+        )
+    snapshot = replace(
+        snapshot,
+        target_nodes=target_nodes.result(),
+        pods_by_node=pods_by_node.result(),
+        budgets=budgets.result(),
+        node_lease=node_lease.result(),
     )
-    if decided is not None:
-        found = decided.result()
-        facts = replace(
-            facts,
-            nodes=found.nodes,
-            claims=found.claims,
-            volumes=found.volumes,
-            statefulsets=found.statefulsets,
-            leases=found.leases,
+    if gate_task is not None:
+        gate_objects = gate_task.result()
+        snapshot = replace(
+            snapshot,
+            nodes=gate_objects.nodes,
+            claims=gate_objects.claims,
+            volumes=gate_objects.volumes,
+            statefulsets=gate_objects.statefulsets,
+            leases=gate_objects.leases,
         )
-    return facts
+    return snapshot
 
 
-async def _node_lease(cluster: KubeClient, node: str) -> Reading[Lease]:
+async def _read_node_lease(cluster: KubeClient, node: str) -> Observation[Lease]:
     if not node:
-        return Reading()
-    return await await_reading(cluster.get_lease(NODE_LEASE_NAMESPACE, node), f"Lease {NODE_LEASE_NAMESPACE}/{node}")
+        return Observation()
+    return await observe(cluster.get_lease(NODE_LEASE_NAMESPACE, node), f"Lease {NODE_LEASE_NAMESPACE}/{node}")
 
 
-async def _objects(cluster: KubeClient, scope: Scope, facts: Facts, plain: asyncio.Task[Facts], early: _Begun) -> Facts:
-    """Everything from the API server."""
-    facts = replace(await plain, pods=facts.pods)
+async def _read_objects(
+    cluster: KubeClient,
+    scope: SnapshotScope,
+    snapshot: ClusterSnapshot,
+    base_objects: asyncio.Task[ClusterSnapshot],
+    prefetch: _Prefetch,
+) -> ClusterSnapshot:
+    """Read everything that comes from the API server."""
+    snapshot = replace(await base_objects, pods=snapshot.pods)
     async with asyncio.TaskGroup() as group:
-        room = group.create_task(_room(cluster, scope, facts, early)) if scope.decide else None
-        sorting = group.create_task(_sorting(cluster, scope, facts)) if scope.select else None
-        allowed = group.create_task(_permissions(cluster, scope, facts)) if scope.permissions else None
-    if sorting is not None:
-        found = sorting.result()
-        facts = replace(facts, owners=found.owners, budgets=found.budgets, statefulsets=found.statefulsets)
-    if room is not None:
-        seen = room.result()
-        facts = replace(facts, on_node=seen.on_node, labelled=seen.labelled, attach=seen.attach)
-    if scope.everywhere and scope.select:
-        facts = await _room_for_others(cluster, scope, facts)
-    if allowed is not None:
-        facts = replace(facts, permissions=allowed.result())
-    return facts
+        capacity_task = (
+            group.create_task(_read_member_capacity(cluster, scope, snapshot, prefetch)) if scope.for_gates else None
+        )
+        filter_task = (
+            group.create_task(_read_drain_filter_objects(cluster, scope, snapshot)) if scope.for_drain_filters else None
+        )
+        permissions_task = group.create_task(_read_permissions(cluster, scope, snapshot)) if scope.permissions else None
+    if filter_task is not None:
+        filter_objects = filter_task.result()
+        snapshot = replace(
+            snapshot,
+            owners=filter_objects.owners,
+            budgets=filter_objects.budgets,
+            statefulsets=filter_objects.statefulsets,
+        )
+    if capacity_task is not None:
+        capacity = capacity_task.result()
+        snapshot = replace(
+            snapshot,
+            pods_by_node=capacity.pods_by_node,
+            pods_by_query=capacity.pods_by_query,
+            attach_limits=capacity.attach_limits,
+        )
+    if scope.exhaustive and scope.for_drain_filters:
+        snapshot = await _read_other_capacity(cluster, scope, snapshot)
+    if permissions_task is not None:
+        snapshot = replace(snapshot, permissions=permissions_task.result())
+    return snapshot
 
 
-async def _budgets(
-    cluster: KubeClient, namespaces: Iterable[str], *, waiting: bool = False
-) -> dict[str, Reading[tuple[DisruptionBudget, ...]]]:
+async def _read_budgets(
+    cluster: KubeClient, namespaces: Iterable[str], *, allow_cached: bool = False
+) -> dict[str, Observation[tuple[DisruptionBudget, ...]]]:
     reads = {
-        n: await_reading(cluster.list_budgets(n, allow_cached=waiting), f"budgets of {n}") for n in sorted(namespaces)
+        n: observe(cluster.list_budgets(n, allow_cached=allow_cached), f"budgets of {n}") for n in sorted(namespaces)
     }
     return await gather_by_key(reads)
 
 
-async def _statefulsets(
-    cluster: KubeClient, namespaces: Iterable[str], *, waiting: bool = False
-) -> dict[str, Reading[tuple[StatefulSet, ...]]]:
+async def _read_statefulsets(
+    cluster: KubeClient, namespaces: Iterable[str], *, allow_cached: bool = False
+) -> dict[str, Observation[tuple[StatefulSet, ...]]]:
     reads = {
-        n: await_reading(cluster.list_statefulsets(n, allow_cached=waiting), f"StatefulSets of {n}")
+        n: observe(cluster.list_statefulsets(n, allow_cached=allow_cached), f"StatefulSets of {n}")
         for n in sorted(namespaces)
     }
     return await gather_by_key(reads)
 
 
-async def _decisive(cluster: KubeClient, namespaces: set[str], facts: Facts, *, waiting: bool) -> Facts:
+async def _read_gate_objects(
+    cluster: KubeClient, namespaces: set[str], snapshot: ClusterSnapshot, *, allow_cached: bool
+) -> ClusterSnapshot:
     async with asyncio.TaskGroup() as group:
-        sets = group.create_task(_statefulsets(cluster, namespaces, waiting=waiting))
-        nodes = group.create_task(await_reading(cluster.list_nodes(), "nodes"))
-        volumes = group.create_task(await_reading(cluster.list_volumes(), "volumes"))
+        statefulsets = group.create_task(_read_statefulsets(cluster, namespaces, allow_cached=allow_cached))
+        nodes = group.create_task(observe(cluster.list_nodes(), "nodes"))
+        volumes = group.create_task(observe(cluster.list_volumes(), "volumes"))
         claims = group.create_task(
-            gather_by_key({n: await_reading(cluster.list_claims(n), f"claims of {n}") for n in namespaces})
+            gather_by_key({n: observe(cluster.list_claims(n), f"claims of {n}") for n in namespaces})
         )
         leases = group.create_task(
-            gather_by_key(
-                {n: await_reading(cluster.get_lease(n, LEASE_NAME), f"lease {n}/{LEASE_NAME}") for n in namespaces}
-            )
+            gather_by_key({n: observe(cluster.get_lease(n, LEASE_NAME), f"lease {n}/{LEASE_NAME}") for n in namespaces})
         )
     return replace(
-        facts,
-        statefulsets=sets.result(),
+        snapshot,
+        statefulsets=statefulsets.result(),
         nodes=nodes.result(),
         volumes=volumes.result(),
         claims=claims.result(),
@@ -260,75 +311,89 @@ async def _decisive(cluster: KubeClient, namespaces: set[str], facts: Facts, *, 
     )
 
 
-async def _room(cluster: KubeClient, scope: Scope, facts: Facts, begun: _Begun) -> Facts:
-    """What it takes to tell where the members of the nodes at work can land."""
-    listed = {(e.namespace, e.statefulset.selector): facts.pods[e.key] for e in scope.ensembles if not e.owner_groups}
-    known = {(space, selector): read for (space, selector), read in listed.items() if selector is not None}
-    leaving = {n: [p for e in scope.ensembles for p in facts.members_pods(e) if p.node == n] for n in scope.nodes}
-    rooms = Rooms(cluster, leaving, begun.on_node, scope.hopeful, everywhere=scope.everywhere)
-    return await look_for_room(rooms, replace(facts, labelled=known))
+async def _read_member_capacity(
+    cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot, prefetch: _Prefetch
+) -> ClusterSnapshot:
+    """Read what is needed to find where the members on the target nodes can be scheduled."""
+    pods_by_selector = {
+        (e.namespace, e.statefulset.selector): snapshot.pods[e.key] for e in scope.ensembles if not e.owner_groups
+    }
+    pods_by_query = {
+        (namespace, selector): observation
+        for (namespace, selector), observation in pods_by_selector.items()
+        if selector is not None
+    }
+    leaving = {n: [p for e in scope.ensembles for p in snapshot.get_member_pods(e) if p.node == n] for n in scope.nodes}
+    search = CapacitySearch(cluster, leaving, prefetch.pods_by_node, scope.preferred_nodes, exhaustive=scope.exhaustive)
+    return await read_capacity(search, replace(snapshot, pods_by_query=pods_by_query))
 
 
-async def _room_for_others(cluster: KubeClient, scope: Scope, facts: Facts) -> Facts:
-    """Look for room for other pods that share a node and a PDB, because their drain can deadlock."""
+async def _read_other_capacity(cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot) -> ClusterSnapshot:
+    """Search for capacity for other pods that share a node and a PDB, because their drain can deadlock."""
     leaving: dict[str, list[Pod]] = {}
     for node in scope.nodes:
-        pods = facts.on_node[node].value or ()
-        for budget in (budget for listed in facts.budgets.values() for budget in listed.value or ()):
+        pods = snapshot.pods_by_node[node].value or ()
+        for budget in (budget for observation in snapshot.budgets.values() for budget in observation.value or ()):
             covered = [pod for pod in pods if budget.covers(pod)]
             others = [pod for pod in covered if not any(ensemble.owns(pod) for ensemble in scope.ensembles)]
             if others and len(covered) > 1:
                 leaving.setdefault(node, []).extend(others)
     if not leaving:
-        return facts
-    namespaces = {pod.namespace for pods in leaving.values() for pod in pods if pod.spec.claims} - facts.claims.keys()
-    claims = await gather_by_key(
-        {n: await_reading(cluster.list_claims(n), f"claims of {n}") for n in sorted(namespaces)}
-    )
-    facts = replace(facts, claims={**facts.claims, **claims})
-    return await look_for_room(Rooms(cluster, leaving, {}, everywhere=True), facts)
+        return snapshot
+    namespaces = {
+        pod.namespace for pods in leaving.values() for pod in pods if pod.spec.claims
+    } - snapshot.claims.keys()
+    claims = await gather_by_key({n: observe(cluster.list_claims(n), f"claims of {n}") for n in sorted(namespaces)})
+    snapshot = replace(snapshot, claims={**snapshot.claims, **claims})
+    return await read_capacity(CapacitySearch(cluster, leaving, {}, exhaustive=True), snapshot)
 
 
-async def _sorting(cluster: KubeClient, scope: Scope, facts: Facts) -> Facts:
-    pods = [pod for name in scope.nodes for pod in facts.on_node[name].value or ()]
-    sets = {p.namespace for p in pods if p.owner is not None and p.owner.kind == "StatefulSet"}
-    daemons = {
+async def _read_drain_filter_objects(
+    cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot
+) -> ClusterSnapshot:
+    pods = [pod for name in scope.nodes for pod in snapshot.pods_by_node[name].value or ()]
+    statefulset_namespaces = {p.namespace for p in pods if p.owner is not None and p.owner.kind == "StatefulSet"}
+    daemonsets = {
         OwnerKey(p.namespace, p.owner.kind, p.owner.name): p.owner
         for p in pods
         if p.owner is not None and p.owner.kind == "DaemonSet"
     }
     async with asyncio.TaskGroup() as group:
-        # Always a list: the review finds its ensembles here, and a watch that is behind would hide a new one.
-        more = group.create_task(_statefulsets(cluster, sets - facts.statefulsets.keys()))
-        unread = {p.namespace for p in pods} - facts.budgets.keys()
-        budgets = group.create_task(_budgets(cluster, unread, waiting=scope.waits))
+        # Never use the cache. The review finds its ensembles here, and a lagging watch would hide a new one.
+        statefulsets = group.create_task(
+            _read_statefulsets(cluster, statefulset_namespaces - snapshot.statefulsets.keys())
+        )
+        unread = {p.namespace for p in pods} - snapshot.budgets.keys()
+        budgets = group.create_task(_read_budgets(cluster, unread, allow_cached=scope.allows_cached))
         owners = group.create_task(
             gather_by_key(
                 {
-                    key: await_reading(
-                        cluster.owner_exists(key.namespace, key.kind, owner.api_version, key.name), key.name
-                    )
-                    for key, owner in daemons.items()
+                    key: observe(cluster.owner_exists(key.namespace, key.kind, owner.api_version, key.name), key.name)
+                    for key, owner in daemonsets.items()
                 }
             )
         )
     return replace(
-        facts,
-        statefulsets={**facts.statefulsets, **more.result()},
-        budgets={**facts.budgets, **budgets.result()},
+        snapshot,
+        statefulsets={**snapshot.statefulsets, **statefulsets.result()},
+        budgets={**snapshot.budgets, **budgets.result()},
         owners=owners.result(),
     )
 
 
-async def _permissions(cluster: KubeClient, scope: Scope, facts: Facts) -> dict[str, Reading[bool]]:
-    """What a run will need, asked for by SelfSubjectAccessReview."""
-    asked = {"patch nodes": cluster.check_access("patch", "nodes")}
-    pods = {p.namespace for name in scope.nodes for p in facts.on_node[name].value or () if p.owner is not None}
-    own = {part.namespace for e in scope.ensembles for part in e.parts}
-    for namespace in sorted(pods | own):
-        asked[f"create pods/eviction in {namespace}"] = cluster.check_access("create", "pods", namespace, "eviction")
-    for namespace in sorted(own):
+async def _read_permissions(
+    cluster: KubeClient, scope: SnapshotScope, snapshot: ClusterSnapshot
+) -> dict[str, Observation[bool]]:
+    """Check the permissions that a run needs, using SelfSubjectAccessReview."""
+    reviews = {"patch nodes": cluster.check_access("patch", "nodes")}
+    pod_namespaces = {
+        p.namespace for name in scope.nodes for p in snapshot.pods_by_node[name].value or () if p.owner is not None
+    }
+    ensemble_namespaces = {part.namespace for e in scope.ensembles for part in e.parts}
+    for namespace in sorted(pod_namespaces | ensemble_namespaces):
+        reviews[f"create pods/eviction in {namespace}"] = cluster.check_access("create", "pods", namespace, "eviction")
+    for namespace in sorted(ensemble_namespaces):
         for verb in ("create", "update"):
-            words = f"{verb} leases.coordination.k8s.io in {namespace}"
-            asked[words] = cluster.check_access(verb, "leases.coordination.k8s.io", namespace)
-    return await gather_by_key({words: await_reading(reply, words) for words, reply in asked.items()})
+            permission = f"{verb} leases.coordination.k8s.io in {namespace}"
+            reviews[permission] = cluster.check_access(verb, "leases.coordination.k8s.io", namespace)
+    return await gather_by_key({permission: observe(reply, permission) for permission, reply in reviews.items()})

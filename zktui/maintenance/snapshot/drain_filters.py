@@ -1,6 +1,6 @@
-"""Which pods of a node a drain moves: kubectl drain's own filters, with every finding kept.
+"""Decide which pods of a node a drain evicts, using the filters of `kubectl drain`.
 
-Source: k8s.io/kubectl/pkg/drain (filters.go). kubectl reports only the last warning of a pod; here all of them stay.
+Source: k8s.io/kubectl/pkg/drain (filters.go). kubectl reports only a pod's last warning, whereas all are kept here.
 """
 
 from __future__ import annotations
@@ -15,186 +15,242 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.overrides import NO_OVERRIDE
 from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.grace_period import with_its_grace
-from zktui.maintenance.model.run import Finding, Level, Needs, Options, PodVerdict, Verdict
-from zktui.maintenance.model.unknown_servers import code_of, looks_like_a_server
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, OwnerKey
+from zktui.maintenance.model.grace_period import refuse_zero_grace
+from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, PodDrainVerdict, RemedyKind
+from zktui.maintenance.model.unknown_servers import find_server_evidence, format_unknown_server_code
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, OwnerKey
 
-_DAEMONSET_GROUP = "apps/v1"
-_FINISHED = ("Succeeded", "Failed")
-BUDGET_WAITS = "budget-waits"
-NEVER_GOES = "budget-never"
-"""Accepts that a run waits for a pod whose budget can never allow its eviction. `--yes` says so, too."""
-
-
-class Selected(Struct, frozen=True):
-    """A node's pods by what becomes of them."""
-
-    members: tuple[tuple[Ensemble, Pod, PodVerdict], ...]
-    others: tuple[tuple[Pod, PodVerdict], ...]
+_DAEMONSET_API_VERSION = "apps/v1"
+_FINISHED_PHASES = ("Succeeded", "Failed")
+BUDGET_WAITS_CODE = "budget-waits"
+BUDGET_NEVER_CODE = "budget-never"
+"""Acknowledges that the run waits for a pod whose PDB can never allow its eviction. `--yes` also does."""
 
 
-def select(facts: Facts, node: str, ensembles: Iterable[Ensemble], options: Options) -> Selected:
-    """Sort the pods of a node into members and others. Raises ValueError when --pod-selector can't be understood."""
+class DrainSelection(Struct, frozen=True):
+    """A node's pods with their drain verdicts, split into ensemble members and other pods."""
+
+    members: tuple[tuple[Ensemble, Pod, PodDrainVerdict], ...]
+    others: tuple[tuple[Pod, PodDrainVerdict], ...]
+
+
+def classify_pods(
+    snapshot: ClusterSnapshot, node: str, ensembles: Iterable[Ensemble], options: Options
+) -> DrainSelection:
+    """Split a node's pods into members and others. Raise ValueError if `--pod-selector` is invalid."""
     selector = parse_selector(options.pod_selector)
-    known = tuple(ensembles)
-    members: list[tuple[Ensemble, Pod, PodVerdict]] = []
-    others: list[tuple[Pod, PodVerdict]] = []
-    listed = facts.on_node.get(node)
-    for pod in (listed.value if listed else None) or ():
-        verdict = judge_pod(pod, facts, selector, options)
-        ensemble = next((e for e in known if e.owns(pod)), None)
+    known_ensembles = tuple(ensembles)
+    members: list[tuple[Ensemble, Pod, PodDrainVerdict]] = []
+    others: list[tuple[Pod, PodDrainVerdict]] = []
+    observation = snapshot.pods_by_node.get(node)
+    for pod in (observation.value if observation else None) or ():
+        verdict = evaluate_pod(pod, snapshot, selector, options)
+        ensemble = next((e for e in known_ensembles if e.owns(pod)), None)
         if ensemble is None:
-            others.append((pod, _with_its_budget(pod, _if_a_server(pod, verdict, options), facts, options)))
+            others.append(
+                (pod, _add_budget_finding(pod, _guard_unknown_server(pod, verdict, options), snapshot, options))
+            )
         else:
-            members.append((ensemble, pod, with_its_grace(verdict, options)))
-    return Selected(tuple(members), tuple(others))
+            members.append((ensemble, pod, refuse_zero_grace(verdict, options)))
+    return DrainSelection(tuple(members), tuple(others))
 
 
-def judge_pod(pod: Pod, facts: Facts, selector: Selector, options: Options) -> PodVerdict:
-    """One pod's verdict. A pod that stays keeps no other finding than why: the rest does not matter for it."""
-    stays = _stays(pod, selector, options, facts.wall)
-    if stays is not None:
-        return PodVerdict(pod.key, Verdict.STAY, (stays,))
-    daemon = _daemonset(pod, facts, options)
-    if daemon is not None and daemon.code == "daemonset" and daemon.level is Level.INFO:
-        return PodVerdict(pod.key, Verdict.STAY, (daemon,))
-    found = [f for f in (daemon, _empty_dir(pod, options), _unmanaged(pod, options), _two_budgets(pod, facts)) if f]
+def evaluate_pod(pod: Pod, snapshot: ClusterSnapshot, selector: Selector, options: Options) -> PodDrainVerdict:
+    """Return the drain verdict for one pod. For a pod that is skipped, the only finding is the reason for that."""
+    skip_finding = _check_skipped(pod, selector, options, snapshot.timestamp)
+    if skip_finding is not None:
+        return PodDrainVerdict(pod.key, DrainAction.SKIP, (skip_finding,))
+    daemonset_finding = _check_daemonset(pod, snapshot, options)
+    if (
+        daemonset_finding is not None
+        and daemonset_finding.code == "daemonset"
+        and daemonset_finding.level is FindingLevel.INFO
+    ):
+        return PodDrainVerdict(pod.key, DrainAction.SKIP, (daemonset_finding,))
+    findings = [
+        f
+        for f in (
+            daemonset_finding,
+            _check_empty_dir(pod, options),
+            _check_unmanaged(pod, options),
+            _check_multiple_budgets(pod, snapshot),
+        )
+        if f
+    ]
     if pod.is_finished:
-        found.append(Finding(Level.INFO, f"finished ({pod.phase}): it is removed", code="finished"))
+        findings.append(Finding(FindingLevel.INFO, f"finished ({pod.phase}): it is removed", code="finished"))
     if pod.is_terminating:
-        found.append(Finding(Level.INFO, "is terminating already: it is waited for", code="terminating"))
-    refused = any(finding.level is Level.STOP for finding in found)
-    return PodVerdict(pod.key, Verdict.REFUSE if refused else Verdict.EVICT, tuple(found))
+        findings.append(Finding(FindingLevel.INFO, "is terminating already: it is waited for", code="terminating"))
+    refused = any(finding.level is FindingLevel.STOP for finding in findings)
+    return PodDrainVerdict(pod.key, DrainAction.REFUSE if refused else DrainAction.EVICT, tuple(findings))
 
 
-def _stays(pod: Pod, selector: Selector, options: Options, wall: float) -> Finding | None:
+def _check_skipped(pod: Pod, selector: Selector, options: Options, timestamp: float) -> Finding | None:
     if not selector.matches(pod.labels):
-        return Finding(Level.INFO, f"not selected by --pod-selector {options.pod_selector}", code="not-selected")
+        return Finding(FindingLevel.INFO, f"not selected by --pod-selector {options.pod_selector}", code="not-selected")
     if pod.mirror:
-        return Finding(Level.INFO, "a mirror pod: the kubelet runs it from a file on the node", code="mirror")
-    return overdue(pod, options, wall)
+        return Finding(FindingLevel.INFO, "a mirror pod: the kubelet runs it from a file on the node", code="mirror")
+    return check_delete_timeout(pod, options, timestamp)
 
 
-def overdue(pod: Pod, options: Options, wall: float) -> Finding | None:
-    """Why a terminating pod is not waited for any more, by --skip-wait-for-delete-timeout; None when it is.
+def check_delete_timeout(pod: Pod, options: Options, timestamp: float) -> Finding | None:
+    """Return a finding if `--skip-wait-for-delete-timeout` ends the wait for this terminating pod, or else None.
 
-    kubectl counts from the deletionTimestamp, which lies the grace period after the request, in whole seconds.
+    kubectl counts whole seconds from the deletionTimestamp, which is the time of the request plus the grace period.
     """
     limit = options.skip_wait_for_delete_timeout
     if limit <= 0 or pod.deleting_since is None:
         return None
-    past = int(wall - (pod.deleting_since + pod.deletion_grace))
-    if past <= limit:
+    overdue_seconds = int(timestamp - (pod.deleting_since + pod.deletion_grace))
+    if overdue_seconds <= limit:
         return None
-    text = f"terminating, {past} s past its deletionTimestamp: not waited for"
-    return Finding(Level.WARN, text, code="terminating")
+    text = f"terminating, {overdue_seconds} s past its deletionTimestamp: not waited for"
+    return Finding(FindingLevel.WARN, text, code="terminating")
 
 
-def _over(pod: Pod) -> bool:
-    """By its phase alone, as kubectl judges: also while it terminates, when `finished` is not said."""
-    return pod.phase in _FINISHED
+def _has_finished_phase(pod: Pod) -> bool:
+    """Return whether the pod has finished by its phase alone, as kubectl decides it.
+
+    Unlike `Pod.is_finished`, this is also true while the pod is terminating.
+    """
+    return pod.phase in _FINISHED_PHASES
 
 
-def _daemonset(pod: Pod, facts: Facts, options: Options) -> Finding | None:
-    if pod.owner is None or pod.owner.kind != "DaemonSet" or _over(pod):
+def _check_daemonset(pod: Pod, snapshot: ClusterSnapshot, options: Options) -> Finding | None:
+    if pod.owner is None or pod.owner.kind != "DaemonSet" or _has_finished_phase(pod):
         return None
-    if pod.owner.api_version not in ("", _DAEMONSET_GROUP):
-        return None  # another group's kind of that name is a controller like any other
+    if pod.owner.api_version not in ("", _DAEMONSET_API_VERSION):
+        return None  # A kind of that name in another API group is an ordinary controller.
     name = pod.owner.name
-    asked = facts.owners.get(OwnerKey(pod.namespace, "DaemonSet", name))
-    if asked is not None and (asked.absent or asked.value is False):
+    exists = snapshot.owners.get(OwnerKey(pod.namespace, "DaemonSet", name))
+    if exists is not None and (exists.absent or exists.value is False):
         if options.force:
-            return Finding(Level.WARN, f"its DaemonSet {name} does not exist: evicted by --force", code="orphan")
-        return Finding(Level.STOP, f"its DaemonSet {name} does not exist", "--force", "orphan", needs=Needs.OPTION)
-    if asked is None or asked.value is None:
-        why = asked.why if asked is not None else "not asked"
-        return Finding(Level.STOP, f"whether its DaemonSet {name} exists is not known: {why}", code="daemonset-unknown")
+            return Finding(FindingLevel.WARN, f"its DaemonSet {name} does not exist: evicted by --force", code="orphan")
+        return Finding(
+            FindingLevel.STOP,
+            f"its DaemonSet {name} does not exist",
+            "--force",
+            "orphan",
+            remedy_kind=RemedyKind.OPTION,
+        )
+    if exists is None or exists.value is None:
+        reason = exists.reason if exists is not None else "not asked"
+        return Finding(
+            FindingLevel.STOP, f"whether its DaemonSet {name} exists is not known: {reason}", code="daemonset-unknown"
+        )
     if options.ignore_daemonsets:
-        return Finding(Level.INFO, f"managed by DaemonSet {name}: ignored", code="daemonset")
+        return Finding(FindingLevel.INFO, f"managed by DaemonSet {name}: ignored", code="daemonset")
     text = f"managed by DaemonSet {name}, which would recreate it here"
-    return Finding(Level.STOP, text, "--ignore-daemonsets", "daemonset", needs=Needs.OPTION)
+    return Finding(FindingLevel.STOP, text, "--ignore-daemonsets", "daemonset", remedy_kind=RemedyKind.OPTION)
 
 
-def _empty_dir(pod: Pod, options: Options) -> Finding | None:
-    if not pod.spec.empty_dirs or _over(pod):
+def _check_empty_dir(pod: Pod, options: Options) -> Finding | None:
+    if not pod.spec.empty_dirs or _has_finished_phase(pod):
         return None
     names = ", ".join(pod.spec.empty_dirs)
     if options.delete_emptydir_data:
-        return Finding(Level.WARN, f"the data in its emptyDir {names} is deleted", code="emptydir")
+        return Finding(FindingLevel.WARN, f"the data in its emptyDir {names} is deleted", code="emptydir")
     return Finding(
-        Level.STOP, f"its emptyDir {names} would be deleted", "--delete-emptydir-data", "emptydir", needs=Needs.OPTION
+        FindingLevel.STOP,
+        f"its emptyDir {names} would be deleted",
+        "--delete-emptydir-data",
+        "emptydir",
+        remedy_kind=RemedyKind.OPTION,
     )
 
 
-def _unmanaged(pod: Pod, options: Options) -> Finding | None:
-    if pod.owner is not None or _over(pod):
+def _check_unmanaged(pod: Pod, options: Options) -> Finding | None:
+    if pod.owner is not None or _has_finished_phase(pod):
         return None
     if options.force:
-        return Finding(Level.WARN, "no controller: it will not be recreated (--force)", code="unmanaged")
-    return Finding(Level.STOP, "no controller: it would not be recreated", "--force", "unmanaged", needs=Needs.OPTION)
+        return Finding(FindingLevel.WARN, "no controller: it will not be recreated (--force)", code="unmanaged")
+    return Finding(
+        FindingLevel.STOP,
+        "no controller: it would not be recreated",
+        "--force",
+        "unmanaged",
+        remedy_kind=RemedyKind.OPTION,
+    )
 
 
-def _two_budgets(pod: Pod, facts: Facts) -> Finding | None:
-    """The eviction handler answers 500 when more than one budget covers a pod, unless it is not counted at all."""
+def _check_multiple_budgets(pod: Pod, snapshot: ClusterSnapshot) -> Finding | None:
+    """Report a pod that several PDBs cover. The eviction handler responds with 500, unless PDBs ignore the pod."""
     if pod.phase in ("Pending", "Succeeded", "Failed") or pod.is_terminating:
         return None
-    names = sorted(b.name for b in find_pod_budgets(pod, facts.budgets_in(pod.namespace).value or ()))
+    names = sorted(b.name for b in find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ()))
     if len(names) < 2:
         return None
     text = f"covered by more than one budget ({', '.join(names)}): the server refuses to evict it"
-    return Finding(Level.STOP, text, "let one budget cover it", "two-budgets")
+    return Finding(FindingLevel.STOP, text, "let one budget cover it", "two-budgets")
 
 
-def _if_a_server(pod: Pod, verdict: PodVerdict, options: Options) -> PodVerdict:
-    """Nobody can tell what the quorum of an unknown ensemble allows: such a pod goes by its typed name alone."""
-    if verdict.verdict is Verdict.STAY or _over(pod):
-        return verdict
-    why = looks_like_a_server(pod)
-    if not why:
-        return _as_said(pod, verdict)
-    code = code_of(pod)
-    text = f"looks like a ZooKeeper server of an unknown ensemble ({why[0]})"
-    after = "it is evicted alone, and the next one once its successor serves"
-    if pod.owner is None:
-        after = "once evicted it never comes back, and no other one is evicted after it"
-    if pod.is_terminating:
-        told = Finding(Level.INFO, f"{text}: no other one is evicted before its successor serves", code=code)
-    elif code in options.acknowledged:
-        told = Finding(Level.WARN, f"{text}: {after}", code=code, acknowledge=True)
-    else:
-        told = Finding(
-            Level.STOP, f"{text}: {after}", f"--acknowledge {code}", code, acknowledge=True, needs=Needs.OPTION
-        )
-    refused = told.level is Level.STOP or verdict.verdict is Verdict.REFUSE
-    judged = PodVerdict(verdict.pod, Verdict.REFUSE if refused else Verdict.EVICT, (told, *verdict.findings))
-    return with_its_grace(judged, options)
+def _guard_unknown_server(pod: Pod, verdict: PodDrainVerdict, options: Options) -> PodDrainVerdict:
+    """Require an acknowledgment by name for a pod that looks like a server of an unknown ensemble.
 
-
-def _as_said(pod: Pod, verdict: PodVerdict) -> PodVerdict:
-    """Anyone who reads the review may not be who has said that it is none."""
-    said = pod.override.zookeeper
-    if said is None or not looks_like_a_server(replace(pod, override=NO_OVERRIDE)):
-        return verdict
-    text = f"looks like a ZooKeeper server, and is evicted like any other pod: {said.source}"
-    return replace(verdict, findings=(Finding(Level.WARN, text, code="said-none"), *verdict.findings))
-
-
-def _with_its_budget(pod: Pod, verdict: PodVerdict, facts: Facts, options: Options) -> PodVerdict:
-    """Members have a gate for it. For any other pod whose budget is closed the drain waits, as kubectl's does.
-
-    One that can never open is to be accepted first, unless a timeout ends the run.
+    There is no way to know what that ensemble's quorum allows.
     """
-    judged = predict_eviction(pod, facts.budgets_in(pod.namespace).value or ())
-    if verdict.verdict is not Verdict.EVICT or judged.allowance not in (EvictionAllowance.NO, EvictionAllowance.STALE):
+    if verdict.action is DrainAction.SKIP or _has_finished_phase(pod):
         return verdict
-    text = f"{judged.reason}: the members of its node wait until it can be evicted"
-    closed = Finding(Level.WARN, text, "its budget allows a disruption", BUDGET_WAITS)
-    budget = judged.budget
-    never = budget is not None and budget.is_current and 0 < budget.expected_pods <= budget.desired_healthy
-    if budget is not None and never and options.timeout <= 0:
-        needs = f"needs {budget.desired_healthy} of {budget.expected_pods}"
-        text = f"{budget.name} never allows a disruption ({needs}): {pod.name} stays, and the run waits for it"
-        unblock = f"--acknowledge {NEVER_GOES}; or change {budget.name}; or --timeout"
-        closed = Finding(Level.WARN, text, unblock, NEVER_GOES, acknowledge=True, needs=Needs.OPTION)
-    return replace(verdict, findings=(*verdict.findings, closed))
+    signs = find_server_evidence(pod)
+    if not signs:
+        return _warn_about_override(pod, verdict)
+    code = format_unknown_server_code(pod)
+    text = f"looks like a ZooKeeper server of an unknown ensemble ({signs[0]})"
+    consequence = "it is evicted alone, and the next one once its successor serves"
+    if pod.owner is None:
+        consequence = "once evicted it never comes back, and no other one is evicted after it"
+    if pod.is_terminating:
+        finding = Finding(FindingLevel.INFO, f"{text}: no other one is evicted before its successor serves", code=code)
+    elif code in options.acknowledged:
+        finding = Finding(FindingLevel.WARN, f"{text}: {consequence}", code=code, needs_acknowledgment=True)
+    else:
+        finding = Finding(
+            FindingLevel.STOP,
+            f"{text}: {consequence}",
+            f"--acknowledge {code}",
+            code,
+            needs_acknowledgment=True,
+            remedy_kind=RemedyKind.OPTION,
+        )
+    refused = finding.level is FindingLevel.STOP or verdict.action is DrainAction.REFUSE
+    guarded = PodDrainVerdict(
+        verdict.pod, DrainAction.REFUSE if refused else DrainAction.EVICT, (finding, *verdict.findings)
+    )
+    return refuse_zero_grace(guarded, options)
+
+
+def _warn_about_override(pod: Pod, verdict: PodDrainVerdict) -> PodDrainVerdict:
+    """Add a warning if only an override marks the pod as not ZooKeeper, since the reviewer may not have set it."""
+    override = pod.override.zookeeper
+    if override is None or not find_server_evidence(replace(pod, override=NO_OVERRIDE)):
+        return verdict
+    text = f"looks like a ZooKeeper server, and is evicted like any other pod: {override.source}"
+    return replace(verdict, findings=(Finding(FindingLevel.WARN, text, code="said-none"), *verdict.findings))
+
+
+def _add_budget_finding(
+    pod: Pod, verdict: PodDrainVerdict, snapshot: ClusterSnapshot, options: Options
+) -> PodDrainVerdict:
+    """Add a warning if the PDB of a non-member pod blocks its eviction. Members have a gate for that instead.
+
+    The drain waits for such a pod, as kubectl's does. A PDB that can never allow the eviction must be acknowledged
+    first, unless a timeout ends the run.
+    """
+    budget_verdict = predict_eviction(pod, snapshot.get_budgets(pod.namespace).value or ())
+    if verdict.action is not DrainAction.EVICT or budget_verdict.allowance not in (
+        EvictionAllowance.NO,
+        EvictionAllowance.STALE,
+    ):
+        return verdict
+    text = f"{budget_verdict.reason}: the members of its node wait until it can be evicted"
+    finding = Finding(FindingLevel.WARN, text, "its budget allows a disruption", BUDGET_WAITS_CODE)
+    budget = budget_verdict.budget
+    never_allows = budget is not None and budget.is_current and 0 < budget.expected_pods <= budget.desired_healthy
+    if budget is not None and never_allows and options.timeout <= 0:
+        requirement = f"needs {budget.desired_healthy} of {budget.expected_pods}"
+        text = f"{budget.name} never allows a disruption ({requirement}): {pod.name} stays, and the run waits for it"
+        remedy = f"--acknowledge {BUDGET_NEVER_CODE}; or change {budget.name}; or --timeout"
+        finding = Finding(
+            FindingLevel.WARN, text, remedy, BUDGET_NEVER_CODE, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION
+        )
+    return replace(verdict, findings=(*verdict.findings, finding))

@@ -20,97 +20,101 @@ from zktui.core.zookeeper.processes import SERVER_MAIN_CLASSES
 from zktui.maintenance.snapshot.x509 import Certificate, build_chain, parse_certificate
 
 EXEC_TIMEOUT = 4.0
-"""Each command gets this many seconds."""
+"""The time limit in seconds for each command."""
 MAX_CANDIDATES = 3
 """At most this many configuration files, and this many mounted certificates, are read in one pod."""
 
-_MAIN_CLASS = f"({'|'.join(SERVER_MAIN_CLASSES)}) +([^ ]+)"
-_KEY_STORE = r"ssl\.quorum\.keyStore\.(location|passwordPath)"
-_PROPERTY = rf"-Dzookeeper\.{_KEY_STORE}=([^ ]+)"
-_SETTING = rf"^[[:space:]]*(sslQuorum|{_KEY_STORE})[[:space:]=:]"
-_BEGIN, _END = "-----BEGINCERTIFICATE-----", "-----ENDCERTIFICATE-----"
+_MAIN_CLASS_PATTERN = f"({'|'.join(SERVER_MAIN_CLASSES)}) +([^ ]+)"
+_KEY_STORE_PATTERN = r"ssl\.quorum\.keyStore\.(location|passwordPath)"
+_PROPERTY_PATTERN = rf"-Dzookeeper\.{_KEY_STORE_PATTERN}=([^ ]+)"
+_SETTING_PATTERN = rf"^[[:space:]]*(sslQuorum|{_KEY_STORE_PATTERN})[[:space:]=:]"
+_PEM_BEGIN, _PEM_END = "-----BEGINCERTIFICATE-----", "-----ENDCERTIFICATE-----"
 
 # A whole command line must stay in the pod, because it can hold a password.
-_ARGUMENTS = r"""cat /proc/[0-9]*/cmdline | tr '\0' ' ' | grep -a -o -E -e "$1" """
-_ONLY_CERTIFICATES = rf"""tr -d ' \t\r\n' | grep -a -o -E -e '{_BEGIN}[A-Za-z0-9+/=]+{_END}'"""
-_PEM = f"""cat "$1" | {_ONLY_CERTIFICATES}"""
+_GREP_ARGUMENTS_SCRIPT = r"""cat /proc/[0-9]*/cmdline | tr '\0' ' ' | grep -a -o -E -e "$1" """
+_CERTIFICATE_FILTER = rf"""tr -d ' \t\r\n' | grep -a -o -E -e '{_PEM_BEGIN}[A-Za-z0-9+/=]+{_PEM_END}'"""
+_READ_PEM_SCRIPT = f"""cat "$1" | {_CERTIFICATE_FILTER}"""
 # The last value wins, and zoo.cfg overrides a system property.
-_OPENSSL_STDIN = (
+_PASSWORD_PIPE = (
     r"""cat /proc/[0-9]*/cmdline "$3" | tr '\0' '\n' | sed -n -E """
     r"""-e 's/^(-Dzookeeper\.|[[:space:]]*)ssl\.quorum\.keyStore\.password[[:space:]]*[[:space:]=:][[:space:]]*//p' """
     r"""| tail -n 1 | sed -E -e 's/[[:space:]]+$//' -e 's/\\(.)/\1/g' | """
 )
 
 
-class Unreadable(Exception):
+class KeyStoreReadError(Exception):
     """Something in the pod cannot be read. The message is the reason."""
 
 
-class QuorumTls(Struct, frozen=True):
-    """These are the settings of a server that has `sslQuorum=true`. A path is empty if it is not set."""
+class QuorumTlsSettings(Struct, frozen=True):
+    """The settings of a server that has `sslQuorum=true`. A path is empty if it is not set."""
 
-    config: str
+    config_file: str
     key_store: str
     password_file: str
 
 
-class Expiry(Struct, frozen=True):
-    """This says when the certificate in a file expires. Times are seconds since the epoch."""
+class CertificateExpiry(Struct, frozen=True):
+    """The expiry date of the certificate in a file. Times are seconds since the epoch."""
 
     path: str
     not_after: float
     modified: float | None
-    """This is None if the file's modification time cannot be read."""
+    """The file's modification time, or None if it cannot be read."""
 
 
 class KeyStoreReader:
-    """Runs the commands in one member's container."""
+    """Reads the TLS settings and certificates of one member by running commands in its container."""
 
     def __init__(self, executor: PodExecutor, pod: Pod, container: str) -> None:
         self._executor = executor
         self._pod = pod
         self._container = container
 
-    async def read_settings(self) -> QuorumTls | None:
-        """Return None if the server does not use `sslQuorum`. Raise Unreadable if that is unknown."""
-        arguments = await self._run_script(_ARGUMENTS, f"{_MAIN_CLASS}|{_PROPERTY}")
+    async def read_settings(self) -> QuorumTlsSettings | None:
+        """Return the settings, or None if `sslQuorum` is off. Raise `KeyStoreReadError` if that is unknown."""
+        arguments = await self._run_script(_GREP_ARGUMENTS_SCRIPT, f"{_MAIN_CLASS_PATTERN}|{_PROPERTY_PATTERN}")
         # A wrapper script's command line can name the main class too, with a variable in place of the file.
         configs = dict.fromkeys(
-            _as_operand(path) for _, path in re.findall(_MAIN_CLASS, arguments.stdout.replace("\n", " "))
+            _as_operand(path) for _, path in re.findall(_MAIN_CLASS_PATTERN, arguments.stdout.replace("\n", " "))
         )
         reason = _missing_tool_reason(arguments) or "no server process names a configuration file"
         for config in list(configs)[:MAX_CANDIDATES]:
-            lines = await self._run("grep", "-a", "-E", "-e", _SETTING, config)
+            lines = await self._run("grep", "-a", "-E", "-e", _SETTING_PATTERN, config)
             if lines.exit_code > 1:
                 reason = f"{config} cannot be read"
                 continue
             # JAVA_TOOL_OPTIONS sets properties without showing on the command line.
             env = (value for c in self._pod.spec.containers if c.name == self._container for _, value in c.env)
-            settings = dict(re.findall(_PROPERTY, " ".join(" ".join((*env, arguments.stdout)).split())))
+            settings = dict(re.findall(_PROPERTY_PATTERN, " ".join(" ".join((*env, arguments.stdout)).split())))
             for key, value in re.findall(r"(\w+)[ \t]*[ \t=:][ \t]*(.*)", lines.stdout):
                 settings[key] = re.sub(r"\\(.)", r"\1", value.strip())
             if settings.get("sslQuorum", "").lower() != "true":
                 return None
-            return QuorumTls(config, _as_operand(settings.get("location", "")), settings.get("passwordPath", ""))
-        raise Unreadable(reason)
+            return QuorumTlsSettings(
+                config, _as_operand(settings.get("location", "")), settings.get("passwordPath", "")
+            )
+        raise KeyStoreReadError(reason)
 
-    async def read_expiry(self, tls: QuorumTls) -> Expiry:
-        """Read the key store, or else a mounted certificate. Raise Unreadable if neither can be read."""
+    async def read_expiry(self, tls: QuorumTlsSettings) -> CertificateExpiry:
+        """Read the key store, or else a mounted certificate. Raise `KeyStoreReadError` if neither can be read."""
         try:
             chain = build_chain(await self._read_key_store(tls))
-        except Unreadable as error:
+        except KeyStoreReadError as error:
             mounted = [expiry for path in await self._find_mounted(tls) if (expiry := await self._read_leaf(path))]
             if not mounted:
-                raise Unreadable(f"{error}, and no tls.crt or {self._pod.name}.crt is mounted") from error
+                raise KeyStoreReadError(f"{error}, and no tls.crt or {self._pod.name}.crt is mounted") from error
             return min(mounted, key=lambda expiry: expiry.not_after)
         not_after = min(certificate.not_after for certificate in chain)
-        return Expiry(tls.key_store, not_after, await self._read_modified(tls.key_store))
+        return CertificateExpiry(tls.key_store, not_after, await self._read_modified(tls.key_store))
 
-    async def _read_key_store(self, tls: QuorumTls) -> list[Certificate]:
-        """The content decides the format, because charts write PKCS12 files with the extension .jks."""
+    async def _read_key_store(self, tls: QuorumTlsSettings) -> list[Certificate]:
+        """Read the key store as PEM or PKCS12. The content decides, because charts give PKCS12 files the extension
+        .jks.
+        """
         if not tls.key_store:
-            raise Unreadable("ssl.quorum.keyStore.location is not set")
-        if certificates := _parse_certificates(await self._run_script(_PEM, tls.key_store)):
+            raise KeyStoreReadError("ssl.quorum.keyStore.location is not set")
+        if certificates := _parse_certificates(await self._run_script(_READ_PEM_SCRIPT, tls.key_store)):
             return certificates
         source = f"file:{tls.password_file}" if tls.password_file else "stdin"
         result = await self._run_openssl(tls, source)
@@ -121,41 +125,41 @@ class KeyStoreReader:
             result = await self._run_openssl(tls, source, "-legacy")
         if certificates := _parse_certificates(result):
             return certificates
-        raise Unreadable(_missing_tool_reason(result) or f"{tls.key_store} cannot be read as PEM or PKCS12")
+        raise KeyStoreReadError(_missing_tool_reason(result) or f"{tls.key_store} cannot be read as PEM or PKCS12")
 
-    async def _run_openssl(self, tls: QuorumTls, source: str, option: str = "") -> ExecResult:
-        script = f"""openssl pkcs12 -in "$1" -passin "$2" -nokeys {option} | {_ONLY_CERTIFICATES}"""
+    async def _run_openssl(self, tls: QuorumTlsSettings, source: str, option: str = "") -> ExecResult:
+        script = f"""openssl pkcs12 -in "$1" -passin "$2" -nokeys {option} | {_CERTIFICATE_FILTER}"""
         return await self._run_script(
-            (_OPENSSL_STDIN if source == "stdin" else "") + script, tls.key_store, source, tls.config
+            (_PASSWORD_PIPE if source == "stdin" else "") + script, tls.key_store, source, tls.config_file
         )
 
-    async def _find_mounted(self, tls: QuorumTls) -> list[str]:
+    async def _find_mounted(self, tls: QuorumTlsSettings) -> list[str]:
         """Return the mounted certificates that are most likely the quorum's: a pod can also have one for clients."""
-        beside = PurePosixPath(tls.key_store).parent
-        candidates = list(dict.fromkeys(self._list_candidates(beside)))
+        key_store_dir = PurePosixPath(tls.key_store).parent
+        candidates = list(dict.fromkeys(self._list_candidates(key_store_dir)))
         listed = (await self._run("ls", "-d", *candidates)).stdout.splitlines()
 
         def rank(path: str) -> tuple[bool, ...]:
             file = PurePosixPath(path)
-            return "quorum" in path, file.parent == beside, file.name != "tls.crt", "client" not in path
+            return "quorum" in path, file.parent == key_store_dir, file.name != "tls.crt", "client" not in path
 
         existing = [path for path in candidates if path in listed]
         return [path for path in existing if rank(path) == max(map(rank, existing))][:MAX_CANDIDATES]
 
-    def _list_candidates(self, beside: PurePosixPath) -> Iterator[str]:
+    def _list_candidates(self, key_store_dir: PurePosixPath) -> Iterator[str]:
         names = (f"{self._pod.name}.crt", "tls.crt")
-        for mount in (beside, *(PurePosixPath(path) for _, path in self._pod.spec.get_mounts(self._container))):
+        for mount in (key_store_dir, *(PurePosixPath(path) for _, path in self._pod.spec.get_mounts(self._container))):
             files = [mount] if mount.name in names else [mount / name for name in names]  # subPath mounts one file
             yield from (_as_operand(str(file)) for file in files)
 
-    async def _read_leaf(self, path: str) -> Expiry | None:
-        certificates = _parse_certificates(await self._run_script(_PEM, path))
+    async def _read_leaf(self, path: str) -> CertificateExpiry | None:
+        certificates = _parse_certificates(await self._run_script(_READ_PEM_SCRIPT, path))
         if not certificates:
             return None
-        return Expiry(path, build_chain(certificates)[0].not_after, await self._read_modified(path))
+        return CertificateExpiry(path, build_chain(certificates)[0].not_after, await self._read_modified(path))
 
     async def _read_modified(self, path: str) -> float | None:
-        with suppress(Unreadable, ValueError):
+        with suppress(KeyStoreReadError, ValueError):
             return int((await self._run("stat", "-L", "-c", "%Y", path)).stdout)
         return None
 
@@ -167,9 +171,11 @@ class KeyStoreReader:
         if isinstance(reply, Success):
             return reply.value
         if isinstance(reply, Rejection) and reply.is_forbidden:
-            raise Unreadable("no permission for pods/exec")
+            raise KeyStoreReadError("no permission for pods/exec")
         reason = failure_reason(reply)
-        raise Unreadable(f"the container has no {command[0]}" if "executable file not found" in reason else reason)
+        raise KeyStoreReadError(
+            f"the container has no {command[0]}" if "executable file not found" in reason else reason
+        )
 
 
 def _as_operand(path: str) -> str:
@@ -183,8 +189,8 @@ def _missing_tool_reason(result: ExecResult) -> str:
 
 
 def _parse_certificates(result: ExecResult) -> list[Certificate]:
-    """Return nothing if any certificate is malformed, because that one may be the leaf."""
+    """Parse the certificates in the output. Return none if any is malformed, because that one may be the leaf."""
     try:
-        return [parse_certificate(body) for body in re.findall(f"{_BEGIN}([^-]+){_END}", result.stdout)]
+        return [parse_certificate(body) for body in re.findall(f"{_PEM_BEGIN}([^-]+){_PEM_END}", result.stdout)]
     except ValueError:
         return []

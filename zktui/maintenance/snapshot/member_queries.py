@@ -1,4 +1,4 @@
-"""The questions that a survey puts to ZooKeeper servers."""
+"""The queries that are sent to ZooKeeper servers for a snapshot."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ from zktui.core.zookeeper.types import (
     Reports,
     ServerMode,
 )
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading, await_reading, gather_by_key
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, gather_by_key, observe
+from zktui.maintenance.snapshot.scope import SnapshotScope
 
 POLL_TIMEOUT = 1.2
-"""Seconds for a member's answer: with the pods' reading before it, still within the 2 s for which evidence holds."""
-LEAVING_TIMEOUT = 0.5
-"""Seconds for that of a terminating pod: it may serve to its last second, and what dies lets nobody wait."""
+"""The seconds to wait for a member's reply. With the pod list, this fits in the 2 s that evidence lasts."""
+TERMINATING_TIMEOUT = 0.5
+"""The seconds to wait for a terminating pod. It may serve until it exits, but must not delay the snapshot."""
 NOT_READY_TIMEOUT = 1.5
-"""Seconds for a member that is not Ready, including fallbacks. After that it counts as not serving."""
+"""The seconds to wait for a member that is not Ready, including fallbacks. After that it counts as not serving."""
 SYNC_TIMEOUT = 1.5
 
 
@@ -35,8 +35,8 @@ def has_responded(report: MemberReport) -> bool:
 
 async def poll_members(
     members: MemberClient,
-    scope: Scope,
-    facts: Facts,
+    scope: SnapshotScope,
+    snapshot: ClusterSnapshot,
     started: Mapping[str, asyncio.Task[MemberReport]],
     unresponsive: Reports,
 ) -> dict[str, MemberReport]:
@@ -44,11 +44,11 @@ async def poll_members(
     reports: dict[str, MemberReport] = {}
     running: dict[str, tuple[Ensemble, Pod]] = {}
     for ensemble in scope.ensembles:
-        for pod in facts.members_pods(ensemble):
+        for pod in snapshot.get_member_pods(ensemble):
             if pod.phase != "Running":
-                # There is no process to ask, and that is known as of now.
+                # There is no process to query, so this report is current.
                 reports[pod.uid] = MemberReport(
-                    pod.key, facts.at, ServerMode.UNREACHABLE, error=f"the pod is {pod.status}"
+                    pod.key, snapshot.at, ServerMode.UNREACHABLE, error=f"the pod is {pod.status}"
                 )
             elif pod.uid in unresponsive:
                 reports[pod.uid] = unresponsive[pod.uid]
@@ -57,55 +57,69 @@ async def poll_members(
     async with asyncio.TaskGroup() as group:
 
         def start(uid: str) -> asyncio.Task[MemberReport]:
-            return started.get(uid) or group.create_task(_poll_listed(members, scope, facts, *running[uid]))
+            return started.get(uid) or group.create_task(_poll_listed(members, scope, snapshot, *running[uid]))
 
-        first = scope.leaders | scope.proven
-        polls = {uid: start(uid) for uid, (_, pod) in running.items() if pod.is_terminating or uid in first}
+        polled_first = scope.leaders | scope.caught_up
+        polls = {uid: start(uid) for uid, (_, pod) in running.items() if pod.is_terminating or uid in polled_first}
         await asyncio.gather(*(poll for uid, poll in polls.items() if uid in scope.leaders))
         polls.update({uid: start(uid) for uid in running if uid not in polls})
         reports.update(await gather_by_key(polls))
     return reports
 
 
-async def _poll_listed(members: MemberClient, scope: Scope, facts: Facts, ensemble: Ensemble, pod: Pod) -> MemberReport:
+async def _poll_listed(
+    members: MemberClient, scope: SnapshotScope, snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod
+) -> MemberReport:
     """Poll a pod that was just listed. First contact with a hung server takes seconds, so that is cut short."""
-    is_suspect = not pod.ready and any(other.ready for other in facts.members_pods(ensemble))
+    is_suspect = not pod.ready and any(other.ready for other in snapshot.get_member_pods(ensemble))
     try:
         async with asyncio.timeout(NOT_READY_TIMEOUT if is_suspect else None):
             return await poll_member(members, scope, ensemble, pod)
     except TimeoutError:
         error = f"not Ready, and no answer in {NOT_READY_TIMEOUT:g} s"
-        return MemberReport(pod.key, facts.at, ServerMode.UNKNOWN, error=error, duration=NOT_READY_TIMEOUT)
+        return MemberReport(pod.key, snapshot.at, ServerMode.UNKNOWN, error=error, duration=NOT_READY_TIMEOUT)
 
 
-async def poll_member(members: MemberClient, scope: Scope, ensemble: Ensemble, pod: Pod) -> MemberReport:
-    """Gates want the details of all who stay: which voters each counts, and whom the leader has synced."""
-    detail = scope.sessions or scope.count_znodes or (scope.decide and not pod.is_terminating)
-    return await members.poll(ensemble, pod, LEAVING_TIMEOUT if pod.is_terminating else POLL_TIMEOUT, detail=detail)
+async def poll_member(members: MemberClient, scope: SnapshotScope, ensemble: Ensemble, pod: Pod) -> MemberReport:
+    """Poll one member.
+
+    Gates need details from all remaining members: their voter views, and the leader's synced followers.
+    """
+    detail = scope.sessions or scope.count_znodes or (scope.for_gates and not pod.is_terminating)
+    return await members.poll(ensemble, pod, TERMINATING_TIMEOUT if pod.is_terminating else POLL_TIMEOUT, detail=detail)
 
 
-async def sync_members(members: MemberClient, scope: Scope, facts: Facts, unresponsive: Reports) -> frozenset[str]:
-    uids = scope.sync - unresponsive.keys()
-    wanted = [(e, p) for e in scope.ensembles for p in facts.members_pods(e) if p.uid in uids]
-    replies = await asyncio.gather(*(members.check_synced_read(e, p, SYNC_TIMEOUT) for e, p in wanted))
+async def sync_members(
+    members: MemberClient, scope: SnapshotScope, snapshot: ClusterSnapshot, unresponsive: Reports
+) -> frozenset[str]:
+    """Try a sync and a read through the pods in `scope.sync_uids`, and return the UIDs for which they succeeded."""
+    uids = scope.sync_uids - unresponsive.keys()
+    targets = [(e, p) for e in scope.ensembles for p in snapshot.get_member_pods(e) if p.uid in uids]
+    replies = await asyncio.gather(*(members.check_synced_read(e, p, SYNC_TIMEOUT) for e, p in targets))
     return frozenset(
-        pod.uid for (_, pod), reply in zip(wanted, replies, strict=True) if isinstance(reply, Success) and reply.value
+        pod.uid for (_, pod), reply in zip(targets, replies, strict=True) if isinstance(reply, Success) and reply.value
     )
 
 
-async def read_sessions(members: MemberClient, scope: Scope, facts: Facts) -> dict[str, MemberSessions]:
+async def read_sessions(
+    members: MemberClient, scope: SnapshotScope, snapshot: ClusterSnapshot
+) -> dict[str, MemberSessions]:
     if not scope.sessions:
         return {}
-    there = [(e, p) for e in scope.ensembles for p in facts.members_pods(e) if has_responded(facts.reports[p.uid])]
-    return await gather_by_key({pod.uid: members.read_sessions(ensemble, pod, POLL_TIMEOUT) for ensemble, pod in there})
+    responsive = [
+        (e, p) for e in scope.ensembles for p in snapshot.get_member_pods(e) if has_responded(snapshot.reports[p.uid])
+    ]
+    return await gather_by_key(
+        {pod.uid: members.read_sessions(ensemble, pod, POLL_TIMEOUT) for ensemble, pod in responsive}
+    )
 
 
-async def read_data_dirs(members: MemberClient, scope: Scope, facts: Facts) -> dict[str, DataDirs]:
+async def read_data_dirs(members: MemberClient, scope: SnapshotScope, snapshot: ClusterSnapshot) -> dict[str, DataDirs]:
     """Look up the data directories of the members on the scope's nodes, or of all members if it names no node."""
     lookups: dict[str, Awaitable[DataDirs]] = {}
-    for ensemble in scope.ensembles if scope.decide else ():
-        pods = facts.members_pods(ensemble)
-        serving = [pod for pod in pods if facts.reports[pod.uid].mode.is_serving and not pod.is_terminating]
+    for ensemble in scope.ensembles if scope.for_gates else ():
+        pods = snapshot.get_member_pods(ensemble)
+        serving = [pod for pod in pods if snapshot.reports[pod.uid].mode.is_serving and not pod.is_terminating]
         for pod in (pod for pod in pods if not scope.nodes or pod.node in scope.nodes):
             # A member that is down cannot be asked, but a pod from the same template uses the same paths.
             twins = (other for other in serving if (other.owner, other.revision) == (pod.owner, pod.revision))
@@ -116,21 +130,21 @@ async def read_data_dirs(members: MemberClient, scope: Scope, facts: Facts) -> d
 
 
 async def read_configs(
-    members: MemberClient, scope: Scope, facts: Facts, unresponsive: Reports
-) -> dict[EnsembleKey, Reading[EnsembleConfig]]:
-    if not scope.decide or not scope.counts:
+    members: MemberClient, scope: SnapshotScope, snapshot: ClusterSnapshot, unresponsive: Reports
+) -> dict[EnsembleKey, Observation[EnsembleConfig]]:
+    if not scope.for_gates or not scope.configs:
         return {}
-    return await gather_by_key({e.key: read_config(members, scope, facts, e, unresponsive) for e in scope.ensembles})
+    return await gather_by_key({e.key: read_config(members, scope, snapshot, e, unresponsive) for e in scope.ensembles})
 
 
 async def read_config(
-    members: MemberClient, scope: Scope, facts: Facts, ensemble: Ensemble, unresponsive: Reports
-) -> Reading[EnsembleConfig]:
-    what = f"configuration of {ensemble.name}"
-    running = [p for p in facts.members_pods(ensemble) if p.phase == "Running" and not p.is_terminating]
+    members: MemberClient, scope: SnapshotScope, snapshot: ClusterSnapshot, ensemble: Ensemble, unresponsive: Reports
+) -> Observation[EnsembleConfig]:
+    subject = f"configuration of {ensemble.name}"
+    running = [p for p in snapshot.get_member_pods(ensemble) if p.phase == "Running" and not p.is_terminating]
     responsive = [pod for pod in running if pod.uid not in unresponsive]
     if running and not responsive:
-        return Reading(facts.at, None, f"{what} can't be read: {unresponsive[running[0].uid].error}")
-    # The one that led last, then the ready ones: the first that answers decides.
+        return Observation(snapshot.at, None, f"{subject} can't be read: {unresponsive[running[0].uid].error}")
+    # Try the last known leader first, then the Ready pods. The first reply is used.
     responsive.sort(key=lambda pod: (pod.uid not in scope.leaders, not pod.ready))
-    return await await_reading(members.read_config(ensemble, responsive), what)
+    return await observe(members.read_config(ensemble, responsive), subject)

@@ -1,10 +1,8 @@
-"""What a node is by itself: cordon, taints, labels, and whether a pod's volumes can be mounted there.
+"""The scheduler filters that depend on a single node. Each `*_reason` function returns "" if the node passes.
 
-Source: the scheduler's filters NodeUnschedulable, TaintToleration, NodeAffinity, VolumeBinding and VolumeZone.
-
-What is left on a node beside the pods that are there: resources, ports of the node, attached volumes.
-
-Source: the scheduler's filters NodeResourcesFit, NodePorts and NodeVolumeLimits.
+NodeUnschedulable, TaintToleration, NodeAffinity, VolumeBinding and VolumeZone look at the node itself: its cordon,
+taints and labels, and whether a pod's volumes can be mounted there. NodeResourcesFit, NodePorts and NodeVolumeLimits
+look at what its pods leave free: resources, host ports and volume attachments.
 """
 
 from __future__ import annotations
@@ -13,152 +11,162 @@ from collections.abc import Iterable, Sequence
 
 from zktui.core.kube.labels import Labels, Requirement
 from zktui.core.kube.objects import NODE_NAME_FIELD, Node, PersistentVolume, Pod
-from zktui.maintenance.snapshot.scheduling_state import NOT_READ, UNSCHEDULABLE, Terrain
+from zktui.maintenance.snapshot.scheduling_state import NOT_READ_REASON, UNSCHEDULABLE, SchedulingState
 
-PLACES = {
+LEGACY_TOPOLOGY_LABELS = {
     "failure-domain.beta.kubernetes.io/zone": "topology.kubernetes.io/zone",
     "failure-domain.beta.kubernetes.io/region": "topology.kubernetes.io/region",
 }
-"""Old labels of zone and region, and those that took their place."""
+"""The deprecated zone and region labels, mapped to their replacements."""
 
 
-def state(pod: Pod, node: Node, terrain: Terrain) -> str:
-    if node.name == terrain.drained:
+def node_state_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
+    if node.name == state.drained_node:
         return "it is the node that is drained"
     if node.ready is not True:
         return "not Ready"
-    return "cordoned" if _cordon_keeps_away(pod, node, terrain) else ""
+    return "cordoned" if _is_blocked_by_cordon(pod, node, state) else ""
 
 
-def _cordon_keeps_away(pod: Pod, node: Node, terrain: Terrain) -> bool:
-    return terrain.cordoned(node) and not any(t.tolerates(UNSCHEDULABLE) for t in pod.spec.tolerations)
+def _is_blocked_by_cordon(pod: Pod, node: Node, state: SchedulingState) -> bool:
+    return state.is_cordoned(node) and not any(t.tolerates(UNSCHEDULABLE) for t in pod.spec.tolerations)
 
 
-def taints(pod: Pod, node: Node) -> str:
+def taint_reason(pod: Pod, node: Node) -> str:
     for taint in node.taints:
         if taint.effect not in ("NoSchedule", "NoExecute"):
             continue
         if taint.key == UNSCHEDULABLE.key:
-            continue  # It follows the cordon, which `state` checks, and outlasts an uncordon only for a moment.
+            continue  # `node_state_reason` checks the cordon, which this taint only briefly outlasts.
         if not any(toleration.tolerates(taint) for toleration in pod.spec.tolerations):
             return f"taint {taint.key} is not tolerated"
     return ""
 
 
-def matches(terms: tuple[tuple[Requirement, ...], ...] | None, node: Node) -> bool:
-    """Terms are alternatives; an empty term matches nothing (core/v1 NodeSelectorTerm)."""
+def matches_node_terms(terms: tuple[tuple[Requirement, ...], ...] | None, node: Node) -> bool:
+    """Return whether the node matches any of the terms. An empty term matches nothing (core/v1 NodeSelectorTerm)."""
     if terms is None:
         return True
-    return any(term and all(_holds(requirement, node) for requirement in term) for term in terms)
+    return any(term and all(_matches_requirement(requirement, node) for requirement in term) for term in terms)
 
 
-def _holds(requirement: Requirement, node: Node) -> bool:
+def _matches_requirement(requirement: Requirement, node: Node) -> bool:
     by_name = requirement.key == NODE_NAME_FIELD
     return requirement.matches({NODE_NAME_FIELD: node.name} if by_name else node.labels)
 
 
-def selected(pod: Pod, node: Node) -> str:
+def node_affinity_reason(pod: Pod, node: Node) -> str:
     if any(node.labels.get(key) != value for key, value in pod.spec.node_selector.items()):
         return "its labels do not match the pod's node selector"
-    return "" if matches(pod.spec.node_affinity, node) else "it does not match the pod's node affinity"
+    return "" if matches_node_terms(pod.spec.node_affinity, node) else "it does not match the pod's node affinity"
 
 
-def is_domain(pod: Pod, node: Node, terrain: Terrain, *, honours_affinity: bool, honours_taints: bool) -> bool:
-    """Whether a topology spread counts the node at all, by its two policies."""
-    if honours_affinity and selected(pod, node):
+def is_in_spread_domain(
+    pod: Pod, node: Node, state: SchedulingState, *, honours_affinity: bool, honours_taints: bool
+) -> bool:
+    """Return whether a topology spread constraint counts the node, given its affinity and taint policies."""
+    if honours_affinity and node_affinity_reason(pod, node):
         return False
-    return not honours_taints or not (_cordon_keeps_away(pod, node, terrain) or taints(pod, node))
+    return not honours_taints or not (_is_blocked_by_cordon(pod, node, state) or taint_reason(pod, node))
 
 
-def stored(pod: Pod, node: Node, terrain: Terrain) -> str:
+def volume_binding_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
     for claim in pod.spec.claims:
-        if (pod.namespace, claim) not in terrain.volumes:
+        if (pod.namespace, claim) not in state.volumes:
             return f"where claim {claim} is stored is not known"
-        volume = terrain.volumes[pod.namespace, claim]
-        if volume is not None and not fits_volume(volume, node):
+        volume = state.volumes[pod.namespace, claim]
+        if volume is not None and not can_mount_volume(volume, node):
             return f"volume {volume.name} can't be mounted there"
     return ""
 
 
-def fits_volume(volume: PersistentVolume, node: Node) -> bool:
-    """Whether the volume can be mounted on this node, by its own node affinity and its zone and region labels.
+def can_mount_volume(volume: PersistentVolume, node: Node) -> bool:
+    """Return whether the volume's node affinity and its zone and region labels allow mounting it on this node.
 
-    A node without any such label is of a cluster that has no zones, and takes every volume.
+    A node without zone and region labels belongs to a cluster without zones, and passes the label check.
     """
-    if not matches(volume.node_affinity, node):
+    if not matches_node_terms(volume.node_affinity, node):
         return False
-    if not any(key in node.labels for pair in PLACES.items() for key in pair):
+    if not any(key in node.labels for pair in LEGACY_TOPOLOGY_LABELS.items() for key in pair):
         return True
-    return all(_place(node.labels, place.key) in place.values for place in volume.topology)
+    return all(
+        _get_topology_label(node.labels, requirement.key) in requirement.values for requirement in volume.topology
+    )
 
 
-def _place(labels: Labels, key: str) -> str | None:
-    return labels.get(key, labels.get(PLACES.get(key, key)))
+def _get_topology_label(labels: Labels, key: str) -> str | None:
+    return labels.get(key, labels.get(LEGACY_TOPOLOGY_LABELS.get(key, key)))
 
 
-MEBI = 1024 * 1024
-BYTES = ("ephemeral-storage", "hugepages-")
+MIB = 1024 * 1024
+BYTE_RESOURCE_PREFIXES = ("ephemeral-storage", "hugepages-")
 
 
-def no_room(pod: Pod, node: Node, there: Iterable[Pod], terrain: Terrain) -> str:
-    """Why the pod finds no room among `there`, the node's pods; empty when it does. The pod itself resumes none."""
-    if node.name not in terrain.known:
-        return terrain.unread.get(node.name) or NOT_READ
-    others = [other for other in there if other.uid != pod.uid]
-    return _resources(pod, node, others) or _ports(pod, others) or _attached(pod, node, others, terrain)
+def capacity_reason(pod: Pod, node: Node, node_pods: Iterable[Pod], state: SchedulingState) -> str:
+    """Return why the pod does not fit beside `node_pods`, or "" if it does. The pod's own usage is not counted."""
+    if node.name not in state.read_nodes:
+        return state.node_errors.get(node.name) or NOT_READ_REASON
+    others = [other for other in node_pods if other.uid != pod.uid]
+    return (
+        _resources_reason(pod, node, others)
+        or _host_port_reason(pod, others)
+        or _attach_limit_reason(pod, node, others, state)
+    )
 
 
-def _resources(pod: Pod, node: Node, there: Sequence[Pod]) -> str:
-    """An allocatable CPU, memory or number of pods of 0 is one that the node does not tell."""
-    if node.pod_limit and len(there) + 1 > node.pod_limit:
+def _resources_reason(pod: Pod, node: Node, node_pods: Sequence[Pod]) -> str:
+    """Return which resource is short, or "". An allocatable CPU, memory or pod count of 0 means unreported."""
+    if node.pod_limit and len(node_pods) + 1 > node.pod_limit:
         return f"it has its {node.pod_limit} pods"
-    cpu = sum(p.spec.cpu for p in there)
+    cpu = sum(p.spec.cpu for p in node_pods)
     if node.cpu and pod.spec.cpu and cpu + pod.spec.cpu > node.cpu:
         return f"CPU: {pod.spec.cpu}m asked, {max(0, node.cpu - cpu)}m free"
-    memory = sum(p.spec.memory for p in there)
+    memory = sum(p.spec.memory for p in node_pods)
     if node.memory and pod.spec.memory and memory + pod.spec.memory > node.memory:
-        return f"memory: {_amount(BYTES[0], pod.spec.memory)} asked, {_free(BYTES[0], node.memory - memory)}"
-    for name, asked in pod.spec.other_requests:
-        free = node.other_allocatable.get(name, 0) - sum(dict(p.spec.other_requests).get(name, 0) for p in there)
-        if asked > free:
-            return f"{name}: {_amount(name, asked)} asked, {_free(name, free)}"
+        return f"memory: {_format_amount(BYTE_RESOURCE_PREFIXES[0], pod.spec.memory)} asked, {_format_free(BYTE_RESOURCE_PREFIXES[0], node.memory - memory)}"
+    for name, requested in pod.spec.other_requests:
+        free = node.other_allocatable.get(name, 0) - sum(dict(p.spec.other_requests).get(name, 0) for p in node_pods)
+        if requested > free:
+            return f"{name}: {_format_amount(name, requested)} asked, {_format_free(name, free)}"
     return ""
 
 
-def _free(name: str, amount: int) -> str:
-    return f"{_amount(name, max(0, amount))} free"
+def _format_free(name: str, amount: int) -> str:
+    return f"{_format_amount(name, max(0, amount))} free"
 
 
-def _amount(name: str, amount: int) -> str:
-    return f"{amount // MEBI} Mi" if name.startswith(BYTES) else str(amount)
+def _format_amount(name: str, amount: int) -> str:
+    return f"{amount // MIB} Mi" if name.startswith(BYTE_RESOURCE_PREFIXES) else str(amount)
 
 
-def _ports(pod: Pod, there: Iterable[Pod]) -> str:
-    for wanted in pod.spec.host_ports:
-        for other in there:
-            if any(wanted.conflicts_with(taken) for taken in other.spec.host_ports):
-                return f"{other.name} has its port {wanted.port}"
+def _host_port_reason(pod: Pod, node_pods: Iterable[Pod]) -> str:
+    for host_port in pod.spec.host_ports:
+        for other in node_pods:
+            if any(host_port.conflicts_with(taken) for taken in other.spec.host_ports):
+                return f"{other.name} has its port {host_port.port}"
     return ""
 
 
-def attachable(pod: Pod, terrain: Terrain) -> dict[str, str]:
-    """Names of the pod's volumes that a CSI driver attaches, each with the driver."""
+def get_csi_volumes(pod: Pod, state: SchedulingState) -> dict[str, str]:
+    """Return the pod's volumes that a CSI driver attaches, as a mapping from volume name to driver."""
     keys = ((pod.namespace, claim) for claim in pod.spec.claims)
-    volumes = (terrain.volumes.get(key) or terrain.held.get(key) for key in keys)
+    volumes = (state.volumes.get(key) or state.volumes_by_claim_ref.get(key) for key in keys)
     return {volume.name: volume.driver for volume in volumes if volume is not None and volume.driver}
 
 
-def _attached(pod: Pod, node: Node, there: Iterable[Pod], terrain: Terrain) -> str:
-    limits = (terrain.limits or {}).get(node.name, {})
-    mine = attachable(pod, terrain) if limits else {}
-    if not limits.keys() & set(mine.values()):
+def _attach_limit_reason(pod: Pod, node: Node, node_pods: Iterable[Pod], state: SchedulingState) -> str:
+    limits = (state.attach_limits or {}).get(node.name, {})
+    pod_volumes = get_csi_volumes(pod, state) if limits else {}
+    if not limits.keys() & set(pod_volumes.values()):
         return ""
-    taken: dict[str, str] = {}
-    for other in there:
-        taken |= attachable(other, terrain)
-    for driver in limits.keys() & {driver for volume, driver in mine.items() if volume not in taken}:
-        used = sum(each == driver for each in taken.values())
-        asked = sum(each == driver for volume, each in mine.items() if volume not in taken)
-        if used + asked > limits[driver]:
+    attached: dict[str, str] = {}
+    for other in node_pods:
+        attached |= get_csi_volumes(other, state)
+    for driver in limits.keys() & {driver for volume, driver in pod_volumes.items() if volume not in attached}:
+        used = sum(volume_driver == driver for volume_driver in attached.values())
+        requested = sum(
+            volume_driver == driver for volume, volume_driver in pod_volumes.items() if volume not in attached
+        )
+        if used + requested > limits[driver]:
             return f"volumes: {used} of {limits[driver]} are attached by {driver}"
     return ""

@@ -1,8 +1,8 @@
-"""Which nodes can take a pod: the scheduler's required rules, applied to what was read.
+"""Find the nodes that can take a pod, by applying the scheduler's required rules to a snapshot.
 
-Source: the filters of kube-scheduler's default profile as of 1.31 and later. Preferences are left out: they choose
-among these nodes and never add one. What is unknown counts as no, save for one thing that is told beside the nodes: how
-many volumes they can still attach, where CSINodes can't be read.
+Source: the filters of kube-scheduler's default profile as of 1.31 and later. Preferences are ignored, because they only
+choose among these nodes. Anything unknown rejects a node, with one exception: if CSINodes cannot be read, the unknown
+attach limits are reported as a caveat.
 """
 
 from __future__ import annotations
@@ -10,66 +10,77 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from zktui.core.kube.objects import Node, Pod
-from zktui.maintenance.model.run import Landing
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.node_filters import attachable, no_room, selected, state, stored, taints
-from zktui.maintenance.snapshot.pod_affinity import Company, company_of
-from zktui.maintenance.snapshot.scheduling_state import Terrain, terrain_of
+from zktui.maintenance.model.run import Placement
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.node_filters import (
+    capacity_reason,
+    get_csi_volumes,
+    node_affinity_reason,
+    node_state_reason,
+    taint_reason,
+    volume_binding_reason,
+)
+from zktui.maintenance.snapshot.pod_affinity import AffinityState, build_affinity_state
+from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
 
 
-def landing(pod: Pod, terrain: Terrain) -> Landing:
-    """Where the pod's successor can go. The pod itself takes no room: it will be gone."""
-    fits: list[str] = []
-    why: list[tuple[str, str]] = []
-    company, there = company_of(pod, terrain), terrain.by_node()
-    for node in terrain.nodes.values():
-        reason = _unfit(company, node, terrain) or no_room(pod, node, there.get(node.name, ()), terrain)
-        reason = reason or company.gap(node)
+def find_placement(pod: Pod, state: SchedulingState) -> Placement:
+    """Return where the pod's successor can be scheduled. The pod itself uses no capacity, since it will be deleted."""
+    feasible: list[str] = []
+    rejections: list[tuple[str, str]] = []
+    affinity, pods_by_node = build_affinity_state(pod, state), state.group_pods_by_node()
+    for node in state.nodes.values():
+        reason = _unfit_reason(affinity, node, state) or capacity_reason(
+            pod, node, pods_by_node.get(node.name, ()), state
+        )
+        reason = reason or affinity.unknown_reason(node)
         if reason:
-            why.append((node.name, reason))
+            rejections.append((node.name, reason))
         else:
-            fits.append(node.name)
-    homes = [n.name for n in terrain.nodes.values() if not stored(pod, n, terrain)]
-    tied = bool(terrain.drained) and homes == [terrain.drained]
-    return Landing(tuple(fits), tuple(why), tied, _unsure(pod, terrain) if fits else "")
+            feasible.append(node.name)
+    mountable = [n.name for n in state.nodes.values() if not volume_binding_reason(pod, n, state)]
+    tied = bool(state.drained_node) and mountable == [state.drained_node]
+    return Placement(tuple(feasible), tuple(rejections), tied, _uncertainty_reason(pod, state) if feasible else "")
 
 
-def _unsure(pod: Pod, terrain: Terrain) -> str:
-    if terrain.limits is not None or not attachable(pod, terrain):
+def _uncertainty_reason(pod: Pod, state: SchedulingState) -> str:
+    if state.attach_limits is not None or not get_csi_volumes(pod, state):
         return ""
-    return f"how many volumes a node can still attach is not known ({terrain.limits_why})"
+    return f"how many volumes a node can still attach is not known ({state.attach_limits_error})"
 
 
-def candidates(pods: Iterable[Pod], terrain: Terrain) -> Iterator[str]:
-    """Nodes that may take one of the pods by all rules but room: whose own pods are worth reading."""
-    company = [company_of(pod, terrain) for pod in pods]
-    return (n.name for n in terrain.nodes.values() if any(not _unfit(each, n, terrain) for each in company))
-
-
-def unfit_nodes(pod: Pod, terrain: Terrain) -> frozenset[str]:
-    """Nodes that can't take the pod however empty they are."""
-    company = company_of(pod, terrain)
-    return frozenset(node.name for node in terrain.nodes.values() if _unfit(company, node, terrain))
-
-
-def openings(pod: Pod, facts: Facts) -> tuple[str, ...]:
-    """Cordoned nodes on which a pod that waits could run if that one node were uncordoned."""
-    found: list[str] = []
-    for node in facts.nodes.value or ():
-        if node.unschedulable:
-            terrain = terrain_of(facts, uncordoned=frozenset({node.name}))
-            if not _unfit(company_of(pod, terrain), node, terrain):
-                found.append(node.name)
-    return tuple(found)
-
-
-def _unfit(company: Company, node: Node, terrain: Terrain) -> str:
-    """Why the node can't take the pod however empty it is; empty when it can."""
-    pod = company.pod
+def iter_candidate_nodes(pods: Iterable[Pod], state: SchedulingState) -> Iterator[str]:
+    """Yield the nodes that pass all filters except capacity for any of the pods. Their own pods are worth reading."""
+    affinities = [build_affinity_state(pod, state) for pod in pods]
     return (
-        state(pod, node, terrain)
-        or taints(pod, node)
-        or selected(pod, node)
-        or company.objection(node)
-        or stored(pod, node, terrain)
+        n.name for n in state.nodes.values() if any(not _unfit_reason(affinity, n, state) for affinity in affinities)
+    )
+
+
+def find_unfit_nodes(pod: Pod, state: SchedulingState) -> frozenset[str]:
+    """Return the nodes that cannot take the pod, regardless of free capacity."""
+    affinity = build_affinity_state(pod, state)
+    return frozenset(node.name for node in state.nodes.values() if _unfit_reason(affinity, node, state))
+
+
+def find_uncordon_candidates(pod: Pod, snapshot: ClusterSnapshot) -> tuple[str, ...]:
+    """Return the cordoned nodes on which a pending pod could run if only that node were uncordoned."""
+    names: list[str] = []
+    for node in snapshot.nodes.value or ():
+        if node.unschedulable:
+            state = build_scheduling_state(snapshot, uncordoned=frozenset({node.name}))
+            if not _unfit_reason(build_affinity_state(pod, state), node, state):
+                names.append(node.name)
+    return tuple(names)
+
+
+def _unfit_reason(affinity: AffinityState, node: Node, state: SchedulingState) -> str:
+    """Return why the node cannot take the pod regardless of free capacity, or "" if it passes these filters."""
+    pod = affinity.pod
+    return (
+        node_state_reason(pod, node, state)
+        or taint_reason(pod, node)
+        or node_affinity_reason(pod, node)
+        or affinity.rejection_reason(node)
+        or volume_binding_reason(pod, node, state)
     )

@@ -1,7 +1,7 @@
-"""What the pods that run elsewhere mean for one more pod: affinity, anti-affinity, topology spread.
+"""The scheduler filters that depend on other pods: affinity, anti-affinity and topology spread.
 
-Source: the scheduler's filters InterPodAffinity and PodTopologySpread. All pods are looked at once; each node is then
-judged by its labels alone.
+Source: the scheduler's filters InterPodAffinity and PodTopologySpread. All pods are scanned once. Each node is then
+evaluated by its labels alone.
 """
 
 from __future__ import annotations
@@ -12,160 +12,185 @@ from collections.abc import Iterable, Mapping
 from msgspec import Struct
 
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, AffinityTerm, Node, Pod, SpreadConstraint
-from zktui.maintenance.snapshot.node_filters import is_domain
-from zktui.maintenance.snapshot.scheduling_state import Ask, Terrain
+from zktui.maintenance.snapshot.node_filters import is_in_spread_domain
+from zktui.maintenance.snapshot.scheduling_state import PodQuery, SchedulingState
 
 Domain = tuple[str, str]
-"""A topology key, and the value that its nodes have in common."""
+"""A topology key and the value that the domain's nodes share."""
 
 
-class Spread(Struct, frozen=True):
-    rule: SpreadConstraint
+class SpreadCounts(Struct, frozen=True):
+    """The distribution of the pods that one topology spread constraint selects."""
+
+    constraint: SpreadConstraint
     counts: Mapping[str, int]
-    """Matching pods by domain."""
-    own: int
-    """1 when the pod itself is one of them."""
+    """The number of matching pods, by domain."""
+    self_match: int
+    """1 if the pod itself matches the constraint's selector, or else 0."""
 
-    def skewed(self, domain: str) -> bool:
-        least = min(self.counts.values(), default=0) if len(self.counts) >= self.rule.min_domains else 0
-        return self.counts.get(domain, 0) + self.own - least > self.rule.max_skew
+    def exceeds_max_skew(self, domain: str) -> bool:
+        min_count = min(self.counts.values(), default=0) if len(self.counts) >= self.constraint.min_domains else 0
+        return self.counts.get(domain, 0) + self.self_match - min_count > self.constraint.max_skew
 
 
-class Company(Struct, frozen=True):
+class AffinityState(Struct, frozen=True):
+    """The precomputed affinity, anti-affinity and topology spread constraints on one pod."""
+
     pod: Pod
-    kept_apart: Mapping[Domain, Pod]
-    """Where a pod is that the pod's own anti-affinity is about; one of each domain."""
-    guarded: Mapping[Domain, Pod]
-    """Where a pod is whose anti-affinity is about this pod."""
-    beside: frozenset[Domain]
-    """Where a pod is that all terms of its affinity are about."""
-    first: bool
-    """No such pod is anywhere, and it is one itself: the first of its group starts wherever the labels are."""
-    spreads: tuple[Spread, ...]
-    unseen: Mapping[Domain, str]
-    """Domains with pods that were not read although its anti-affinity is about them, and why."""
-    blind: str
-    """Why pods were not read that its affinity or topology spread is about; empty when all were."""
+    avoided_pods: Mapping[Domain, Pod]
+    """For each domain that has one, a pod that this pod's anti-affinity selects."""
+    repelling_pods: Mapping[Domain, Pod]
+    """For each domain that has one, a pod whose anti-affinity selects this pod."""
+    affinity_domains: frozenset[Domain]
+    """The domains with a pod that all of this pod's affinity terms select."""
+    is_first_in_group: bool
+    """Whether only the pod itself matches its affinity terms. It can then start on any node with the topology keys."""
+    spreads: tuple[SpreadCounts, ...]
+    unread_domains: Mapping[Domain, str]
+    """The domains with unread pods that its anti-affinity may select, each with the reason."""
+    unread_reason: str
+    """Why the pods that its affinity or topology spread selects were not all read, or "" if they were."""
 
-    def objection(self, node: Node) -> str:
-        """Why the node can't take the pod, by the pods that were read; empty when it can."""
-        return self._anti_affinity(node) or self._affinity(node) or self._spread(node)
+    def rejection_reason(self, node: Node) -> str:
+        """Return why the pods that were read keep the pod off this node, or "" if they do not."""
+        return self._anti_affinity_reason(node) or self._affinity_reason(node) or self._spread_reason(node)
 
-    def _anti_affinity(self, node: Node) -> str:
-        here = [domain for domain in node.labels.items() if domain in self.kept_apart]
-        if here:
-            other = self.kept_apart[here[0]]
+    def _anti_affinity_reason(self, node: Node) -> str:
+        conflicts = [domain for domain in node.labels.items() if domain in self.avoided_pods]
+        if conflicts:
+            other = self.avoided_pods[conflicts[0]]
             where = "" if other.node == node.name else f" on {other.node}"
             return f"{other.name} is there{where}, and anti-affinity keeps them apart"
-        guards = (self.guarded[domain] for domain in node.labels.items() if domain in self.guarded)
-        return next((f"{other.name}'s anti-affinity keeps the pod away" for other in guards), "")
+        repelling = (self.repelling_pods[domain] for domain in node.labels.items() if domain in self.repelling_pods)
+        return next((f"{other.name}'s anti-affinity keeps the pod away" for other in repelling), "")
 
-    def _affinity(self, node: Node) -> str:
+    def _affinity_reason(self, node: Node) -> str:
         for term in self.pod.spec.affinity:
             value = node.labels.get(term.topology_key)
-            if value is None or (not self.first and (term.topology_key, value) not in self.beside):
-                return self.blind or "a pod that it must run beside is not there"
+            if value is None or (
+                not self.is_first_in_group and (term.topology_key, value) not in self.affinity_domains
+            ):
+                return self.unread_reason or "a pod that it must run beside is not there"
         return ""
 
-    def _spread(self, node: Node) -> str:
+    def _spread_reason(self, node: Node) -> str:
         for spread in self.spreads:
-            key = spread.rule.topology_key
+            key = spread.constraint.topology_key
             if key not in node.labels:
                 return f"it has no label {key} to spread over"
-            if spread.skewed(node.labels[key]):
-                return f"topology spread over {key}: more than {spread.rule.max_skew} apart"
+            if spread.exceeds_max_skew(node.labels[key]):
+                return f"topology spread over {key}: more than {spread.constraint.max_skew} apart"
         return ""
 
-    def gap(self, node: Node) -> str:
-        """Why what was read does not suffice to say that the node can take the pod; empty when it does."""
-        if self.blind and (self.spreads or self.first):
-            return self.blind
-        return next((self.unseen[domain] for domain in node.labels.items() if domain in self.unseen), "")
+    def unknown_reason(self, node: Node) -> str:
+        """Return why too few pods were read to accept this node, or "" if enough were."""
+        if self.unread_reason and (self.spreads or self.is_first_in_group):
+            return self.unread_reason
+        return next(
+            (self.unread_domains[domain] for domain in node.labels.items() if domain in self.unread_domains), ""
+        )
 
 
-def company_of(pod: Pod, terrain: Terrain) -> Company:
-    kept_apart: dict[Domain, Pod] = {}
-    guarded: dict[Domain, Pod] = {}
-    beside: set[Domain] = set()
-    first = bool(pod.spec.affinity) and all(_reaches(term, pod, pod) for term in pod.spec.affinity)
-    others = [(p, terrain.nodes[p.node]) for p in terrain.pods if p.uid != pod.uid and p.node in terrain.nodes]
-    for other, home in others:
+def build_affinity_state(pod: Pod, state: SchedulingState) -> AffinityState:
+    avoided_pods: dict[Domain, Pod] = {}
+    repelling_pods: dict[Domain, Pod] = {}
+    affinity_domains: set[Domain] = set()
+    is_first = bool(pod.spec.affinity) and all(_selects(term, pod, pod) for term in pod.spec.affinity)
+    others = [(p, state.nodes[p.node]) for p in state.pods if p.uid != pod.uid and p.node in state.nodes]
+    for other, node in others:
         for term in pod.spec.anti_affinity:
-            if _reaches(term, pod, other) is not False:
-                kept_apart.update(_domain(term.topology_key, home, other))
+            if _selects(term, pod, other) is not False:
+                avoided_pods.update(_map_domain_to_pod(term.topology_key, node, other))
         for term in other.spec.anti_affinity:
-            if _reaches(term, other, pod) is not False:
-                guarded.update(_domain(term.topology_key, home, other))
+            if _selects(term, other, pod) is not False:
+                repelling_pods.update(_map_domain_to_pod(term.topology_key, node, other))
         if pod.spec.affinity:
-            found = [_reaches(term, pod, other) for term in pod.spec.affinity]
-            near = {domain for term in pod.spec.affinity for domain in _domain(term.topology_key, home, other)}
-            first = first and (False in found or not near)
-            beside |= near if all(found) else set()
-    spreads = _spreads(pod, others, terrain)
-    return Company(pod, kept_apart, guarded, frozenset(beside), first, spreads, *_unseen(pod, terrain))
+            matches = [_selects(term, pod, other) for term in pod.spec.affinity]
+            domains = {
+                domain for term in pod.spec.affinity for domain in _map_domain_to_pod(term.topology_key, node, other)
+            }
+            is_first = is_first and (False in matches or not domains)
+            affinity_domains |= domains if all(matches) else set()
+    spreads = _count_spreads(pod, others, state)
+    return AffinityState(
+        pod, avoided_pods, repelling_pods, frozenset(affinity_domains), is_first, spreads, *_describe_unread(pod, state)
+    )
 
 
-def _reaches(term: AffinityTerm, owner: Pod, other: Pod) -> bool | None:
-    """Whether the term of `owner` selects `other`; None when that is not known. A null selector selects nothing."""
+def _selects(term: AffinityTerm, owner: Pod, other: Pod) -> bool | None:
+    """Return whether `owner`'s term selects `other`, or None if that is unknown. A null selector selects nothing."""
     if term.selector is None or not term.selector.matches(other.labels):
         return False
     return term.covers(other.namespace, owner.namespace)
 
 
-def _domain(key: str, home: Node, pod: Pod) -> dict[Domain, Pod]:
-    return {(key, home.labels[key]): pod} if key in home.labels else {}
+def _map_domain_to_pod(key: str, node: Node, pod: Pod) -> dict[Domain, Pod]:
+    return {(key, node.labels[key]): pod} if key in node.labels else {}
 
 
-def _spreads(pod: Pod, others: Iterable[tuple[Pod, Node]], terrain: Terrain) -> tuple[Spread, ...]:
-    """Domains are those of nodes that have all the constraints' keys and that the constraint's policies let count."""
-    rules = pod.spec.spread
-    if not rules:
-        return ()
-    mine = [(p, home) for p, home in others if p.namespace == pod.namespace and not p.is_terminating]
-    whole = [node for node in terrain.nodes.values() if all(rule.topology_key in node.labels for rule in rules)]
-    found: list[Spread] = []
-    for rule in rules:
-        policies = {"honours_affinity": rule.honours_affinity, "honours_taints": rule.honours_taints}
-        counted = {node.name for node in whole if is_domain(pod, node, terrain, **policies)}
-        counts = Counter({terrain.nodes[name].labels[rule.topology_key]: 0 for name in counted})
-        for other, home in mine:
-            if home.name in counted and rule.selector is not None and rule.selector.matches(other.labels):
-                counts[home.labels[rule.topology_key]] += 1
-        own = int(rule.selector is not None and rule.selector.matches(pod.labels))
-        found.append(Spread(rule, counts, own))
-    return tuple(found)
+def _count_spreads(pod: Pod, others: Iterable[tuple[Pod, Node]], state: SchedulingState) -> tuple[SpreadCounts, ...]:
+    """Count the matching pods per domain for each of the pod's topology spread constraints.
 
-
-# -- what has to be read --
-
-
-def wanted_lists(pod: Pod, terrain: Terrain) -> frozenset[Ask]:
-    """Which pods the pod's rules are about, wherever they are, as far as not all of them were read.
-
-    Anti-affinity by node needs none: the pods of a node that may take it are read anyway.
+    Only nodes that have the keys of all constraints and pass the constraint's policies form domains.
     """
-    return frozenset(ask for ask, _ in _missing(pod, terrain))
+    constraints = pod.spec.spread
+    if not constraints:
+        return ()
+    namespace_pods = [(p, node) for p, node in others if p.namespace == pod.namespace and not p.is_terminating]
+    labeled_nodes = [
+        node
+        for node in state.nodes.values()
+        if all(constraint.topology_key in node.labels for constraint in constraints)
+    ]
+    spreads: list[SpreadCounts] = []
+    for constraint in constraints:
+        policies = {"honours_affinity": constraint.honours_affinity, "honours_taints": constraint.honours_taints}
+        counted = {node.name for node in labeled_nodes if is_in_spread_domain(pod, node, state, **policies)}
+        counts = Counter({state.nodes[name].labels[constraint.topology_key]: 0 for name in counted})
+        for other, node in namespace_pods:
+            if node.name in counted and constraint.selector is not None and constraint.selector.matches(other.labels):
+                counts[node.labels[constraint.topology_key]] += 1
+        self_match = int(constraint.selector is not None and constraint.selector.matches(pod.labels))
+        spreads.append(SpreadCounts(constraint, counts, self_match))
+    return tuple(spreads)
 
 
-def _missing(pod: Pod, terrain: Terrain) -> list[tuple[Ask, str]]:
-    if terrain.nodes.keys() - terrain.known <= {terrain.drained}:
+# -- pod queries --
+
+
+def list_required_queries(pod: Pod, state: SchedulingState) -> frozenset[PodQuery]:
+    """Return the queries for the pods that this pod's rules select and that may not have been read yet.
+
+    Anti-affinity by hostname needs no query, because the pods of each candidate node are read anyway.
+    """
+    return frozenset(query for query, _ in _list_missing_queries(pod, state))
+
+
+def _list_missing_queries(pod: Pod, state: SchedulingState) -> list[tuple[PodQuery, str]]:
+    if state.nodes.keys() - state.read_nodes <= {state.drained_node}:
         return []
-    return [(ask, key) for ask, key in _asks(pod) if not _listed(ask, terrain)]
+    return [(query, key) for query, key in _iter_queries(pod) if not _is_covered(query, state)]
 
 
-def _unseen(pod: Pod, terrain: Terrain) -> tuple[dict[Domain, str], str]:
-    """See `Company.unseen` and `blind`."""
-    missing = _missing(pod, terrain)
+def _describe_unread(pod: Pod, state: SchedulingState) -> tuple[dict[Domain, str], str]:
+    """Return the values of `AffinityState.unread_domains` and `AffinityState.unread_reason`."""
+    missing = _list_missing_queries(pod, state)
     if not missing:
         return {}, ""
-    whys = {key: terrain.unlisted.get(ask) or f"pods with {ask[1]} were not looked at" for ask, key in missing}
-    hidden = [terrain.nodes[name].labels for name in terrain.nodes.keys() - terrain.known - {terrain.drained}]
-    domains = {(key, labels[key]): why for key, why in whys.items() for labels in hidden if key in labels}
-    return domains, whys.get("", "")
+    reasons = {
+        key: state.query_errors.get(query) or f"pods with {query[1]} were not looked at" for query, key in missing
+    }
+    unread_node_labels = [
+        state.nodes[name].labels for name in state.nodes.keys() - state.read_nodes - {state.drained_node}
+    ]
+    domains = {
+        (key, labels[key]): reason for key, reason in reasons.items() for labels in unread_node_labels if key in labels
+    }
+    return domains, reasons.get("", "")
 
 
-def _asks(pod: Pod) -> Iterable[tuple[Ask, str]]:
-    """Each with the topology key whose domains it decides; empty where it decides all nodes."""
+def _iter_queries(pod: Pod) -> Iterable[tuple[PodQuery, str]]:
+    """Yield each query with the topology key whose domains it affects, or with "" if it affects all nodes."""
     terms = [(term, "") for term in pod.spec.affinity]
     terms += [(term, term.topology_key) for term in pod.spec.anti_affinity]
     for term, key in terms:
@@ -173,15 +198,15 @@ def _asks(pod: Pod) -> Iterable[tuple[Ask, str]]:
             anywhere = term.all_namespaces or term.namespace_selector is not None
             for namespace in ("",) if anywhere else (term.namespaces or (pod.namespace,)):
                 yield (namespace, term.selector), key
-    for rule in pod.spec.spread:
-        if rule.selector is not None:
-            yield (pod.namespace, rule.selector), ""
+    for constraint in pod.spec.spread:
+        if constraint.selector is not None:
+            yield (pod.namespace, constraint.selector), ""
 
 
-def _listed(ask: Ask, terrain: Terrain) -> bool:
-    """Anyone who has more labels to match is among those that match fewer."""
-    namespace, selector = ask
+def _is_covered(query: PodQuery, state: SchedulingState) -> bool:
+    """Return whether a completed query covers this one. A selector with fewer requirements matches a superset."""
+    namespace, selector = query
     return any(
-        space in ("", namespace) and set(read.requirements) <= set(selector.requirements)
-        for space, read in terrain.listed
+        read_namespace in ("", namespace) and set(read_selector.requirements) <= set(selector.requirements)
+        for read_namespace, read_selector in state.completed_queries
     )

@@ -1,4 +1,4 @@
-"""Nodes, what runs on them and what is stored where, as one decision about a pod's next place sees them."""
+"""The nodes, pods and volumes of a snapshot, arranged for deciding where a pod can be scheduled."""
 
 from __future__ import annotations
 
@@ -8,68 +8,80 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from zktui.core.kube.objects import Node, PersistentVolume, Pod, Taint
-from zktui.maintenance.snapshot.cluster_snapshot import Ask, Facts
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, PodQuery
 
 UNSCHEDULABLE = Taint("node.kubernetes.io/unschedulable", "NoSchedule")
-NOT_READ = "its pods were not looked at"
+NOT_READ_REASON = "its pods were not looked at"
 
 
-class Terrain(Struct, frozen=True):
+class SchedulingState(Struct, frozen=True):
     nodes: Mapping[str, Node]
     pods: tuple[Pod, ...]
-    """Bound pods that take up room; the ones on the drained node and the finished are left out."""
-    known: frozenset[str]
-    """Nodes whose pods were all read."""
-    unread: Mapping[str, str] = {}
-    """Why not, where it was tried."""
-    listed: tuple[Ask, ...] = ()
-    """Of which all pods were read."""
-    unlisted: Mapping[Ask, str] = {}
-    """Why not, where it was tried."""
+    """The bound pods that use capacity. Finished pods and those on the drained node are left out."""
+    read_nodes: frozenset[str]
+    """The nodes whose pods were all read."""
+    node_errors: Mapping[str, str] = {}
+    """The errors of failed reads of a node's pods, by node name."""
+    completed_queries: tuple[PodQuery, ...] = ()
+    """The queries whose pods were all read."""
+    query_errors: Mapping[PodQuery, str] = {}
+    """The errors of failed queries."""
     volumes: Mapping[tuple[str, str], PersistentVolume | None] = {}
-    """(namespace, claim) to its volume; None when the claim is not bound yet and can be bound anywhere."""
-    held: Mapping[tuple[str, str], PersistentVolume] = {}
-    """The same by what the volumes say, for claims of namespaces that were not read."""
-    limits: Mapping[str, Mapping[str, int]] | None = None
-    """Node to CSI driver to the number of volumes that can be attached; None when that is not known."""
-    limits_why: str = ""
-    drained: str = ""
+    """The volume for each (namespace, PVC name). It is None for an unbound PVC, which can be bound anywhere."""
+    volumes_by_claim_ref: Mapping[tuple[str, str], PersistentVolume] = {}
+    """The same mapping built from the volumes' claimRef, for PVCs in namespaces that were not read."""
+    attach_limits: Mapping[str, Mapping[str, int]] | None = None
+    """The number of attachable volumes by node and CSI driver, or None if that is unknown."""
+    attach_limits_error: str = ""
+    drained_node: str = ""
     uncordoned: frozenset[str] = frozenset()
-    """Nodes taken as if they had been uncordoned."""
+    """The nodes that are treated as uncordoned."""
 
-    def cordoned(self, node: Node) -> bool:
-        """As it will be when the pod looks for a place."""
-        return node.name == self.drained or (node.unschedulable and node.name not in self.uncordoned)
+    def is_cordoned(self, node: Node) -> bool:
+        """Return whether the node will be cordoned when the pod is scheduled."""
+        return node.name == self.drained_node or (node.unschedulable and node.name not in self.uncordoned)
 
-    def by_node(self) -> Mapping[str, list[Pod]]:
-        found: defaultdict[str, list[Pod]] = defaultdict(list)
+    def group_pods_by_node(self) -> Mapping[str, list[Pod]]:
+        pods_by_node: defaultdict[str, list[Pod]] = defaultdict(list)
         for pod in self.pods:
-            found[pod.node].append(pod)
-        return found
+            pods_by_node[pod.node].append(pod)
+        return pods_by_node
 
 
-def terrain_of(facts: Facts, *, drained: str = "", uncordoned: frozenset[str] = frozenset()) -> Terrain:
-    """The node `drained` counts as gone with all its pods."""
-    by_name = {volume.name: volume for volume in facts.volumes.value or ()}
+def build_scheduling_state(
+    snapshot: ClusterSnapshot, *, drained: str = "", uncordoned: frozenset[str] = frozenset()
+) -> SchedulingState:
+    """Build the scheduling state of a snapshot, with the node `drained` cordoned and emptied of its pods."""
+    by_name = {volume.name: volume for volume in snapshot.volumes.value or ()}
     volumes: dict[tuple[str, str], PersistentVolume | None] = {}
-    for namespace, claims in facts.claims.items():
+    for namespace, claims in snapshot.claims.items():
         for claim in claims.value or ():
             if not claim.volume or claim.volume in by_name:
                 volumes[namespace, claim.name] = by_name.get(claim.volume)
-    attach = facts.attach
-    limits = {each.node: each.drivers for each in attach.value or ()}
-    return Terrain(
-        nodes={node.name: node for node in facts.nodes.value or ()},
-        pods=tuple(p for p in facts.bound_pods() if not p.is_finished and p.node != drained),
-        known=frozenset(name for name, listed in facts.on_node.items() if listed.value is not None),
-        unread={name: listed.why for name, listed in facts.on_node.items() if listed.value is None},
-        listed=tuple(ask for ask, found in facts.labelled.items() if found.value is not None),
-        unlisted={ask: found.why for ask, found in facts.labelled.items() if found.value is None},
+    attach_limits = snapshot.attach_limits
+    limits = {node_limits.node: node_limits.drivers for node_limits in attach_limits.value or ()}
+    return SchedulingState(
+        nodes={node.name: node for node in snapshot.nodes.value or ()},
+        pods=tuple(p for p in snapshot.list_bound_pods() if not p.is_finished and p.node != drained),
+        read_nodes=frozenset(
+            name for name, observation in snapshot.pods_by_node.items() if observation.value is not None
+        ),
+        node_errors={
+            name: observation.reason for name, observation in snapshot.pods_by_node.items() if observation.value is None
+        },
+        completed_queries=tuple(
+            query for query, observation in snapshot.pods_by_query.items() if observation.value is not None
+        ),
+        query_errors={
+            query: observation.reason
+            for query, observation in snapshot.pods_by_query.items()
+            if observation.value is None
+        },
         volumes=volumes,
-        held={volume.claim: volume for volume in by_name.values() if volume.claim[1]},
-        # A server that knows no CSINodes limits nothing by them.
-        limits=limits if attach.value is not None or attach.absent else None,
-        limits_why=attach.why,
-        drained=drained,
+        volumes_by_claim_ref={volume.claim: volume for volume in by_name.values() if volume.claim[1]},
+        # An API server without the CSINode resource imposes no attach limits.
+        attach_limits=limits if attach_limits.value is not None or attach_limits.absent else None,
+        attach_limits_error=attach_limits.reason,
+        drained_node=drained,
         uncordoned=uncordoned,
     )

@@ -1,4 +1,4 @@
-"""What one survey has to read."""
+"""The description of what one snapshot has to read."""
 
 from __future__ import annotations
 
@@ -7,41 +7,41 @@ from msgspec import Struct
 from zktui.core.zookeeper.types import Ensemble
 
 
-class Scope(Struct, frozen=True):
-    """What to read. The ensembles' pods, their budgets and their members' answers are always read."""
+class SnapshotScope(Struct, frozen=True):
+    """The contents to read for a snapshot. The ensembles' pods, PDBs and member reports are always read."""
 
     ensembles: tuple[Ensemble, ...]
     nodes: tuple[str, ...] = ()
-    """Nodes at work, each read with its pods."""
-    decide: bool = False
-    """Also what gates need: configuration, StatefulSets, leases, nodes with room, claims and volumes."""
-    exact: bool = True
-    """With `decide`: pods, budgets and StatefulSets as the server lists them now. Else a watch of them will do."""
-    counts: bool = True
-    """With `decide`: the configuration as well. It takes seconds where there is no quorum."""
-    everywhere: bool = False
-    """With `decide`: look for room on every node, however long that takes; gates have to be quick."""
-    hopeful: tuple[str, ...] = ()
-    """Nodes that had room for a member when the plan was made: they are looked at first."""
-    select: bool = False
-    """Also what sorting a node's pods needs: budgets of all their namespaces, owners, other ensembles."""
+    """The nodes under maintenance, each read with its pods."""
+    for_gates: bool = False
+    """Whether to read what gates need: configuration, StatefulSets, Leases, candidate nodes, PVCs and volumes."""
+    uncached: bool = True
+    """With `for_gates`, whether pods, PDBs and StatefulSets must be listed afresh instead of coming from a watch."""
+    configs: bool = True
+    """With `for_gates`, whether to read the ensembles' configuration, which takes seconds without a quorum."""
+    exhaustive: bool = False
+    """With `for_gates`, whether to search every node for capacity, however long it takes. Gates must be quick."""
+    preferred_nodes: tuple[str, ...] = ()
+    """The nodes that had capacity for a member when the plan was built. They are read first."""
+    for_drain_filters: bool = False
+    """Whether to read what the drain filters need: the PDBs of all the pods' namespaces, owners and other ensembles."""
     permissions: bool = False
     sessions: bool = False
-    """Also what members tell of their clients' sessions."""
+    """Whether to read the members' client sessions."""
     namespaces: frozenset[str] = frozenset()
-    """Further namespaces whose budgets are read."""
+    """Additional namespaces whose PDBs are read."""
     leaders: frozenset[str] = frozenset()
-    """UIDs of the pods that led last: they are asked before those that have to prove that they have caught up."""
-    proven: frozenset[str] = frozenset()
-    """UIDs of the pods that have proven it: they are asked beside their leader."""
-    sync: frozenset[str] = frozenset()
-    """UIDs of pods through which a sync and a read are tried."""
+    """The UIDs of the last known leaders. They are polled before the members that must prove they have caught up."""
+    caught_up: frozenset[str] = frozenset()
+    """The UIDs of the pods that are known to have caught up. They are polled concurrently with their leader."""
+    sync_uids: frozenset[str] = frozenset()
+    """The UIDs of the pods through which a sync and a read are tried."""
     count_znodes: bool = False
     """Whether to ask every member for `mntr`, which counts the ephemeral znodes."""
     node_lease: str = ""
     """The node whose kubelet Lease is read."""
 
     @property
-    def waits(self) -> bool:
-        """Nothing is taken away on what this reads."""
-        return not (self.decide and self.exact)
+    def allows_cached(self) -> bool:
+        """Whether lists may come from a watch, which is safe if no disruption is decided on this snapshot."""
+        return not (self.for_gates and self.uncached)

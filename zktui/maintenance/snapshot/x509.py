@@ -10,7 +10,7 @@ from msgspec import Struct
 
 
 class Certificate(Struct, frozen=True):
-    """The subject and the issuer are DER, and `not_after` is in seconds since the epoch."""
+    """An X.509 certificate. The subject and the issuer are DER, and `not_after` is in seconds since the epoch."""
 
     subject: bytes
     issuer: bytes

@@ -1,1 +1,1 @@
-"""What is kept of a run: its state, its journal on disk, and its Lease."""
+"""The state of a run in memory, in its journal on disk, and in its Lease."""

@@ -1,4 +1,4 @@
-"""What the machine asks for, and what it is told."""
+"""The effects that the state machine requests, and the inputs that it receives."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from msgspec import Struct
 from zktui.core.diagnosis.absences import AbsenceCause
 from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import DisruptionBudget, Lease, Node, PodKey, Taint, VolumeClaim
-from zktui.maintenance.model.run import Command, Event
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.model.run import JournalEvent, RunCommand
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.scope import SnapshotScope
 
 
-class Survey(Struct, frozen=True):
-    """Read; answered by Surveyed. Changes nothing."""
+class ReadSnapshot(Struct, frozen=True):
+    """Read a snapshot without changing anything. The result arrives as a `SnapshotInput`."""
 
-    scope: Scope
+    scope: SnapshotScope
 
 
 class CordonNode(Struct, frozen=True):
@@ -38,20 +38,20 @@ class CreateLease(Struct, frozen=True):
 
 
 class UpdateLease(Struct, frozen=True):
-    """Take, renew or release, by the resourceVersion in `lease`."""
+    """Acquire, renew or release the Lease, conditional on the resourceVersion in `lease`."""
 
     lease: Lease
 
 
 class AnnotateNode(Struct, frozen=True):
-    """Set annotations of this very node, or remove them with None."""
+    """Set annotations on the node with this UID. A value of None removes the annotation."""
 
     node: Node
     annotations: Mapping[str, str | None]
 
 
 class TaintNode(Struct, frozen=True):
-    """Put a taint on the node as it was read, or take it off, and change its annotations in the same request."""
+    """Add or remove a taint on the node as it was read, and change its annotations in the same request."""
 
     node: Node
     taint: Taint
@@ -71,59 +71,62 @@ class DeletePod(Struct, frozen=True):
     pod: PodKey
 
 
-Mend = TaintNode | CreateBudget | DeleteClaim | DeletePod
-"""What is done only when the operator asks for it by name (see `offers`)."""
+Remediation = TaintNode | CreateBudget | DeleteClaim | DeletePod
+"""A change that is made only at the user's explicit request (see `gates.remediations`)."""
 
-Change = CordonNode | AnnotateNode | EvictPod | CreateLease | UpdateLease | Mend
-"""Sent once, never cancelled, answered by Replied; announced in the journal by the Record before it."""
+Change = CordonNode | AnnotateNode | EvictPod | CreateLease | UpdateLease | Remediation
+"""A write to the cluster. It is sent once and never canceled, and its result arrives as a `ReplyInput`.
 
-
-class Record(Struct, frozen=True):
-    """Append to the journal. Number and wall time are given by whoever appends."""
-
-    event: Event
+The preceding `AppendEvent` announces it in the journal.
+"""
 
 
-class Wake(Struct, frozen=True):
-    """Tell Woken at this monotonic time; replaces an earlier one."""
+class AppendEvent(Struct, frozen=True):
+    """Append an event to the journal. The sequence number and timestamp are assigned when it is appended."""
+
+    event: JournalEvent
+
+
+class SetTimer(Struct, frozen=True):
+    """Deliver a `TimerInput` at this monotonic time. Replaces any earlier timer."""
 
     at: float
 
 
-Effect = Survey | Change | Record | Wake
+Effect = ReadSnapshot | Change | AppendEvent | SetTimer
 
 
-class Begin(Struct, frozen=True):
+class StartInput(Struct, frozen=True):
     """Start the run."""
 
 
-class Surveyed(Struct, frozen=True):
-    facts: Facts
+class SnapshotInput(Struct, frozen=True):
+    snapshot: ClusterSnapshot
     causes: tuple[AbsenceCause, ...] = ()
-    """These say why members are down. They are only shown, and no decision depends on them."""
+    """The reasons why members are down. They are only displayed, and no decision depends on them."""
 
 
-class Replied(Struct, frozen=True):
+class ReplyInput(Struct, frozen=True):
     """The outcome of a change."""
 
     change: Change
     reply: Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]
 
 
-class Told(Struct, frozen=True):
-    """The operator's word."""
+class CommandInput(Struct, frozen=True):
+    """A command from the user."""
 
-    command: Command
+    command: RunCommand
 
 
-class Woken(Struct, frozen=True):
+class TimerInput(Struct, frozen=True):
     pass
 
 
-class Unrecorded(Struct, frozen=True):
-    """The journal refused a line; what it announced was not carried out."""
+class JournalFailureInput(Struct, frozen=True):
+    """A journal write failed, so the change that it announced was not made."""
 
-    why: str
+    reason: str
 
 
-Input = Begin | Surveyed | Replied | Told | Woken | Unrecorded
+Input = StartInput | SnapshotInput | ReplyInput | CommandInput | TimerInput | JournalFailureInput

@@ -1,4 +1,4 @@
-"""What earlier programs of a run did with each pod, by their journals."""
+"""The evictions made by earlier processes of a resumed run, read from their journals."""
 
 from __future__ import annotations
 
@@ -9,33 +9,35 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import get_string
-from zktui.maintenance.model.run import Event
+from zktui.maintenance.model.run import JournalEvent
 
 
-class Earlier(Struct, frozen=True):
-    """One pod whose eviction was sent. Wall seconds; None where it did not come to that."""
+class PastEviction(Struct, frozen=True):
+    """A pod whose eviction was sent. Times are epoch seconds, or None if the pod did not reach that stage."""
 
     pod: PodKey
     node: str
-    evicted: float | None = None
-    """When the server granted it."""
-    gone: float | None = None
-    rejoined: float | None = None
+    evicted_at: float | None = None
+    """The time at which the server granted the eviction."""
+    deleted_at: float | None = None
+    rejoined_at: float | None = None
 
 
-def evicted_in(events: Sequence[Event]) -> dict[str, Earlier]:
-    """By the UID with which it was evicted; what became of its successor is told with that."""
-    found: dict[str, Earlier] = {}
+def collect_evictions(events: Sequence[JournalEvent]) -> dict[str, PastEviction]:
+    """Return the evictions in a journal, keyed by the evicted pod's UID. A successor's events count toward that pod."""
+    evictions: dict[str, PastEviction] = {}
     for event in events:
         uid = get_string(event.data, "was") or event.uid
         if event.kind == "evict":
-            found.setdefault(uid, Earlier(PodKey(get_string(event.data, "namespace"), event.pod, uid), event.node))
-        elif uid not in found:
+            evictions.setdefault(
+                uid, PastEviction(PodKey(get_string(event.data, "namespace"), event.pod, uid), event.node)
+            )
+        elif uid not in evictions:
             continue
         elif event.kind == "reply" and event.data.get("outcome") == "granted":
-            found[uid] = replace(found[uid], evicted=event.wall)
+            evictions[uid] = replace(evictions[uid], evicted_at=event.timestamp)
         elif event.kind == "gone":
-            found[uid] = replace(found[uid], gone=event.wall)
+            evictions[uid] = replace(evictions[uid], deleted_at=event.timestamp)
         elif event.kind == "rejoined":
-            found[uid] = replace(found[uid], rejoined=event.wall)
-    return found
+            evictions[uid] = replace(evictions[uid], rejoined_at=event.timestamp)
+    return evictions

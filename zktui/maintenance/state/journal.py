@@ -1,7 +1,7 @@
-"""The journal of a run: what it was about to do, on disk before it did it.
+"""The write-ahead journal of a run, which records each change on disk before it is made.
 
-One JSON object a line, appended, flushed and fsynced before `append` returns. A run that can't write its journal makes
-no change: nobody could resume it again.
+Each line is one JSON object, written and fsynced before `append` returns. A run that cannot write its journal makes no
+changes, because it could not be resumed.
 """
 
 from __future__ import annotations
@@ -20,66 +20,68 @@ from msgspec.structs import replace
 from zktui.core import command_hints
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import dump_json
-from zktui.maintenance.model.run import Event, JsonValue
+from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.state import journal_header
 
-MAKE_ROOM = "zktui changes nothing without it: make room there, or set XDG_STATE_HOME to a folder that can be written."
+JOURNAL_ERROR_HINT = (
+    "zktui changes nothing without it: make room there, or set XDG_STATE_HOME to a folder that can be written."
+)
 
 
 class JournalError(Exception):
-    """The journal can't be trusted to hold another line; the message says why, and what to do. Nothing was changed."""
+    """The journal cannot be read or reliably written. The message gives the reason, and nothing was changed."""
 
 
 class Journal(Protocol):
-    """An append-only list of events with two readers: the wizard and the headless command."""
+    """An append-only list of events, read by the wizard and by the headless command."""
 
     @property
-    def events(self) -> tuple[Event, ...]:
-        """All of this run, in order."""
+    def events(self) -> tuple[JournalEvent, ...]:
+        """All events of this run, in order."""
         ...
 
-    def append(self, event: Event) -> Event:
-        """Give the event its number and keep it, durably. Raises JournalError; then nothing may be changed."""
+    def append(self, event: JournalEvent) -> JournalEvent:
+        """Number the event and store it durably. After a `JournalError`, the caller must make no more changes."""
         ...
 
-    def tail(self, after_seq: int) -> tuple[Event, ...]:
-        """Events whose number is greater than `after_seq`; numbers begin with 1 and have no gaps."""
+    def tail(self, after_seq: int) -> tuple[JournalEvent, ...]:
+        """Return the events with a sequence number above `after_seq`. Numbers start at 1 and have no gaps."""
         ...
 
 
 class MemoryJournal:
-    """A journal without a disk, for tests of the engine alone."""
+    """An in-memory journal, for testing the engine without a disk."""
 
     def __init__(self) -> None:
-        self._events: list[Event] = []
+        self._events: list[JournalEvent] = []
 
     @property
-    def events(self) -> tuple[Event, ...]:
+    def events(self) -> tuple[JournalEvent, ...]:
         return tuple(self._events)
 
-    def append(self, event: Event) -> Event:
-        numbered = _numbered(event, len(self._events) + 1)
+    def append(self, event: JournalEvent) -> JournalEvent:
+        numbered = _with_seq(event, len(self._events) + 1)
         self._events.append(numbered)
         return numbered
 
-    def tail(self, after_seq: int) -> tuple[Event, ...]:
+    def tail(self, after_seq: int) -> tuple[JournalEvent, ...]:
         return tuple(self._events[max(0, after_seq) :])
 
 
 class FileJournal(MemoryJournal):
-    """JSON lines in a file of mode 0600. Blocking: one line and one fsync, a few milliseconds, right before a change.
+    """A journal of JSON lines in a file with mode 0600.
 
-    A new run has a new file, and so has one that is resumed; `path` must not exist, or be empty. Once an append
-    failed, every later one is refused, since half a line may be on the disk. The file is locked for as long as its
-    process lives: `is_written` asks for that.
+    `append` blocks for one write and one fsync, a few milliseconds, right before a change. Each new or resumed run gets
+    a new file, so `path` must be missing or empty. After a failed append, all later ones are rejected, because a
+    partial line may be on disk. The file stays locked while the process lives, which `has_live_writer` tests.
     """
 
-    def __init__(self, path: Path, place: ClusterContext | None = None) -> None:
-        """`place` is the cluster that it is about, by default the one at hand; the first line says so."""
+    def __init__(self, path: Path, context: ClusterContext | None = None) -> None:
+        """Open and lock the file. The first line records `context`, which defaults to the connected cluster."""
         super().__init__()
         self.path = path
-        self._place = place or command_hints.get_cluster_context()
-        self._broken = ""
+        self._context = context or command_hints.get_cluster_context()
+        self._error = ""
         if path.is_relative_to(os.devnull):
             raise JournalError("There is no home folder for the journal. Nothing was changed.")
         try:
@@ -87,45 +89,47 @@ class FileJournal(MemoryJournal):
             self._fd = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
         except OSError as error:
             raise JournalError(f"The journal {path} can't be opened: {error.strerror}. Nothing was changed.") from error
-        if os.fstat(self._fd).st_size or _locked(self._fd):
+        if os.fstat(self._fd).st_size or _is_locked_elsewhere(self._fd):
             os.close(self._fd)
             raise JournalError(f"The journal {path} holds another run already. Nothing was changed.")
 
-    def append(self, event: Event) -> Event:
-        if self._broken:
-            raise JournalError(self._broken)
-        if self._place is not None and not self._events:
-            event = replace(event, data={**event.data, journal_header.PLACE: journal_header.to_json(self._place)})
-        numbered = _numbered(event, len(self._events) + 1)
+    def append(self, event: JournalEvent) -> JournalEvent:
+        if self._error:
+            raise JournalError(self._error)
+        if self._context is not None and not self._events:
+            event = replace(
+                event, data={**event.data, journal_header.CONTEXT_KEY: journal_header.context_to_json(self._context)}
+            )
+        numbered = _with_seq(event, len(self._events) + 1)
         line = dump_json(to_json(numbered)).encode() + b"\n"
         try:
-            _write(self._fd, line)
+            _write_all(self._fd, line)
             os.fsync(self._fd)
         except OSError as error:
-            self._broken = f"The journal {self.path} can't be written: {error.strerror}. No change is made without it."
-            raise JournalError(self._broken) from error
+            self._error = f"The journal {self.path} can't be written: {error.strerror}. No change is made without it."
+            raise JournalError(self._error) from error
         self._events.append(numbered)
         return numbered
 
     def close(self) -> None:
-        """Further appends are refused."""
-        if not self._broken:
+        """Close the file. Further appends are rejected."""
+        if not self._error:
             os.close(self._fd)
-        self._broken = f"The journal {self.path} is closed."
+        self._error = f"The journal {self.path} is closed."
 
 
-def _write(fd: int, line: bytes) -> None:
+def _write_all(fd: int, line: bytes) -> None:
     while line:
         line = line[os.write(fd, line) :]
 
 
-def _numbered(event: Event, seq: int) -> Event:
-    return Event(seq, event.wall, event.kind, event.text, event.node, event.pod, event.uid, event.data)
+def _with_seq(event: JournalEvent, seq: int) -> JournalEvent:
+    return JournalEvent(seq, event.timestamp, event.kind, event.text, event.node, event.pod, event.uid, event.data)
 
 
-def to_json(event: Event) -> dict[str, JsonValue]:
-    """One line of the file; empty fields are left out."""
-    fields: dict[str, JsonValue] = {"seq": event.seq, "time": event.wall, "kind": event.kind, "text": event.text}
+def to_json(event: JournalEvent) -> dict[str, JsonValue]:
+    """Encode an event as one line's JSON object, omitting empty fields."""
+    fields: dict[str, JsonValue] = {"seq": event.seq, "time": event.timestamp, "kind": event.kind, "text": event.text}
     for name, value in (("node", event.node), ("pod", event.pod), ("uid", event.uid)):
         if value:
             fields[name] = value
@@ -134,17 +138,17 @@ def to_json(event: Event) -> dict[str, JsonValue]:
     return fields
 
 
-def from_json(fields: Mapping[str, JsonValue]) -> Event:
-    """The event of one line. Raises ValueError when it is not one."""
-    seq, wall, kind, text = fields.get("seq"), fields.get("time"), fields.get("kind"), fields.get("text")
-    if not isinstance(seq, int) or not isinstance(wall, int | float):
+def from_json(fields: Mapping[str, JsonValue]) -> JournalEvent:
+    """Decode the event of one line. Raise `ValueError` if the object is not an event."""
+    seq, timestamp, kind, text = fields.get("seq"), fields.get("time"), fields.get("kind"), fields.get("text")
+    if not isinstance(seq, int) or not isinstance(timestamp, int | float):
         raise ValueError("a line without its number or its time")
     if not isinstance(kind, str) or not isinstance(text, str):
         raise ValueError("a line without kind or text")
     data = fields.get("data")
-    return Event(
+    return JournalEvent(
         seq,
-        float(wall),
+        float(timestamp),
         kind,
         text,
         str(fields.get("node", "")),
@@ -154,20 +158,20 @@ def from_json(fields: Mapping[str, JsonValue]) -> Event:
     )
 
 
-def read(path: Path) -> tuple[Event, ...]:
-    """The events of a journal on disk. A torn last line (the program died in the middle of it) is left out.
+def read_journal(path: Path) -> tuple[JournalEvent, ...]:
+    """Read the events of a journal file, omitting a partial last line left by a crash.
 
-    Raises JournalError when the file can't be read, or a line before the last is no event or out of order.
+    Raise `JournalError` if the file cannot be read, or if a complete line is not an event or is out of order.
     """
     try:
         raw = path.read_bytes()
     except OSError as error:
         raise JournalError(f"The journal {path} can't be read: {error.strerror}.") from error
-    whole = raw.split(b"\n")[:-1]  # what follows the last newline is torn, or nothing
-    events: list[Event] = []
-    for number, line in enumerate(whole, 1):
+    lines = raw.split(b"\n")[:-1]  # anything after the last newline is a partial line
+    events: list[JournalEvent] = []
+    for number, line in enumerate(lines, 1):
         try:
-            event = from_json(_object(line))
+            event = from_json(_parse_object(line))
         except ValueError as error:
             raise JournalError(f"The journal {path} is corrupted in line {number}: {error}.") from error
         if event.seq != number:
@@ -176,15 +180,18 @@ def read(path: Path) -> tuple[Event, ...]:
     return tuple(events)
 
 
-def _object(line: bytes) -> Mapping[str, JsonValue]:
-    found = cast(JsonValue, json.loads(line))
-    if not isinstance(found, dict):
+def _parse_object(line: bytes) -> Mapping[str, JsonValue]:
+    parsed = cast(JsonValue, json.loads(line))
+    if not isinstance(parsed, dict):
         raise ValueError("not an object")
-    return found
+    return parsed
 
 
-def _locked(fd: int) -> bool:
-    """Take the lock of an open journal; True when another process has it. Where there are no locks nobody has."""
+def _is_locked_elsewhere(fd: int) -> bool:
+    """Try to lock the open journal, and return whether another process holds the lock.
+
+    Return False on a file system without locks.
+    """
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -194,8 +201,8 @@ def _locked(fd: int) -> bool:
     return False
 
 
-def is_written(path: Path) -> bool:
-    """Whether a living process may still write this journal: True also where that is not known."""
+def has_live_writer(path: Path) -> bool:
+    """Return whether a running process may still write this journal. Return True if that cannot be determined."""
     try:
         fd = os.open(path, os.O_RDONLY)
     except OSError:
@@ -209,84 +216,86 @@ def is_written(path: Path) -> bool:
     return False
 
 
-_NAME = re.compile(r"(?P<run>[^.]+)(\.(?P<part>\d+))?\.jsonl")
+_FILENAME_PATTERN = re.compile(r"(?P<run>[^.]+)(\.(?P<part>\d+))?\.jsonl")
 
 
-def part_of(path: Path) -> tuple[str, int] | None:
-    """(run, part) of a journal's name: `RUN.jsonl` is part 1, `RUN.2.jsonl` is what followed when it was resumed."""
-    match = _NAME.fullmatch(path.name)
+def parse_journal_name(path: Path) -> tuple[str, int] | None:
+    """Return (run id, part), or None for other files. `RUN.jsonl` is part 1, and `RUN.2.jsonl` follows a resume."""
+    match = _FILENAME_PATTERN.fullmatch(path.name)
     return (match["run"], int(match["part"] or 1)) if match is not None else None
 
 
-def path_for(folder: Path, run_id: str, part: int = 1) -> Path:
-    """Where the journal of a run, or of its part, is under a state folder."""
+def get_journal_path(folder: Path, run_id: str, part: int = 1) -> Path:
+    """Return the path of one part of a run's journal under the state folder."""
     return folder / "runs" / (f"{run_id}.jsonl" if part == 1 else f"{run_id}.{part}.jsonl")
 
 
-def journals(folder: Path) -> Iterator[Path]:
-    """The journals under a state folder, oldest first (a run's id begins with its date), parts in their order."""
-    named = [(part, path) for path in (folder / "runs").glob("*.jsonl") if (part := part_of(path)) is not None]
+def iter_journals(folder: Path) -> Iterator[Path]:
+    """Yield the journals under the state folder, oldest run first and parts in order. A run id starts with its date."""
+    named = [
+        (part, path) for path in (folder / "runs").glob("*.jsonl") if (part := parse_journal_name(path)) is not None
+    ]
     yield from (path for _, path in sorted(named))
 
 
-def journals_of(folder: Path, run_id: str) -> tuple[Path, ...]:
-    """The journals of one run, in their order; none when it was begun and resumed elsewhere."""
-    return tuple(path for path in journals(folder) if (part_of(path) or ("", 0))[0] == run_id)
+def list_run_journals(folder: Path, run_id: str) -> tuple[Path, ...]:
+    """Return the journals of one run in order. There are none if it only ran on other machines."""
+    return tuple(path for path in iter_journals(folder) if (parse_journal_name(path) or ("", 0))[0] == run_id)
 
 
-IN_DOUBT = "in-doubt"
-"""The `outcome` of an eviction that a run was resumed with and that may still arrive."""
+IN_DOUBT_OUTCOME = "in-doubt"
+"""The `outcome` that a resumed run records for an earlier eviction that may still reach the server."""
 
 
-class Fate(enum.StrEnum):
-    """What a journal says of the last eviction of one pod."""
+class EvictionStatus(enum.StrEnum):
+    """The status of a pod's latest eviction according to the journal."""
 
-    NEVER = "never"
-    """It was not announced, so it was not sent."""
+    NOT_SENT = "never"
+    """The eviction was never announced, so it was not sent."""
     UNKNOWN = "unknown"
-    """Announced, and nothing after it shows how it ended."""
+    """The eviction was announced, but no later event shows its outcome."""
     GRANTED = "granted"
     REFUSED = "refused"
 
 
-def fate_of(events: Sequence[Event], uid: str) -> Fate:
-    """Read from the journal that the run itself has written, all of its parts in their order."""
-    fate = Fate.NEVER
+def get_eviction_status(events: Sequence[JournalEvent], uid: str) -> EvictionStatus:
+    """Return the status of the pod's latest eviction. `events` must be all parts of the run's own journal, in order."""
+    status = EvictionStatus.NOT_SENT
     for event in events:
         if event.uid != uid:
             continue
-        if event.kind == "evict" or event.data.get("outcome") == IN_DOUBT:
-            fate = Fate.UNKNOWN
-        elif event.kind == "reply" and fate is Fate.UNKNOWN:
+        if event.kind == "evict" or event.data.get("outcome") == IN_DOUBT_OUTCOME:
+            status = EvictionStatus.UNKNOWN
+        elif event.kind == "reply" and status is EvictionStatus.UNKNOWN:
             outcome = event.data.get("outcome")
-            if outcome in _ENDED:
-                fate = _ENDED[outcome]
+            if outcome in _STATUS_BY_OUTCOME:
+                status = _STATUS_BY_OUTCOME[outcome]
         elif event.kind == "gone":
-            fate = Fate.GRANTED
-    return fate
+            status = EvictionStatus.GRANTED
+    return status
 
 
-def last_state(events: Sequence[Event]) -> tuple[str, str]:
-    """(holder, record) as the journal's last line about the lease that has the state; empty when there is none."""
+def find_last_state(events: Sequence[JournalEvent]) -> tuple[str, str]:
+    """Return (holder, record) from the journal's last Lease write that includes the state, or empty strings."""
     for event in reversed(events):
         if "state" in event.data:
             return str(event.data.get("holder", "")), json.dumps(event.data["state"], ensure_ascii=False)
     return "", ""
 
 
-def last_holder(events: Sequence[Event]) -> str:
-    """Who wrote the lease last, as far as this journal goes: it says so before each time."""
+def find_last_holder(events: Sequence[JournalEvent]) -> str:
+    """Return the holder in the journal's last Lease write. Every write is journaled before it is sent."""
     return next((str(e.data["holder"]) for e in reversed(events) if e.data.get("holder")), "")
 
 
-_ENDED: dict[object, Fate] = {
-    "granted": Fate.GRANTED,
-    "replan": Fate.REFUSED,
-    "closed": Fate.REFUSED,
-    "throttled": Fate.REFUSED,
-    "held": Fate.REFUSED,
-    "forbidden": Fate.REFUSED,
-    "broken": Fate.REFUSED,
-    "not-sent": Fate.REFUSED,
+_STATUS_BY_OUTCOME: dict[object, EvictionStatus] = {
+    "granted": EvictionStatus.GRANTED,
+    "replan": EvictionStatus.REFUSED,
+    "closed": EvictionStatus.REFUSED,
+    "throttled": EvictionStatus.REFUSED,
+    "held": EvictionStatus.REFUSED,
+    "forbidden": EvictionStatus.REFUSED,
+    "broken": EvictionStatus.REFUSED,
+    "not-sent": EvictionStatus.REFUSED,
 }
-"""By the outcome that a reply's line carries (see `replies`); of "unknown" and "gone" reading has the last word."""
+"""Keyed by a reply event's `EvictionOutcome`. The outcomes "unknown" and "gone" are resolved by a later read."""

@@ -1,6 +1,6 @@
-"""The plan as the journal keeps it, so that anyone who reads of the run needs nothing else.
+"""The plan and the cluster context as recorded in a journal, so that a reader needs nothing but the journal.
 
-Which cluster a journal is about: written into its first line, and read again by anyone who has only the journal.
+The cluster context is written into the first line.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from urllib.parse import urlsplit
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import get_string
-from zktui.maintenance.model.options import BY_FIELD
-from zktui.maintenance.model.run import Event, Finding, Hold, JsonValue, Options, Plan
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
+from zktui.maintenance.model.run import Finding, Hold, JournalEvent, JsonValue, Options, Plan
+from zktui.maintenance.state.run_state import MachineState
 
 
-def plan_data(state: State) -> dict[str, JsonValue]:
-    """What is worth telling of a plan and of who began it; `nodes` in their order."""
+def plan_to_json(state: MachineState) -> dict[str, JsonValue]:
+    """Return the journal's summary of the plan and of who started it. `nodes` is in drain order."""
     plan = state.run.plan
     return {
         "run": state.run.id,
@@ -31,109 +31,111 @@ def plan_data(state: State) -> dict[str, JsonValue]:
                 "namespace": member.pod.namespace,
                 "pod": member.pod.name,
                 "role": member.mode.value,
-                "landing": [*member.landing.nodes],
+                "landing": [*member.placement.nodes],
             }
             for node in plan.nodes
             for member in node.members
         ],
         "evictions": plan.evictions,
         "elections": plan.elections,
-        "reasons": [*plan.reasons],
-        "saves": plan.saves,
-        "gap": plan.gap,
-        "options": options_data(plan.options),
-        "findings": [_finding(finding) for finding in _worth(plan)],
+        "reasons": [*plan.order_reasons],
+        "saves": plan.savings,
+        "gap": plan.expected_gap,
+        "options": options_to_json(plan.options),
+        "findings": [_finding_to_json(finding) for finding in _list_unique_findings(plan)],
     }
 
 
-def options_data(options: Options) -> dict[str, JsonValue]:
-    """Those that are not the default, by their names in the model."""
-    found: dict[str, JsonValue] = {}
+def options_to_json(options: Options) -> dict[str, JsonValue]:
+    """Return the options that differ from their defaults, keyed by field name."""
+    changed: dict[str, JsonValue] = {}
     for name in Options.__struct_fields__:
         value: JsonValue | Hold | frozenset[str] = getattr(options, name)
         if value == getattr(Options(), name):
             continue
         if isinstance(value, Hold):
-            found[name] = f"{value.seconds:g} s" if value.kind.value == "seconds" else value.kind.value
+            changed[name] = f"{value.seconds:g} s" if value.kind.value == "seconds" else value.kind.value
         else:
-            found[name] = [*sorted(value)] if isinstance(value, frozenset) else value
-    return found
+            changed[name] = [*sorted(value)] if isinstance(value, frozenset) else value
+    return changed
 
 
-def typed(options: Mapping[str, JsonValue]) -> list[str]:
-    """What `options_data` has told, as flags of `zktui maintain`."""
-    words: list[str] = []
+def format_option_flags(options: Mapping[str, JsonValue]) -> list[str]:
+    """Convert the result of `options_to_json` to flags of `zktui maintain`."""
+    flags: list[str] = []
     for key, value in options.items():
-        known = BY_FIELD.get(key)
-        flag = known.flag if known is not None else f"--{key.replace('_', '-')}"  # one of another version
+        spec = OPTION_SPECS_BY_FIELD.get(key)
+        flag = spec.flag if spec is not None else f"--{key.replace('_', '-')}"  # an option of another version
         if isinstance(value, bool):
-            words.append(flag)
+            flags.append(flag)
         else:
-            given = value if isinstance(value, list) else [value]
-            told = [f"{each:g}" if isinstance(each, float) else str(each) for each in given]
-            told = [each.replace(" ", "") if key == "hold" else each for each in told]
-            words += [f"{flag}={shlex.quote(each)}" for each in told]
-    return words
+            values = value if isinstance(value, list) else [value]
+            texts = [f"{item:g}" if isinstance(item, float) else str(item) for item in values]
+            texts = [text.replace(" ", "") if key == "hold" else text for text in texts]
+            flags += [f"{flag}={shlex.quote(text)}" for text in texts]
+    return flags
 
 
-def _worth(plan: Plan) -> tuple[Finding, ...]:
-    """Each finding once: the same is often said of every member."""
-    return tuple(dict.fromkeys(plan.every_finding()))
+def _list_unique_findings(plan: Plan) -> tuple[Finding, ...]:
+    """Return the findings without duplicates. The same finding often applies to every member."""
+    return tuple(dict.fromkeys(plan.list_findings()))
 
 
-def _finding(finding: Finding) -> dict[str, JsonValue]:
+def _finding_to_json(finding: Finding) -> dict[str, JsonValue]:
     return {"level": finding.level.value, "code": finding.code, "text": finding.text}
 
 
-PLACE = "place"
-"""Key in the data of a journal's first line. Journals of zktui 0.1 have none."""
+CONTEXT_KEY = "place"
+"""The key of the cluster context in the data of a journal's first line. Journals of zktui 0.1 lack it."""
 
 
-def to_json(place: ClusterContext) -> dict[str, JsonValue]:
-    """Names alone, and never a credential, such as some write into the server's address."""
-    found: dict[str, JsonValue] = {
-        "context": place.context,
-        "server": _bare(place.server),
-        "namespace": place.namespace,
-        "kubeconfig": place.kubeconfig,
-        "demo": place.demo,
+def context_to_json(context: ClusterContext) -> dict[str, JsonValue]:
+    """Encode the context's names without any credentials, which some users embed in the server URL."""
+    fields: dict[str, JsonValue] = {
+        "context": context.context,
+        "server": _strip_credentials(context.server),
+        "namespace": context.namespace,
+        "kubeconfig": context.kubeconfig,
+        "demo": context.demo,
     }
-    return {key: value for key, value in found.items() if value}
+    return {key: value for key, value in fields.items() if value}
 
 
-def place_of(events: Sequence[Event]) -> ClusterContext | None:
-    """Where its newest part was written; None where no line says so."""
-    return next((place for event in reversed(events) if (place := place_in(event.data)) is not None), None)
+def find_context(events: Sequence[JournalEvent]) -> ClusterContext | None:
+    """Return the cluster context of the journal's newest part, or None if no event records one."""
+    return next((context for event in reversed(events) if (context := parse_context(event.data)) is not None), None)
 
 
-def place_in(data: Mapping[str, JsonValue]) -> ClusterContext | None:
-    """What the data of one line says of it, if anything."""
-    told = data.get(PLACE)
-    if not isinstance(told, dict):
+def parse_context(data: Mapping[str, JsonValue]) -> ClusterContext | None:
+    """Return the cluster context in one event's data, if it has one."""
+    fields = data.get(CONTEXT_KEY)
+    if not isinstance(fields, dict):
         return None
     context, server, namespace, kubeconfig = (
-        get_string(told, key) for key in ("context", "server", "namespace", "kubeconfig")
+        get_string(fields, key) for key in ("context", "server", "namespace", "kubeconfig")
     )
-    return ClusterContext(context, "", server, "", namespace, kubeconfig, demo=told.get("demo") is True)
+    return ClusterContext(context, "", server, "", namespace, kubeconfig, demo=fields.get("demo") is True)
 
 
-def reach_of(place: ClusterContext | None) -> ConnectionFlags:
-    """What a command line needs to lead there from any shell; where no journal says it, its reader has to."""
+def to_connection_flags(context: ClusterContext | None) -> ConnectionFlags:
+    """Return the flags that reach this cluster from any shell. An unknown context yields a placeholder."""
     return (
         ConnectionFlags("CONTEXT", namespace="")
-        if place is None
-        else ConnectionFlags.for_any_shell(place.context, place.kubeconfig)
+        if context is None
+        else ConnectionFlags.for_any_shell(context.context, context.kubeconfig)
     )
 
 
-def same_context(one: ClusterContext | None, other: ClusterContext | None) -> bool:
-    """Whether both lead to the same server by the same name. The address alone does not tell: anyone who goes through
-    tunnels may have one for several clusters."""
-    if one is None or other is None or one.context != other.context:
+def is_same_context(first: ClusterContext | None, second: ClusterContext | None) -> bool:
+    """Return whether both have the same context name and server.
+
+    The address alone is not enough, because a user with tunnels may reach several clusters at one address.
+    """
+    if first is None or second is None or first.context != second.context:
         return False
-    return _bare(one.server) == _bare(other.server)
+    return _strip_credentials(first.server) == _strip_credentials(second.server)
 
 
-def _bare(server: str) -> str:
+def _strip_credentials(server: str) -> str:
     parts = urlsplit(server)
     return parts._replace(netloc=parts.netloc.rpartition("@")[2], query="", fragment="").geturl()

@@ -1,9 +1,10 @@
-"""What the lease tells: who else moves members of a namespace, and from when on it may be taken.
+"""The rules of the maintenance Lease: who holds it, and when it can be acquired.
 
-coordination.k8s.io `zktui-maintenance` in each ensemble's namespace is held by whatever stops members: a maintenance, a
-rolling update, a drill, a repair that was asked for. As in client-go's leader election, another's lease counts as
-expired only once it was seen unchanged for its whole duration by our own clock: the wall clocks of two machines may
-differ by minutes. One that expired with its run unfinished is nobody else's: someone resumes that run, or ends it.
+Every operation that stops members (a maintenance, a rollout, a drill or a requested repair) holds the
+coordination.k8s.io Lease `zktui-maintenance` in the ensemble's namespace. As in client-go's leader election, another
+holder's Lease expires only after it has been observed unchanged for its whole duration by the local clock, because the
+clocks of two machines can differ by minutes. An expired Lease with an unfinished run cannot be acquired for other work
+until that run is resumed or ended.
 """
 
 from __future__ import annotations
@@ -15,111 +16,117 @@ from typing import NamedTuple
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.model.run import HOME_ANNOTATION, LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
-from zktui.maintenance.state.lease_payload import RecordError, from_record
+from zktui.maintenance.model.run import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.maintenance.state.lease_payload import LeaseRecordError, decode_record
 
 LEASE_SECONDS = 40
-RENEW_EVERY = 10.0
-"""Seconds between renewals while nothing is changed."""
-RENEWED_LATELY = 5.0
-"""Seconds: a change is sent only within so long of a renewal."""
+RENEW_INTERVAL = 10.0
+"""Seconds between renewals while no change is being made."""
+MAX_RENEWAL_AGE = 5.0
+"""A change is sent only within this many seconds of a renewal."""
 
-Sighting = tuple[str, float]
-"""A resourceVersion of somebody's lease, and since when (by our own clock) it is seen."""
-Sightings = dict[str, Sighting]
-"""By namespace, as last seen."""
+LeaseObservation = tuple[str, float]
+"""The resourceVersion of another holder's Lease, and the local time at which it was first observed."""
+LeaseObservations = dict[str, LeaseObservation]
+"""The latest observation for each namespace."""
 
 
-class Work(enum.StrEnum):
-    """What moves members beside a maintenance, as the holder of its lease says it."""
+class OperationKind(enum.StrEnum):
+    """An operation other than a maintenance that moves members, as named in the Lease's holder."""
 
     ROLLOUT = "rollout"
     DRILL = "drill"
     REPAIR = "repair"
 
 
-DOES = {
-    Work.ROLLOUT: "is rolling out an update",
-    Work.DRILL: "is running a drill",
-    Work.REPAIR: "is repairing a member",
+OPERATION_DESCRIPTIONS = {
+    OperationKind.ROLLOUT: "is rolling out an update",
+    OperationKind.DRILL: "is running a drill",
+    OperationKind.REPAIR: "is repairing a member",
 }
 
 
-def signed(who: str, work: Work, number: str) -> str:
-    """The holder of a lease: `ann@laptop/7 (rollout 20260101-120000-ab12)`."""
-    return f"{who} ({work} {number})"
+def format_holder(identity: str, kind: OperationKind, operation_id: str) -> str:
+    """Return a holder string such as `ann@laptop/7 (rollout 20260101-120000-ab12)`."""
+    return f"{identity} ({kind} {operation_id})"
 
 
-def new_number(wall: float) -> str:
-    """By which one run, drill or update is told from all others: `20260101-120000-ab12`."""
-    return f"{time.strftime('%Y%m%d-%H%M%S', time.gmtime(wall))}-{secrets.token_hex(2)}"
+def generate_run_id(timestamp: float) -> str:
+    """Return a unique id for a run, drill or rollout, such as `20260101-120000-ab12`."""
+    return f"{time.strftime('%Y%m%d-%H%M%S', time.gmtime(timestamp))}-{secrets.token_hex(2)}"
 
 
-class Signature(NamedTuple):
-    """The parts of a lease's holder."""
+class HolderIdentity(NamedTuple):
+    """The parts of a Lease's holder string."""
 
-    who: str
-    """User, machine and process: `ann@laptop/7`."""
-    work: str
-    """`rollout 20260101-120000-ab12`; of a maintenance its run's number alone; empty where it names none."""
+    identity: str
+    """The user, machine and process, such as `ann@laptop/7`."""
+    operation: str
+    """The operation, such as `rollout 20260101-120000-ab12`. Only the run id for a maintenance, and "" if absent."""
 
     @property
     def machine(self) -> str:
-        """All of `who` where it is not made as `wiring.holder` does."""
-        return self.who.partition("@")[2].rpartition("/")[0] or self.who
+        """The host name, or all of `identity` if that does not have the form `user@host/pid`."""
+        return self.identity.partition("@")[2].rpartition("/")[0] or self.identity
 
 
-def signature(holder: str) -> Signature:
-    who, _, work = holder.removesuffix(")").partition(" (")
-    return Signature(who, work)
+def parse_holder(holder: str) -> HolderIdentity:
+    identity, _, operation = holder.removesuffix(")").partition(" (")
+    return HolderIdentity(identity, operation)
 
 
-def work_of(holder: str) -> Work | None:
-    """None: a maintenance, or something that this version does not know."""
-    kind = signature(holder).work.partition(" ")[0]
-    return next((work for work in Work if work == kind), None)
+def parse_operation_kind(holder: str) -> OperationKind | None:
+    """Return the holder's kind of operation, or None for a maintenance or a kind unknown to this version."""
+    label = parse_holder(holder).operation.partition(" ")[0]
+    return next((kind for kind in OperationKind if kind == label), None)
 
 
-def where(lease: Lease) -> str:
+def describe_lease(lease: Lease) -> str:
     return f"the lease {lease.namespace}/{lease.name or LEASE_NAME}"
 
 
-def sighted(before: Sighting | None, lease: Lease, now: float) -> Sighting:
-    """Since when this version is seen, after this look."""
-    return before if before is not None and before[0] == lease.resource_version else (lease.resource_version, now)
+def observe_lease(previous: LeaseObservation | None, lease: Lease, now: float) -> LeaseObservation:
+    """Return the updated observation, which keeps its start time while the resourceVersion is unchanged."""
+    return previous if previous is not None and previous[0] == lease.resource_version else (lease.resource_version, now)
 
 
-def expired(lease: Lease, since: float, now: float) -> bool:
-    """`since` when it is seen unchanged."""
-    return now - since >= (lease.duration or LEASE_SECONDS)
+def is_lease_expired(lease: Lease, unchanged_since: float, now: float) -> bool:
+    """Return whether the Lease has been observed unchanged for its whole duration."""
+    return now - unchanged_since >= (lease.duration or LEASE_SECONDS)
 
 
-def holds(lease: Lease | None, me: str = "") -> str:
-    """Who but `me` holds it, in words; empty when nobody does. Whether they are alive only watching it can tell."""
-    if lease is None or lease.holder in ("", me):
+def describe_holder(lease: Lease | None, own_holder: str = "") -> str:
+    """Describe the Lease's holder, or return "" if it is unheld or held by `own_holder`.
+
+    Only watching the Lease can show whether the holder is alive.
+    """
+    if lease is None or lease.holder in ("", own_holder):
         return ""
-    work = work_of(lease.holder)
-    if work is None:
-        return f"{lease.holder} holds {where(lease)}"
-    return f"{signature(lease.holder).who} {DOES[work]} and holds {where(lease)}"
+    kind = parse_operation_kind(lease.holder)
+    if kind is None:
+        return f"{lease.holder} holds {describe_lease(lease)}"
+    return f"{parse_holder(lease.holder).identity} {OPERATION_DESCRIPTIONS[kind]} and holds {describe_lease(lease)}"
 
 
-def unfinished_in(lease: Lease, run_id: str) -> str:
-    """Why this lease, though nobody holds it, is not for a run of this id, in words; empty when it may be taken."""
-    run, kept = lease.annotations.get(RUN_ANNOTATION, ""), lease.annotations.get(STATE_ANNOTATION)
-    if run == run_id:
+def unfinished_run_reason(lease: Lease, run_id: str) -> str:
+    """Return why another unfinished run keeps run `run_id` from acquiring this Lease, or "" if none does.
+
+    This applies even if the Lease has no live holder.
+    """
+    lease_run_id, payload = lease.annotations.get(RUN_ANNOTATION, ""), lease.annotations.get(STATE_ANNOTATION)
+    if lease_run_id == run_id:
         return ""
-    if kept is None:
-        home = lease.annotations.get(HOME_ANNOTATION, "")
-        held = (
-            f"{where(lease)} is of the unfinished run {run}: see {command_hints.format_zktui('where', namespace=home)}"
-        )
-        return held if home and lease.holder else ""
+    if payload is None:
+        primary_namespace = lease.annotations.get(PRIMARY_NAMESPACE_ANNOTATION, "")
+        reason = f"{describe_lease(lease)} is of the unfinished run {lease_run_id}: see {command_hints.format_zktui('where', namespace=primary_namespace)}"
+        return reason if primary_namespace and lease.holder else ""
     try:
-        found = from_record(kept)
-    except RecordError as error:
-        return f"{where(lease)} is of the run {run}. {error} See {command_hints.format_zktui('where')}"
-    if found.status.ended:
+        record = decode_record(payload)
+    except LeaseRecordError as error:
+        return (
+            f"{describe_lease(lease)} is of the run {lease_run_id}. {error} See {command_hints.format_zktui('where')}"
+        )
+    if record.status.has_ended:
         return ""
-    onward, end = command_hints.format_zktui("resume"), command_hints.format_zktui("abort")
-    return f"{where(lease)} has the unfinished run {found.run_id} of {found.who}: {onward} or {end} comes first"
+    resume_command, abort_command = command_hints.format_zktui("resume"), command_hints.format_zktui("abort")
+    return f"{describe_lease(lease)} has the unfinished run {record.run_id} of {record.holder}: {resume_command} or {abort_command} comes first"

@@ -1,7 +1,7 @@
-"""Holding the lease outside of a maintenance: for a rolling update, a drill, a repair.
+"""The Lease as a lock for operations outside a maintenance run: rollouts, drills and repairs.
 
-It is taken when it is free or seen to expire (`maintenance.lease`), renewed for as long as members are moved, and given
-up in the end. Who is killed leaves one that expires.
+The Lease is acquired when it is free or observed to expire (see `state.lease`), renewed while members are moved, and
+released at the end. The Lease of a killed process expires.
 """
 
 from __future__ import annotations
@@ -13,82 +13,82 @@ from msgspec.structs import replace
 from zktui.core import command_hints
 from zktui.core.interfaces import Clock, KubeClient, NoResponse, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.model.errors import CannotBegin, LeaseDenied, SomebodyElse
+from zktui.maintenance.model.errors import LeaseDeniedError, LeaseHeldError, RunStartError
 from zktui.maintenance.model.run import LEASE_NAME
 from zktui.maintenance.state.lease import (
     LEASE_SECONDS,
-    RENEWED_LATELY,
-    Sightings,
-    expired,
-    holds,
-    sighted,
-    unfinished_in,
+    MAX_RENEWAL_AGE,
+    LeaseObservations,
+    describe_holder,
+    is_lease_expired,
+    observe_lease,
+    unfinished_run_reason,
 )
 
-LOOK_EVERY = 2.0
-TRIES = 3
-"""How often a lease is written whose fate is not known, or that somebody has written meanwhile."""
+POLL_INTERVAL = 2.0
+MAX_WRITE_ATTEMPTS = 3
+"""The number of attempts to write the Lease when the outcome is unknown or another writer came first."""
 
 
-async def free(
+async def wait_until_free(
     cluster: KubeClient,
     clock: Clock,
     namespace: str,
-    me: str = "",
-    tell: Callable[[str], object] = lambda _: None,
-    seen: Sightings | None = None,
+    own_holder: str = "",
+    on_progress: Callable[[str], object] = lambda _: None,
+    observations: LeaseObservations | None = None,
 ) -> Lease | None:
-    """The lease as it is now, once nobody else is at work; None where there is none.
+    """Return the current Lease once no other holder is active, or None if the Lease does not exist.
 
-    Someone who holds it is watched: one renewal, and they are alive. `tell` hears why this takes a while. `seen` keeps
-    what was watched: anyone who asks again with it does not wait for the same lease again. Raises SomebodyElse,
-    LeaseDenied, or CannotBegin where it can't be read.
+    Another holder's Lease is watched, and one renewal proves that the holder is alive. `on_progress` receives the
+    reason for the wait. A caller that passes the same `observations` again does not wait twice for the same Lease.
+    Raise `LeaseHeldError`, `LeaseDeniedError`, or `RunStartError` if the Lease cannot be read.
     """
-    seen = {} if seen is None else seen
-    watched = ""
+    observations = {} if observations is None else observations
+    watched_version = ""
     while True:
         reply = await cluster.get_lease(namespace, LEASE_NAME)
         if isinstance(reply, Rejection) and reply.is_not_found:
             return None
         if not isinstance(reply, Success):
-            raise _not_read(reply, namespace)
+            raise _build_read_error(reply, namespace)
         lease, now = reply.value, clock.now()
-        if me and lease.holder == me:
+        if own_holder and lease.holder == own_holder:
             return lease
-        if unfinished := unfinished_in(lease, ""):
-            raise SomebodyElse(f"Not now: {unfinished}.", command_hints.format_zktui("where"))
-        busy = holds(lease, me)
-        if not busy:
+        if unfinished := unfinished_run_reason(lease, ""):
+            raise LeaseHeldError(f"Not now: {unfinished}.", command_hints.format_zktui("where"))
+        held_by = describe_holder(lease, own_holder)
+        if not held_by:
             return lease
-        if watched and lease.resource_version != watched:
-            raise SomebodyElse(f"{busy}: one at a time.", "Begin again once that has ended.")
-        _, since = seen[namespace] = sighted(seen.get(namespace), lease, now)
-        if expired(lease, since, now):
+        if watched_version and lease.resource_version != watched_version:
+            raise LeaseHeldError(f"{held_by}: one at a time.", "Begin again once that has ended.")
+        _, since = observations[namespace] = observe_lease(observations.get(namespace), lease, now)
+        if is_lease_expired(lease, since, now):
             return lease
-        if not watched:
-            left = (lease.duration or LEASE_SECONDS) - (now - since)
-            tell(f"{busy}: looking whether they are still at it, for up to {left:.0f} s")
-        watched = lease.resource_version
-        await clock.sleep(LOOK_EVERY)
+        if not watched_version:
+            remaining = (lease.duration or LEASE_SECONDS) - (now - since)
+            on_progress(f"{held_by}: looking whether they are still at it, for up to {remaining:.0f} s")
+        watched_version = lease.resource_version
+        await clock.sleep(POLL_INTERVAL)
 
 
-async def anybody_else(
+async def lease_conflict_reason(
     cluster: KubeClient,
     clock: Clock,
     namespace: str,
-    tell: Callable[[str], object] = lambda _: None,
-    seen: Sightings | None = None,
+    on_progress: Callable[[str], object] = lambda _: None,
+    observations: LeaseObservations | None = None,
 ) -> str:
-    """Who else moves members of this namespace, in words; empty when nobody does. See `free`."""
+    """Return why this namespace's Lease is unavailable, or "" if it is free. See `wait_until_free`."""
     try:
-        await free(cluster, clock, namespace, tell=tell, seen=seen)
-    except CannotBegin as busy:
-        return busy.message.rstrip(".")
+        await wait_until_free(cluster, clock, namespace, on_progress=on_progress, observations=observations)
+    except RunStartError as error:
+        return error.message.rstrip(".")
     return ""
 
 
-class Holder:
-    """One namespace's lease. `lease` is as the server gave it last; None when it is not ours."""
+class LeaseLock:
+    """A lock on one namespace's Lease. `lease` is the server's latest copy, or None while the lock is not held."""
 
     def __init__(
         self,
@@ -96,81 +96,90 @@ class Holder:
         clock: Clock,
         namespace: str,
         holder: str,
-        tell: Callable[[str], object] = lambda _: None,
-        seen: Sightings | None = None,
+        on_progress: Callable[[str], object] = lambda _: None,
+        observations: LeaseObservations | None = None,
     ) -> None:
-        """`holder` as `lease.signed` makes it; `tell` hears what `take` waits for; `seen` as `free` has kept it."""
+        """`holder` comes from `format_holder`. `on_progress` and `observations` are passed to `wait_until_free`."""
         self._cluster = cluster
         self._clock = clock
         self._namespace = namespace
-        self._tell = tell
-        self._seen = seen
-        self._renewed = float("-inf")
+        self._on_progress = on_progress
+        self._observations = observations
+        self._renewed_at = float("-inf")
         self.holder = holder
         self.lease: Lease | None = None
 
-    async def take(self) -> None:
-        """Nothing is done where it is ours already. Raises SomebodyElse, LeaseDenied, or CannotBegin."""
+    async def acquire(self) -> None:
+        """Acquire the Lease unless this lock already holds it.
+
+        Raise `LeaseHeldError`, `LeaseDeniedError` or `RunStartError` on failure.
+        """
         if self.lease is not None:
             return
-        why = ""
-        for _ in range(TRIES):
-            current = await free(self._cluster, self._clock, self._namespace, self.holder, self._tell, self._seen)
-            sent = self._clock.now()
-            reply = await self._write(self._mine(current))
+        reason = ""
+        for _ in range(MAX_WRITE_ATTEMPTS):
+            current = await wait_until_free(
+                self._cluster, self._clock, self._namespace, self.holder, self._on_progress, self._observations
+            )
+            sent_at = self._clock.now()
+            reply = await self._write(self._build_lease(current))
             if isinstance(reply, Success):
                 return
             if isinstance(reply, Rejection) and reply.is_forbidden:
-                raise _denied("update" if current is not None else "create", self._namespace, reply)
-            why = failure_reason(reply)
-            # An answer that was lost may have been a yes.
-            found = await self._cluster.get_lease(self._namespace, LEASE_NAME)
-            if isinstance(found, Success) and found.value.holder == self.holder:
-                self.lease, self._renewed = found.value, sent
+                raise _build_denied_error("update" if current is not None else "create", self._namespace, reply)
+            reason = failure_reason(reply)
+            # The write may have succeeded even though its reply was lost.
+            current_reply = await self._cluster.get_lease(self._namespace, LEASE_NAME)
+            if isinstance(current_reply, Success) and current_reply.value.holder == self.holder:
+                self.lease, self._renewed_at = current_reply.value, sent_at
                 return
-        raise CannotBegin(f"The lease {self._namespace}/{LEASE_NAME} can't be held: {why}.", "Nothing was changed.")
+        raise RunStartError(
+            f"The lease {self._namespace}/{LEASE_NAME} can't be held: {reason}.", "Nothing was changed."
+        )
 
-    async def keep(self) -> bool:
-        """Renew it when it is time. False while that does not succeed: no change may follow.
+    async def renew(self) -> bool:
+        """Renew the Lease if a renewal is due. Return False while that fails, in which case no change may be made.
 
-        Raises SomebodyElse when it is not ours any more, CannotBegin when it could not be renewed until it expired.
+        Raise `LeaseHeldError` if the Lease was lost, or `RunStartError` if it expired before a renewal succeeded.
         """
         if self.lease is None:
-            raise SomebodyElse(f"The lease {self._namespace}/{LEASE_NAME} is not held.")
-        if self._clock.now() - self._renewed < RENEWED_LATELY:
+            raise LeaseHeldError(f"The lease {self._namespace}/{LEASE_NAME} is not held.")
+        if self._clock.now() - self._renewed_at < MAX_RENEWAL_AGE:
             return True
-        why = ""
+        reason = ""
         for _ in range(2):
             reply = await self._write(replace(self.lease, renewed_at=self._clock.timestamp()))
             if isinstance(reply, Success):
                 return True
-            why = failure_reason(reply)
-            found = await self._cluster.get_lease(self._namespace, LEASE_NAME)
-            if isinstance(found, Success) and found.value.holder == self.holder:
-                self.lease = found.value
-            elif isinstance(found, Success) or (isinstance(found, Rejection) and found.is_not_found):
+            reason = failure_reason(reply)
+            current_reply = await self._cluster.get_lease(self._namespace, LEASE_NAME)
+            if isinstance(current_reply, Success) and current_reply.value.holder == self.holder:
+                self.lease = current_reply.value
+            elif isinstance(current_reply, Success) or (
+                isinstance(current_reply, Rejection) and current_reply.is_not_found
+            ):
                 self.lease = None
-                whose = holds(found.value) if isinstance(found, Success) else ""
-                raise SomebodyElse(
-                    f"The lease {self._namespace}/{LEASE_NAME} was lost: {whose or 'it was taken away'}."
+                held_by = describe_holder(current_reply.value) if isinstance(current_reply, Success) else ""
+                raise LeaseHeldError(
+                    f"The lease {self._namespace}/{LEASE_NAME} was lost: {held_by or 'it was taken away'}."
                 )
             else:
                 break
-        if self._clock.now() - self._renewed >= LEASE_SECONDS:
+        if self._clock.now() - self._renewed_at >= LEASE_SECONDS:
             self.lease = None
-            raise CannotBegin(f"The lease {self._namespace}/{LEASE_NAME} has expired: it can't be renewed: {why}.")
+            raise RunStartError(f"The lease {self._namespace}/{LEASE_NAME} has expired: it can't be renewed: {reason}.")
         return False
 
     async def release(self) -> None:
-        """Give it up. A failure is no matter: it expires."""
+        """Release the Lease. A failure is ignored, because the Lease then expires."""
         if self.lease is not None:
-            given = replace(self.lease, holder="", renewed_at=self._clock.timestamp())
+            released = replace(self.lease, holder="", renewed_at=self._clock.timestamp())
             self.lease = None
-            await self._cluster.update_lease(given)
+            await self._cluster.update_lease(released)
 
-    def _mine(self, current: Lease | None) -> Lease:
+    def _build_lease(self, current: Lease | None) -> Lease:
         now = self._clock.timestamp()
-        mine = Lease(
+        lease = Lease(
             self._namespace,
             LEASE_NAME,
             holder=self.holder,
@@ -179,9 +188,9 @@ class Holder:
             renewed_at=now,
         )
         if current is None:
-            return mine
+            return lease
         return replace(
-            mine,
+            lease,
             uid=current.uid,
             resource_version=current.resource_version,
             transitions=current.transitions + 1,
@@ -189,23 +198,23 @@ class Holder:
         )
 
     async def _write(self, lease: Lease) -> Reply[Lease]:
-        at = self._clock.now()
+        sent_at = self._clock.now()
         reply = await (self._cluster.update_lease(lease) if lease.uid else self._cluster.create_lease(lease))
         if isinstance(reply, Success):
-            self.lease, self._renewed = reply.value, at
+            self.lease, self._renewed_at = reply.value, sent_at
         return reply
 
 
-def _not_read(reply: Rejection | NoResponse, namespace: str) -> CannotBegin:
+def _build_read_error(reply: Rejection | NoResponse, namespace: str) -> RunStartError:
     if isinstance(reply, Rejection) and reply.is_forbidden:
-        return _denied("get", namespace, reply)
-    return CannotBegin(
+        return _build_denied_error("get", namespace, reply)
+    return RunStartError(
         f"The lease {namespace}/{LEASE_NAME} can't be read: {failure_reason(reply)}.", "Nothing was changed."
     )
 
 
-def _denied(verb: str, namespace: str, reply: Rejection) -> LeaseDenied:
+def _build_denied_error(verb: str, namespace: str, reply: Rejection) -> LeaseDeniedError:
     text = (
         f"You may not {verb} leases.coordination.k8s.io in {namespace}, by which two people never stop members at once"
     )
-    return LeaseDenied(f"{text}: {reply.message}.", "Ask for the role zktui-maintain.")
+    return LeaseDeniedError(f"{text}: {reply.message}.", "Ask for the role zktui-maintain.")

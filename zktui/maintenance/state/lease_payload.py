@@ -1,7 +1,7 @@
-"""A run as its Lease keeps it: what a reading can't tell again, as one line of JSON.
+"""The record of a run in its Lease: the state that cannot be read from the cluster, as one line of JSON.
 
-It is written before each change with what is about to be done, so that anyone who takes the run up, here or on another
-machine, knows what may have happened. An annotation is all there is room for: Kubernetes takes 256 KiB of them.
+The record is written before each change and names that change, so that a process that resumes the run on any machine
+can tell what may have happened. It has to fit in an annotation, and Kubernetes allows 256 KiB of annotations.
 """
 
 from __future__ import annotations
@@ -17,9 +17,10 @@ from zktui.core.kube.objects import Lease, PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import (
-    HOME_ANNOTATION,
+    PRIMARY_NAMESPACE_ANNOTATION,
     RUN_ANNOTATION,
     STATE_ANNOTATION,
+    DrainAction,
     GateName,
     Hold,
     HoldKind,
@@ -30,319 +31,337 @@ from zktui.maintenance.model.run import (
     PodRun,
     PodStep,
     RunStatus,
-    Verdict,
 )
-from zktui.maintenance.model.unknown_servers import Lineage
-from zktui.maintenance.state.run_state import Intent, State
-from zktui.maintenance.state.stored_ensemble import crews_to_json
+from zktui.maintenance.model.unknown_servers import ReplacementTracker
+from zktui.maintenance.state.run_state import Intent, MachineState
+from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 
-VERSION = 1
-LIMIT = 200_000
-"""Bytes that a record may take."""
-ASSUMED_UID = "00000000-0000-0000-0000-000000000000"
-
-
-class RecordError(Exception):
-    """The annotation is no record, or one of a newer zktui; the message says so in one sentence."""
+RECORD_VERSION = 1
+MAX_RECORD_BYTES = 200_000
+PLACEHOLDER_UID = "00000000-0000-0000-0000-000000000000"
 
 
-class NewerRecord(RecordError):
-    """It was written by a newer zktui, which is left to go on with it."""
+class LeaseRecordError(Exception):
+    """The annotation is not a valid record, or comes from a newer zktui. The message is one sentence."""
 
 
-class Record(Struct, frozen=True):
-    """What `from_record` found. Times are seconds since the epoch."""
+class NewerRecordError(LeaseRecordError):
+    """The record was written by a newer zktui, so only that version may continue the run."""
+
+
+class LeaseRecord(Struct, frozen=True):
+    """A record decoded by `decode_record`. Times are seconds since the epoch."""
 
     run_id: str
-    who: str
-    """The holder that wrote it."""
+    holder: str
+    """The holder that wrote the record."""
     started: float
     status: RunStatus
     options: Options
     ensembles: tuple[EnsembleKey, ...]
     nodes: tuple[NodeRun, ...]
-    """In their order; `since` is wall time here. The pods of a node that is over are its ZooKeeper servers only."""
+    """The nodes in order. Here `since` is epoch time, and a finished node lists only its ZooKeeper servers."""
     current: int
-    stopped_at: NodeStep | None = None
-    """The step at which the node at work was stopped, when the run has failed or was aborted."""
-    sent: frozenset[str] = frozenset()
-    """UIDs of pods whose eviction was sent, or was about to be."""
+    stopped_step: NodeStep | None = None
+    """The step at which the current node was stopped, if the run failed or was aborted."""
+    evicted: frozenset[str] = frozenset()
+    """The UIDs of the pods whose eviction was sent or was about to be."""
     overrides: frozenset[tuple[str, GateName]] = frozenset()
     intent: Intent | None = None
     """The change that was about to be sent."""
     skipping: str = ""
-    """The node that the operator skipped and that is not given back yet."""
+    """The node that the user skipped and that is not uncordoned yet."""
     note: str = ""
     message: str = ""
     part: int = 1
-    """How many times the run was resumed, the first time included."""
-    crews: tuple[Any, ...] = ()
-    """Of each ensemble, in their order, what `stored` keeps; empty where each is one StatefulSet."""
+    """The number of times that the run was started or resumed."""
+    owner_groups: tuple[Any, ...] = ()
+    """The result of `owner_groups_to_json` for each ensemble, in order. Empty if each is a single StatefulSet."""
 
 
-def to_record(state: State, *, lasting: bool = False) -> str:
-    """The state as one line. `lasting` leaves out messages and times, so that two of them can be compared."""
+def encode_record(state: MachineState, *, comparable: bool = False) -> str:
+    """Encode the state as one line of JSON. `comparable` omits messages and times, so that records can be compared."""
     run = state.run
     document: dict[str, JsonValue] = {
-        "v": VERSION,
+        "v": RECORD_VERSION,
         "run": run.id,
         "who": state.holder,
-        "started": round(state.started_wall, 1) if not lasting else 0,
+        "started": round(state.start_timestamp, 1) if not comparable else 0,
         "status": (state.closing or run.status).value,
         "at": run.current,
         "ensembles": [list(e.key) for e in state.ensembles],
-        "nodes": [_node(state, node, lasting=lasting) for node in run.nodes],
-        "options": _options(run.plan.options),
+        "nodes": [_encode_node(state, node, comparable=comparable) for node in run.nodes],
+        "options": _encode_options(run.plan.options),
     }
-    kept = {pod.pod.uid for node in run.nodes for pod in _worth(node)}
-    crews = [crews_to_json(ensemble) for ensemble in state.ensembles]
+    recorded_uids = {pod.pod.uid for node in run.nodes for pod in _select_recorded_pods(node)}
+    owner_groups = [owner_groups_to_json(ensemble) for ensemble in state.ensembles]
     optional: dict[str, JsonValue] = {
-        "crews": [*crews] if any(crews) else None,
-        "sent": [*sorted(state.evicted & kept)],
+        "crews": [*owner_groups] if any(owner_groups) else None,
+        "sent": [*sorted(state.evicted & recorded_uids)],
         "overrides": [[uid, gate.value] for uid, gate in sorted(state.overrides)],
         "doing": list(state.intent) if state.intent is not None else None,
         "skipping": state.skipping,
         "note": run.note,
         "part": state.part if state.part > 1 else None,
-        "message": run.message if not lasting else "",
+        "message": run.message if not comparable else "",
     }
     document.update((key, value) for key, value in optional.items() if value)
     return json.dumps(document, ensure_ascii=False, separators=(",", ":"))
 
 
-def _worth(node: NodeRun) -> tuple[PodRun, ...]:
-    """Pods that stay are sorted again; of others on a node that is over, only servers matter."""
-    kept = (p for p in node.pods if p.member or p.lineage is not None or not node.step.over)
-    return tuple(p for p in kept if p.step is not PodStep.STAYS)
+def _select_recorded_pods(node: NodeRun) -> tuple[PodRun, ...]:
+    """Return the pods to record.
+
+    Ignored pods are classified again on resume, and a finished node keeps only its ZooKeeper servers.
+    """
+    pods = (p for p in node.pods if p.member or p.unknown_server is not None or not node.step.is_finished)
+    return tuple(p for p in pods if p.step is not PodStep.IGNORED)
 
 
-def _node(state: State, node: NodeRun, *, lasting: bool) -> JsonValue:
-    found: dict[str, JsonValue] = {"node": node.name, "uid": node.uid, "step": node.step.value}
+def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> JsonValue:
+    fields: dict[str, JsonValue] = {"node": node.name, "uid": node.uid, "step": node.step.value}
     if node.cordoned_by_us:
-        found["cordoned"] = True
-    if node.since is not None and node.step is not NodeStep.PENDING and not lasting:
-        found["since"] = round(state.wall_of(node.since), 1)
-    if node.step is NodeStep.STOPPED and node.took:
-        found["stopped"] = node.took[-1][0].value
-    if node.note and not lasting:
-        found["note"] = node.note
-    pods: list[JsonValue] = [_pod(state, pod, lasting=lasting) for pod in _worth(node)]
+        fields["cordoned"] = True
+    if node.since is not None and node.step is not NodeStep.PENDING and not comparable:
+        fields["since"] = round(state.to_timestamp(node.since), 1)
+    if node.step is NodeStep.STOPPED and node.durations:
+        fields["stopped"] = node.durations[-1][0].value
+    if node.note and not comparable:
+        fields["note"] = node.note
+    pods: list[JsonValue] = [_encode_pod(state, pod, comparable=comparable) for pod in _select_recorded_pods(node)]
     if pods:
-        found["pods"] = pods
-    return found
+        fields["pods"] = pods
+    return fields
 
 
-def _pod(state: State, pod: PodRun, *, lasting: bool) -> JsonValue:
-    found: dict[str, JsonValue] = {"ns": pod.pod.namespace, "pod": pod.pod.name, "uid": pod.pod.uid}
-    # A gate is judged by what is read, every time again.
-    found["step"] = (PodStep.PENDING if pod.step is PodStep.GATE else pod.step).value
+def _encode_pod(state: MachineState, pod: PodRun, *, comparable: bool) -> JsonValue:
+    fields: dict[str, JsonValue] = {"ns": pod.pod.namespace, "pod": pod.pod.name, "uid": pod.pod.uid}
+    # Gates are always evaluated again on a fresh snapshot.
+    fields["step"] = (PodStep.PENDING if pod.step is PodStep.GATE else pod.step).value
     if pod.member:
-        found["ensemble"] = next((i for i, e in enumerate(state.ensembles) if e.key == pod.ensemble), -1)
+        fields["ensemble"] = next((i for i, e in enumerate(state.ensembles) if e.key == pod.ensemble), -1)
     if pod.successor is not None:
-        found["successor"] = pod.successor.uid
-        found["on"] = pod.successor_node
+        fields["successor"] = pod.successor.uid
+        fields["on"] = pod.successor_node
         if pod.successor.name != pod.pod.name:
-            found["called"] = pod.successor.name
-    if pod.lineage is not None:
-        found["server"] = _lineage(pod.lineage)
-    if pod.line is not None:
-        found["line"] = _lineage(pod.line)
-    if pod.watermark is not None and not lasting:
-        found["zxid"], found["znodes"] = pod.watermark.zxid, pod.watermark.znodes
-    return found
+            fields["called"] = pod.successor.name
+    if pod.unknown_server is not None:
+        fields["server"] = _encode_tracker(pod.unknown_server)
+    if pod.tracker is not None:
+        fields["line"] = _encode_tracker(pod.tracker)
+    if pod.watermark is not None and not comparable:
+        fields["zxid"], fields["znodes"] = pod.watermark.zxid, pod.watermark.znodes
+    return fields
 
 
-def _lineage(lineage: Lineage) -> JsonValue:
-    kin: list[JsonValue] = [*sorted(lineage.kin)]
-    return {"owner": lineage.owner, "maker": lineage.maker, "kin": kin, "answers": lineage.answers}
+def _encode_tracker(tracker: ReplacementTracker) -> JsonValue:
+    siblings: list[JsonValue] = [*sorted(tracker.siblings)]
+    return {"owner": tracker.owner_uid, "maker": tracker.workload_name, "kin": siblings, "answers": tracker.responds}
 
 
-def _options(options: Options) -> JsonValue:
-    """Only what is not the default."""
-    found: dict[str, JsonValue] = {}
-    usual = Options()
+def _encode_options(options: Options) -> JsonValue:
+    """Encode the options that differ from their defaults."""
+    fields: dict[str, JsonValue] = {}
+    defaults = Options()
     for name in Options.__struct_fields__:
         value: JsonValue | Hold | frozenset[str] = getattr(options, name)
-        if value == getattr(usual, name):
+        if value == getattr(defaults, name):
             continue
         if isinstance(value, Hold):
-            found[name] = [value.kind.value, value.seconds]
+            fields[name] = [value.kind.value, value.seconds]
         elif isinstance(value, frozenset):
-            found[name] = [*sorted(value)]
+            fields[name] = [*sorted(value)]
         else:
-            found[name] = value
-    return found
+            fields[name] = value
+    return fields
 
 
-def annotate(state: State, lease: Lease) -> dict[str, str]:
-    """The annotations that this run's Lease is to have: the state in its home, and elsewhere the way there."""
-    kept = {k: v for k, v in lease.annotations.items() if k not in (HOME_ANNOTATION, STATE_ANNOTATION)}
-    mine = (STATE_ANNOTATION, to_record(state)) if lease.namespace == state.home else (HOME_ANNOTATION, state.home)
-    return {**kept, RUN_ANNOTATION: state.run.id, mine[0]: mine[1]}
+def build_lease_annotations(state: MachineState, lease: Lease) -> dict[str, str]:
+    """Return the Lease's annotations for this run. The primary Lease holds the state, and the others point to it."""
+    others = {k: v for k, v in lease.annotations.items() if k not in (PRIMARY_NAMESPACE_ANNOTATION, STATE_ANNOTATION)}
+    entry = (
+        (STATE_ANNOTATION, encode_record(state))
+        if lease.namespace == state.primary_namespace
+        else (PRIMARY_NAMESPACE_ANNOTATION, state.primary_namespace)
+    )
+    return {**others, RUN_ANNOTATION: state.run.id, entry[0]: entry[1]}
 
 
-def too_large(state: State) -> str:
-    """Why the plan can't be kept in a Lease, in words; empty when it fits whatever happens to it."""
-    worst: list[NodeRun] = []
-    others = max(((n.name, len(n.others)) for n in state.run.plan.nodes), key=lambda item: item[1], default=("", 0))
+def find_plan_size_error(state: MachineState) -> str:
+    """Return why the run's record could outgrow a Lease, or "" if it fits even in the worst case."""
+    worst_case: list[NodeRun] = []
+    fullest_node = max(
+        ((n.name, len(n.others)) for n in state.run.plan.nodes), key=lambda item: item[1], default=("", 0)
+    )
     for node in state.run.plan.nodes:
         pods = [
-            PodRun(m.pod, True, PodStep.REJOINED, m.ensemble, successor=PodKey(*m.pod[:2], ASSUMED_UID), note="")
+            PodRun(m.pod, True, PodStep.REJOINED, m.ensemble, successor=PodKey(*m.pod[:2], PLACEHOLDER_UID), note="")
             for m in node.members
         ]
-        going = (o for o in node.others if o.verdict is Verdict.EVICT and node.name == others[0])
-        pods += [PodRun(o.pod, False, PodStep.PENDING) for o in going]
-        worst.append(NodeRun(node.name, node.uid, NodeStep.DRAIN, tuple(pods), cordoned_by_us=True, since=0.0))
-    sent = frozenset(pod.pod.uid for node in worst for pod in node.pods)
-    return words_if_too_large(to_record(replace(state.with_nodes(tuple(worst)), evicted=sent)), len(worst))
+        to_evict = (o for o in node.others if o.action is DrainAction.EVICT and node.name == fullest_node[0])
+        pods += [PodRun(o.pod, False, PodStep.PENDING) for o in to_evict]
+        worst_case.append(NodeRun(node.name, node.uid, NodeStep.DRAIN, tuple(pods), cordoned_by_us=True, since=0.0))
+    evicted = frozenset(pod.pod.uid for node in worst_case for pod in node.pods)
+    return find_record_size_error(
+        encode_record(replace(state.with_nodes(tuple(worst_case)), evicted=evicted)), len(worst_case)
+    )
 
 
-def words_if_too_large(text: str, nodes: int) -> str:
+def find_record_size_error(text: str, node_count: int) -> str:
+    """Return why the encoded record does not fit in a Lease, or "" if it fits."""
     size = len(text.encode())
-    if size <= LIMIT:
+    if size <= MAX_RECORD_BYTES:
         return ""
-    return f"{nodes} nodes make a state of {size // 1000} kB, and a Lease has room for {LIMIT // 1000} kB"
+    return (
+        f"{node_count} nodes make a state of {size // 1000} kB, and a Lease has room for {MAX_RECORD_BYTES // 1000} kB"
+    )
 
 
-# --- reading ----------------------------------------------------------------------------------------------------------
+# --- decoding ---------------------------------------------------------------------------------------------------------
 
 
-def from_record(text: str) -> Record:
-    """What the annotation says. Raises RecordError, whatever is in it."""
+def decode_record(text: str) -> LeaseRecord:
+    """Decode the state annotation. Any invalid content raises `LeaseRecordError`."""
     try:
-        found: Any = json.loads(text)
-        version = found["v"]
-        if isinstance(version, int) and version > VERSION:
-            raise NewerRecord(f"it was written by a newer zktui (state version {version}; this one knows {VERSION})")
-        if version != VERSION:
-            raise RecordError(f"its version is {version!r}")
-        return _record(found)
-    except RecordError as error:
+        document: Any = json.loads(text)
+        version = document["v"]
+        if isinstance(version, int) and version > RECORD_VERSION:
+            raise NewerRecordError(
+                f"it was written by a newer zktui (state version {version}; this one knows {RECORD_VERSION})"
+            )
+        if version != RECORD_VERSION:
+            raise LeaseRecordError(f"its version is {version!r}")
+        return _decode_document(document)
+    except LeaseRecordError as error:
         raise type(error)(f"The state of the run can't be used: {error}.") from error
     except (ValueError, KeyError, TypeError, IndexError, AttributeError, RecursionError) as error:
-        why = f"{type(error).__name__}: {error}"
-        raise RecordError(f"The state of the run is corrupted ({why[:80]}).") from error
+        reason = f"{type(error).__name__}: {error}"
+        raise LeaseRecordError(f"The state of the run is corrupted ({reason[:80]}).") from error
 
 
-def _record(found: Mapping[str, Any]) -> Record:
-    ensembles = tuple(EnsembleKey(*_texts(key, 3)) for key in found["ensembles"])
-    nodes = tuple(_read_node(node, ensembles) for node in found["nodes"])
-    current = _whole(found["at"])
+def _decode_document(document: Mapping[str, Any]) -> LeaseRecord:
+    ensembles = tuple(EnsembleKey(*_expect_strings(key, 3)) for key in document["ensembles"])
+    nodes = tuple(_decode_node(node, ensembles) for node in document["nodes"])
+    current = _expect_int(document["at"])
     if not 0 <= current <= len(nodes):
-        raise RecordError(f"it is at node {current} of {len(nodes)}")
-    stopped = found["nodes"][current].get("stopped") if current < len(nodes) else None
-    doing = _texts(found["doing"], 2) if "doing" in found else None
-    return Record(
-        _text(found["run"]),
-        _text(found["who"]),
-        _number(found["started"]),
-        RunStatus(found["status"]),
-        _read_options(found["options"]),
+        raise LeaseRecordError(f"it is at node {current} of {len(nodes)}")
+    stopped = document["nodes"][current].get("stopped") if current < len(nodes) else None
+    intent = _expect_strings(document["doing"], 2) if "doing" in document else None
+    return LeaseRecord(
+        _expect_str(document["run"]),
+        _expect_str(document["who"]),
+        _expect_number(document["started"]),
+        RunStatus(document["status"]),
+        _decode_options(document["options"]),
         ensembles,
         nodes,
         current,
         NodeStep(stopped) if stopped is not None else None,
-        frozenset(_texts(found.get("sent", []))),
-        frozenset((_text(uid), GateName(gate)) for uid, gate in found.get("overrides", [])),
-        (doing[0], doing[1]) if doing is not None else None,
-        _text(found.get("skipping", "")),
-        _text(found.get("note", "")),
-        _text(found.get("message", "")),
-        _whole(found.get("part", 1)),
-        tuple(found.get("crews", ())),
+        frozenset(_expect_strings(document.get("sent", []))),
+        frozenset((_expect_str(uid), GateName(gate)) for uid, gate in document.get("overrides", [])),
+        (intent[0], intent[1]) if intent is not None else None,
+        _expect_str(document.get("skipping", "")),
+        _expect_str(document.get("note", "")),
+        _expect_str(document.get("message", "")),
+        _expect_int(document.get("part", 1)),
+        tuple(document.get("crews", ())),
     )
 
 
-def _read_node(found: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) -> NodeRun:
-    since = found.get("since")
+def _decode_node(fields: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) -> NodeRun:
+    since = fields.get("since")
     return NodeRun(
-        _text(found["node"]),
-        _text(found["uid"]),
-        NodeStep(found["step"]),
-        tuple(_read_pod(pod, ensembles) for pod in found.get("pods", [])),
-        cordoned_by_us=found.get("cordoned", False) is True,
-        since=_number(since) if since is not None else None,
-        note=_text(found.get("note", "")),
+        _expect_str(fields["node"]),
+        _expect_str(fields["uid"]),
+        NodeStep(fields["step"]),
+        tuple(_decode_pod(pod, ensembles) for pod in fields.get("pods", [])),
+        cordoned_by_us=fields.get("cordoned", False) is True,
+        since=_expect_number(since) if since is not None else None,
+        note=_expect_str(fields.get("note", "")),
     )
 
 
-def _read_pod(found: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) -> PodRun:
-    namespace, name = _text(found["ns"]), _text(found["pod"])
-    successor = found.get("successor")
-    ensemble = found.get("ensemble")
+def _decode_pod(fields: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) -> PodRun:
+    namespace, name = _expect_str(fields["ns"]), _expect_str(fields["pod"])
+    successor = fields.get("successor")
+    ensemble = fields.get("ensemble")
     return PodRun(
-        PodKey(namespace, name, _text(found["uid"])),
+        PodKey(namespace, name, _expect_str(fields["uid"])),
         ensemble is not None,
-        PodStep(found["step"]),
-        ensembles[_index(ensemble, len(ensembles))] if ensemble is not None else None,
-        successor=PodKey(namespace, _text(found.get("called", name)), _text(successor)) if successor else None,
-        successor_node=_text(found.get("on", "")),
-        lineage=_read_lineage(found["server"]) if "server" in found else None,
-        line=_read_lineage(found["line"]) if "line" in found else None,
-        watermark=_read_watermark(found) if "zxid" in found else None,
+        PodStep(fields["step"]),
+        ensembles[_expect_index(ensemble, len(ensembles))] if ensemble is not None else None,
+        successor=PodKey(namespace, _expect_str(fields.get("called", name)), _expect_str(successor))
+        if successor
+        else None,
+        successor_node=_expect_str(fields.get("on", "")),
+        unknown_server=_decode_tracker(fields["server"]) if "server" in fields else None,
+        tracker=_decode_tracker(fields["line"]) if "line" in fields else None,
+        watermark=_decode_watermark(fields) if "zxid" in fields else None,
     )
 
 
-def _read_watermark(pod: Mapping[str, Any]) -> Watermark:
+def _decode_watermark(pod: Mapping[str, Any]) -> Watermark:
     znodes = pod.get("znodes")
-    return Watermark(_whole(pod["zxid"]), _whole(znodes) if znodes is not None else None)
+    return Watermark(_expect_int(pod["zxid"]), _expect_int(znodes) if znodes is not None else None)
 
 
-def _read_lineage(found: Mapping[str, Any]) -> Lineage:
-    kin = frozenset(_texts(found["kin"]))
-    return Lineage(_text(found["owner"]), _text(found["maker"]), kin, found["answers"] is True)
+def _decode_tracker(fields: Mapping[str, Any]) -> ReplacementTracker:
+    siblings = frozenset(_expect_strings(fields["kin"]))
+    return ReplacementTracker(
+        _expect_str(fields["owner"]), _expect_str(fields["maker"]), siblings, fields["answers"] is True
+    )
 
 
-def _read_options(found: Mapping[str, Any]) -> Options:
-    """An option that this version does not know would change what may be done: it is no detail to be left out."""
-    kinds = get_type_hints(Options)
-    given: dict[str, Any] = {}
-    for name, value in found.items():
-        kind = kinds.get(name)
-        if kind is None:
-            raise RecordError(f"it has the option {name!r}, which this zktui does not know")
-        if kind is Hold:
-            given[name] = Hold(HoldKind(value[0]), _number(value[1]))
+def _decode_options(fields: Mapping[str, Any]) -> Options:
+    """Decode the options. An unknown option is an error, because ignoring it could change what the run may do."""
+    types = get_type_hints(Options)
+    values: dict[str, Any] = {}
+    for name, value in fields.items():
+        option_type = types.get(name)
+        if option_type is None:
+            raise LeaseRecordError(f"it has the option {name!r}, which this zktui does not know")
+        if option_type is Hold:
+            values[name] = Hold(HoldKind(value[0]), _expect_number(value[1]))
         elif isinstance(value, list):
-            given[name] = frozenset(_texts(value))
-        elif kind is not bool and isinstance(value, bool):
-            raise RecordError(f"the option {name} is {value}")
-        elif kind in (bool, str, int, int | None) and not isinstance(value, kind):
-            raise RecordError(f"the option {name} is {value!r}")
-        elif kind in (float, float | None):
-            given[name] = _number(value) if value is not None else None
+            values[name] = frozenset(_expect_strings(value))
+        elif option_type is not bool and isinstance(value, bool):
+            raise LeaseRecordError(f"the option {name} is {value}")
+        elif option_type in (bool, str, int, int | None) and not isinstance(value, option_type):
+            raise LeaseRecordError(f"the option {name} is {value!r}")
+        elif option_type in (float, float | None):
+            values[name] = _expect_number(value) if value is not None else None
         else:
-            given[name] = value
-    return Options(**given)
+            values[name] = value
+    return Options(**values)
 
 
-def _text(value: Any) -> str:
+def _expect_str(value: Any) -> str:
     if not isinstance(value, str):
-        raise RecordError(f"{str(value)[:40]!r} stands where a text should be")
+        raise LeaseRecordError(f"{str(value)[:40]!r} stands where a text should be")
     return value
 
 
-def _texts(value: Any, length: int | None = None) -> list[str]:
-    found = [_text(each) for each in value]
-    if isinstance(value, str) or (length is not None and len(found) != length):
-        raise RecordError(f"{str(value)[:40]!r} stands where a list should be")
-    return found
+def _expect_strings(value: Any, length: int | None = None) -> list[str]:
+    strings = [_expect_str(item) for item in value]
+    if isinstance(value, str) or (length is not None and len(strings) != length):
+        raise LeaseRecordError(f"{str(value)[:40]!r} stands where a list should be")
+    return strings
 
 
-def _number(value: Any) -> float:
+def _expect_number(value: Any) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise RecordError(f"{str(value)[:40]!r} stands where a number should be")
+        raise LeaseRecordError(f"{str(value)[:40]!r} stands where a number should be")
     return float(value)
 
 
-def _whole(value: Any) -> int:
+def _expect_int(value: Any) -> int:
     if isinstance(value, bool) or not isinstance(value, int):
-        raise RecordError(f"{str(value)[:40]!r} stands where a whole number should be")
+        raise LeaseRecordError(f"{str(value)[:40]!r} stands where a whole number should be")
     return value
 
 
-def _index(value: Any, length: int) -> int:
-    found = _whole(value)
-    if not 0 <= found < length:
-        raise RecordError(f"it has no ensemble {found}")
-    return found
+def _expect_index(value: Any, length: int) -> int:
+    index = _expect_int(value)
+    if not 0 <= index < length:
+        raise LeaseRecordError(f"it has no ensemble {index}")
+    return index

@@ -1,7 +1,7 @@
-"""What a cordon of ours carries on the node.
+"""The annotations that mark a node as cordoned by a run.
 
-The PATCH that cordons also writes the run's id, and the one that uncordons takes it off again: so a cordon whose answer
-was lost is told from a stranger's by reading the node, by this program or by another that finds it later.
+The PATCH that cordons a node also writes the run's id, and the PATCH that uncordons it removes the id. If a reply is
+lost, any zktui process can therefore read the node to tell the run's cordon from someone else's.
 """
 
 from __future__ import annotations
@@ -12,63 +12,76 @@ from typing import cast
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Node
-from zktui.maintenance.model.run import KEPT_ANNOTATION, RUN_ANNOTATION
+from zktui.maintenance.model.run import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 
-KEEP = {
+AUTOSCALER_ANNOTATIONS = {
     "cluster-autoscaler.kubernetes.io/scale-down-disabled": "true",
     "karpenter.sh/do-not-disrupt": "true",
 }
-"""What asks the cluster autoscaler and Karpenter to leave a node alone."""
+"""The annotations that keep the cluster autoscaler and Karpenter from removing a node."""
 
-Annotations = Mapping[str, str | None]
-"""As a merge patch takes them: None removes."""
+AnnotationPatch = Mapping[str, str | None]
+"""Annotations for a merge patch, in which None removes a key."""
 
 
-def run_of(node: Node) -> str:
-    """Id of the run that cordoned this node; empty when no run of zktui says so."""
+def get_cordon_run_id(node: Node) -> str:
+    """Return the id of the run that cordoned this node, or "" if no run did."""
     return node.annotations.get(RUN_ANNOTATION, "") if node.unschedulable else ""
 
 
-def on_cordon(node: Node, run_id: str, *, keep: bool) -> Annotations:
-    """The run's id and, to keep autoscalers off, their annotations with what was there before."""
-    if not keep:
+def build_cordon_annotations(node: Node, run_id: str, *, keep_node: bool) -> AnnotationPatch:
+    """Return the run's id and, with `keep_node`, the autoscalers' annotations and their previous values."""
+    if not keep_node:
         return {RUN_ANNOTATION: run_id}
-    before = {key: node.annotations.get(key) for key in KEEP}
-    return {RUN_ANNOTATION: run_id, KEPT_ANNOTATION: json.dumps(before, sort_keys=True), **KEEP}
+    previous = {key: node.annotations.get(key) for key in AUTOSCALER_ANNOTATIONS}
+    return {
+        RUN_ANNOTATION: run_id,
+        SAVED_AUTOSCALER_ANNOTATION: json.dumps(previous, sort_keys=True),
+        **AUTOSCALER_ANNOTATIONS,
+    }
 
 
-def on_uncordon(node: Node) -> Annotations:
-    """Takes off what `on_cordon` has put there; an annotation that somebody has changed since stays theirs."""
-    undone: dict[str, str | None] = {}
+def build_uncordon_annotations(node: Node) -> AnnotationPatch:
+    """Return the patch that reverts `build_cordon_annotations`. Annotations changed by others since are preserved."""
+    patch: dict[str, str | None] = {}
     if RUN_ANNOTATION in node.annotations:
-        undone[RUN_ANNOTATION] = None
-    if KEPT_ANNOTATION in node.annotations:
-        undone[KEPT_ANNOTATION] = None
-        before = _before(node.annotations[KEPT_ANNOTATION])
-        undone |= {key: before[key] for key in KEEP if key in before and node.annotations.get(key) == KEEP[key]}
-    return undone
+        patch[RUN_ANNOTATION] = None
+    if SAVED_AUTOSCALER_ANNOTATION in node.annotations:
+        patch[SAVED_AUTOSCALER_ANNOTATION] = None
+        previous = _parse_saved_values(node.annotations[SAVED_AUTOSCALER_ANNOTATION])
+        patch |= {
+            key: previous[key]
+            for key in AUTOSCALER_ANNOTATIONS
+            if key in previous and node.annotations.get(key) == AUTOSCALER_ANNOTATIONS[key]
+        }
+    return patch
 
 
-def _before(text: str) -> dict[str, str | None]:
-    """Only of the keys that are ours to put back, whatever else the annotation says."""
+def _parse_saved_values(text: str) -> dict[str, str | None]:
+    """Parse the saved annotation values, ignoring any key that is not in `AUTOSCALER_ANNOTATIONS`."""
     try:
-        told: object = json.loads(text)
+        parsed: object = json.loads(text)
     except ValueError:
         return {}
-    if not isinstance(told, dict):
+    if not isinstance(parsed, dict):
         return {}
-    values = cast(dict[object, object], told)
-    found = ((key, values.get(key, False)) for key in KEEP)
-    return {key: value for key, value in found if value is None or isinstance(value, str)}
+    values = cast(dict[object, object], parsed)
+    entries = ((key, values.get(key, False)) for key in AUTOSCALER_ANNOTATIONS)
+    return {key: value for key, value in entries if value is None or isinstance(value, str)}
 
 
-def undo_by_hand(names: Iterable[str], *, keep: bool) -> tuple[str, ...]:
-    """The kubectl lines that undo our cordons, for a person."""
+def format_uncordon_commands(names: Iterable[str], *, keep_node: bool) -> tuple[str, ...]:
+    """Return the kubectl commands with which the user can undo the run's cordons."""
     nodes = tuple(names)
     if not nodes:
         return ()
-    off = (f"{key}-" for key in ((RUN_ANNOTATION, KEPT_ANNOTATION, *KEEP) if keep else (RUN_ANNOTATION,)))
+    removals = (
+        f"{key}-"
+        for key in (
+            (RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION, *AUTOSCALER_ANNOTATIONS) if keep_node else (RUN_ANNOTATION,)
+        )
+    )
     return (
         command_hints.format_kubectl("uncordon", *nodes),
-        command_hints.format_kubectl("annotate", "nodes", *nodes, *off),
+        command_hints.format_kubectl("annotate", "nodes", *nodes, *removals),
     )

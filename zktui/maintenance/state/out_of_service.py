@@ -1,9 +1,10 @@
-"""Nodes that zktui took out of service, and how they are put back.
+"""Nodes that zktui has taken out of service, and their return to service.
 
-The taint `node.kubernetes.io/out-of-service` has the pods of a node that is off deleted by force. Nobody takes it off
-again but whoever put it there: left on a node that is back, it keeps pods away, and has them deleted by force, with
-their processes perhaps alive, as soon as that node is silent for a moment. So the request that puts it there also
-writes on the node who did (`zktui/out-of-service`), and the one that takes it off removes that.
+The taint `node.kubernetes.io/out-of-service` makes Kubernetes force-delete the pods of a powered-off node. It is never
+removed automatically. If it remains on a recovered node, it keeps pods away. As soon as that node is briefly
+unreachable, it also has pods force-deleted while their processes may be alive. The request that adds the taint
+therefore records its author in the annotation `zktui/out-of-service`, and the request that removes the taint removes
+that too.
 """
 
 from __future__ import annotations
@@ -14,77 +15,91 @@ from msgspec import Struct
 
 from zktui.core import command_hints
 from zktui.core.kube.objects import Node, Taint
-from zktui.maintenance.model.run import Action, ActionKind, Finding, Level
+from zktui.maintenance.model.run import Action, ActionKind, Finding, FindingLevel
 from zktui.maintenance.state.effects import TaintNode
-from zktui.maintenance.state.lease import signature
+from zktui.maintenance.state.lease import parse_holder
 
-OUT_OF_SERVICE = Taint("node.kubernetes.io/out-of-service", "NoExecute", "nodeshutdown")
-MARK = "zktui/out-of-service"
-"""On a node that zktui took out of service: the id of the run, or who it was outside of a run."""
+OUT_OF_SERVICE_TAINT = Taint("node.kubernetes.io/out-of-service", "NoExecute", "nodeshutdown")
+OUT_OF_SERVICE_ANNOTATION = "zktui/out-of-service"
+"""Holds the id of the run that tainted the node or, outside a run, the user's identity."""
 
 
-class OutOfService(Struct, frozen=True):
-    """A node that zktui took out of service, and that is so still."""
+class OutOfServiceNode(Struct, frozen=True):
+    """A node that zktui took out of service and that still has the taint."""
 
     node: str
     uid: str
-    by: str
-    """The run's id, or who it was outside of a run."""
-    back: bool
-    """It is Ready again: the taint only does harm now."""
+    tainted_by: str
+    """The run's id or, outside a run, the user's identity."""
+    ready: bool
+    """Whether the node is Ready again, so that the taint only does harm."""
 
     @property
-    def by_hand(self) -> str:
-        """The kubectl line that puts it back in service. The mark that stays harms nobody."""
+    def manual_command(self) -> str:
+        """The kubectl command that returns the node to service. The annotation that it leaves behind is harmless."""
         return command_hints.format_kubectl(
-            "taint", "nodes", self.node, f"{OUT_OF_SERVICE.key}:{OUT_OF_SERVICE.effect}-"
+            "taint", "nodes", self.node, f"{OUT_OF_SERVICE_TAINT.key}:{OUT_OF_SERVICE_TAINT.effect}-"
         )
 
 
-def out_of_service(nodes: Iterable[Node]) -> tuple[OutOfService, ...]:
-    """Those of these nodes that zktui took out of service; not those that others did."""
+def list_out_of_service(nodes: Iterable[Node]) -> tuple[OutOfServiceNode, ...]:
+    """Return the nodes that zktui took out of service, ignoring those tainted by others."""
     return tuple(
-        OutOfService(node.name, node.uid, node.annotations[MARK], node.ready is True)
+        OutOfServiceNode(node.name, node.uid, node.annotations[OUT_OF_SERVICE_ANNOTATION], node.ready is True)
         for node in nodes
-        if is_out(node) and MARK in node.annotations
+        if is_out_of_service(node) and OUT_OF_SERVICE_ANNOTATION in node.annotations
     )
 
 
-def is_out(node: Node) -> bool:
-    return any((taint.key, taint.effect) == (OUT_OF_SERVICE.key, OUT_OF_SERVICE.effect) for taint in node.taints)
+def is_out_of_service(node: Node) -> bool:
+    return any(
+        (taint.key, taint.effect) == (OUT_OF_SERVICE_TAINT.key, OUT_OF_SERVICE_TAINT.effect) for taint in node.taints
+    )
 
 
-def take_out(node: Node, holder: str) -> TaintNode:
-    """`holder` is a run's name on its lease, `user@host/pid (run)`, or whoever does it outside of one."""
-    return TaintNode(node, OUT_OF_SERVICE, annotations={MARK: _by(holder)})
+def build_taint(node: Node, holder: str) -> TaintNode:
+    """Return the change that takes the node out of service. `holder` is a string such as `user@host/pid (run)`."""
+    return TaintNode(node, OUT_OF_SERVICE_TAINT, annotations={OUT_OF_SERVICE_ANNOTATION: _get_author(holder)})
 
 
-def put_back(node: Node) -> TaintNode:
-    return TaintNode(node, OUT_OF_SERVICE, present=False, annotations={MARK: None})
+def build_untaint(node: Node) -> TaintNode:
+    return TaintNode(node, OUT_OF_SERVICE_TAINT, present=False, annotations={OUT_OF_SERVICE_ANNOTATION: None})
 
 
-def _by(holder: str) -> str:
-    """The run's id without its part: a run that is resumed puts back what it took out before."""
-    who, work = signature(holder)
-    return who if " " in work or not work else work.partition(".")[0]
+def _get_author(holder: str) -> str:
+    """Return the run id or, outside a run, the identity.
+
+    The id omits the part number, so that a resumed run recognizes the taints of its earlier parts.
+    """
+    identity, operation = parse_holder(holder)
+    return identity if " " in operation or not operation else operation.partition(".")[0]
 
 
-def back_in_service_offer(name: str) -> Action:
-    return Action(ActionKind.IN_SERVICE, name, f"put {name} back in service: take the taint {OUT_OF_SERVICE.key} off")
+def build_in_service_action(name: str) -> Action:
+    return Action(
+        ActionKind.IN_SERVICE, name, f"put {name} back in service: take the taint {OUT_OF_SERVICE_TAINT.key} off"
+    )
 
 
-def to_put_back(node: Node | None, run_id: str) -> Action | None:
-    """What a run wants when it gives this node back: only what it did itself. `offers` judges whether it is time."""
-    if node is None or not is_out(node) or node.annotations.get(MARK) != run_id:
+def find_in_service_action(node: Node | None, run_id: str) -> Action | None:
+    """Return the action that untaints the node, if this run tainted it. `plan_remediation` checks that it is due."""
+    if node is None or not is_out_of_service(node) or node.annotations.get(OUT_OF_SERVICE_ANNOTATION) != run_id:
         return None
-    return back_in_service_offer(node.name)
+    return build_in_service_action(node.name)
 
 
-def service_findings(nodes: Iterable[Node]) -> Iterator[Finding]:
-    """A node that is back and still out of service, with the offer to put it back."""
-    for found in out_of_service(nodes):
-        if found.back:
-            who = found.by or "zktui"
-            text = f"{found.node} is Ready again, and still out of service (by {who}): no pod may run there"
-            action = back_in_service_offer(found.node)
-            yield Finding(Level.WARN, text, found.by_hand, "out-of-service", action=action, command=found.by_hand)
+def check_out_of_service(nodes: Iterable[Node]) -> Iterator[Finding]:
+    """Yield a warning, with an action to remove the taint, for each Ready node that is still out of service."""
+    for tainted in list_out_of_service(nodes):
+        if tainted.ready:
+            author = tainted.tainted_by or "zktui"
+            text = f"{tainted.node} is Ready again, and still out of service (by {author}): no pod may run there"
+            action = build_in_service_action(tainted.node)
+            yield Finding(
+                FindingLevel.WARN,
+                text,
+                tainted.manual_command,
+                "out-of-service",
+                action=action,
+                command=tainted.manual_command,
+            )

@@ -1,4 +1,4 @@
-"""The budget's figures over a run, bounded: a plateau is two points, however long it lasts."""
+"""A bounded history of PDB status during a run. A plateau of any length takes two samples."""
 
 from __future__ import annotations
 
@@ -10,40 +10,40 @@ from msgspec.structs import replace
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import BudgetSample
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 
-LONGEST = 4000
-"""Samples kept of each budget; the oldest go first."""
+MAX_SAMPLES = 4000
+"""The limit for each PDB. The oldest samples are dropped first."""
 
 
-class Timeline:
+class BudgetTimeline:
     def __init__(self) -> None:
         self._samples: dict[str, deque[BudgetSample]] = {}
 
-    def sample(self, facts: Facts, ensembles: Sequence[Ensemble]) -> None:
-        """Take what was just read of every budget that covers a member."""
+    def sample(self, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> None:
+        """Record the snapshot's status of every PDB that covers a member."""
         for ensemble, namespace in ((e, n) for e in ensembles for n in sorted({part.namespace for part in e.parts})):
-            listed = facts.budgets_in(namespace)
-            for budget in listed.value or ():
-                if any(find_pod_budgets(pod, (budget,)) for pod in facts.members_pods(ensemble)):
+            budgets = snapshot.get_budgets(namespace)
+            for budget in budgets.value or ():
+                if any(find_pod_budgets(pod, (budget,)) for pod in snapshot.get_member_pods(ensemble)):
                     name = f"{budget.namespace}/{budget.name}"
-                    figures = (
+                    counts = (
                         budget.disruptions_allowed,
                         budget.current_healthy,
                         budget.desired_healthy,
                         budget.expected_pods,
                     )
-                    self._add(BudgetSample(listed.at, *figures, name))
+                    self._add(BudgetSample(budgets.at, *counts, name))
 
-    def _add(self, new: BudgetSample) -> None:
-        kept = self._samples.setdefault(new.budget, deque(maxlen=LONGEST))
-        if len(kept) > 1 and replace(kept[-1], at=0) == replace(kept[-2], at=0) == replace(new, at=0):
-            kept[-1] = new
-        elif not kept or kept[-1].at < new.at:
-            kept.append(new)
+    def _add(self, sample: BudgetSample) -> None:
+        history = self._samples.setdefault(sample.budget, deque(maxlen=MAX_SAMPLES))
+        if len(history) > 1 and replace(history[-1], at=0) == replace(history[-2], at=0) == replace(sample, at=0):
+            history[-1] = sample
+        elif not history or history[-1].at < sample.at:
+            history.append(sample)
 
     @property
     def samples(self) -> tuple[BudgetSample, ...]:
-        """Oldest first, over all budgets."""
-        merged = [sample for kept in self._samples.values() for sample in kept]
+        """The samples of all PDBs, oldest first."""
+        merged = [sample for history in self._samples.values() for sample in history]
         return tuple(sorted(merged, key=lambda sample: sample.at))

@@ -1,4 +1,4 @@
-"""The machine's state, and the turn in which one input changes it."""
+"""The state of the state machine, and the context in which one input updates it."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from zktui.core.kube.objects import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.model.run import (
     Action,
-    Event,
     GateName,
+    JournalEvent,
     JsonValue,
     NodeRun,
     NodeStep,
@@ -24,61 +24,61 @@ from zktui.maintenance.model.run import (
     Run,
     RunStatus,
 )
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
     AnnotateNode,
+    AppendEvent,
     Change,
     CordonNode,
     CreateLease,
     Effect,
     EvictPod,
-    Mend,
-    Record,
-    Survey,
+    ReadSnapshot,
+    Remediation,
+    SetTimer,
     UpdateLease,
-    Wake,
 )
 
-LIVE = 0.5
-"""Seconds between two readings while something is expected."""
-BRISK = 0.2
-"""Seconds between two readings while a member is on its way: each of them is time without it."""
-BRISK_FOR = 60.0
-"""Seconds in one step of its way after which that is LIVE again: it takes long, whatever is the matter."""
-IDLE = 2.0
-"""Seconds between two readings in Hold and while paused."""
+ACTIVE_POLL_INTERVAL = 0.5
+"""Seconds between snapshots while a change in the cluster is expected."""
+FAST_POLL_INTERVAL = 0.2
+"""Seconds between snapshots while a member is moving, when any delay prolongs its absence."""
+FAST_POLL_DURATION = 60.0
+"""Seconds in one step of a move after which it counts as slow, and polling returns to `ACTIVE_POLL_INTERVAL`."""
+IDLE_POLL_INTERVAL = 2.0
+"""Seconds between snapshots during a hold or a pause."""
 
 Intent = tuple[str, str]
-"""A change that is about to be sent: (what, of what), such as ("evict", UID) or ("cordon", node)."""
+"""A change that is about to be sent, as (verb, target), such as ("evict", UID) or ("cordon", node)."""
 
 
-class Seen(Struct, frozen=True):
-    """What one reading showed of an ensemble's quorum."""
+class QuorumObservation(Struct, frozen=True):
+    """An ensemble's quorum in one snapshot."""
 
     health: str
     serving: int
     leader: str
-    reading: tuple[float, float]
-    """Monotonic seconds between which the members were asked."""
+    poll_window: tuple[float, float]
+    """The monotonic times between which the members were queried."""
     late: bool = False
     """True if the verdict "no quorum" rests only on polls that timed out."""
     journaled_at: float = 0.0
     """When the journal last recorded a poll of this ensemble, in monotonic seconds."""
 
 
-class Good(Struct, frozen=True):
-    """A member that serves and has caught up, seen so without a break. Monotonic seconds."""
+class StablePeriod(Struct, frozen=True):
+    """A period in which a member was continuously observed serving and caught up. Times are monotonic seconds."""
 
     since: float
-    last: float
-    """When the question was put to which it answered last."""
+    last_seen: float
+    """The time of the latest query that the member answered."""
     ready: bool
-    """It was also Ready then."""
+    """Whether the pod was also Ready at that time."""
 
 
 class Heartbeat(Struct, frozen=True):
-    """What has been observed of the kubelet's Lease of a node that was held."""
+    """The observed state of the kubelet's Lease for a node that was held."""
 
     node: str = ""
     existed: bool = False
@@ -91,148 +91,150 @@ class Heartbeat(Struct, frozen=True):
 
 
 @dataclass(frozen=True, slots=True)
-class Reason:
-    """Something for which a run pauses once, or which it mentions once. Two are the same whatever their words say."""
+class PauseReason:
+    """A condition for which a run pauses once, or which it reports once. Equality ignores `text`."""
 
     code: str
-    of: str
-    """What tells it from others with this code: a node, a pod's UID."""
+    subject: str
+    """The subject that distinguishes reasons with the same code, such as a node name or a pod UID."""
     text: str = field(compare=False)
 
 
-class State(Struct, frozen=True):
-    """Everything a decision depends on beside its input. `run` is what readers see."""
+class MachineState(Struct, frozen=True):
+    """Everything that a decision depends on, apart from the input. Readers see only `run`."""
 
     run: Run
     ensembles: tuple[Ensemble, ...]
     holder: str
-    """This run's name on the lease: unique to it."""
-    facts: Facts | None = None
-    scope: Scope | None = None
-    """What `facts` were asked for."""
-    busy: Effect | None = None
-    """The reading or the change that is under way; at most one."""
+    """This run's unique holder string for the Lease."""
+    snapshot: ClusterSnapshot | None = None
+    scope: SnapshotScope | None = None
+    """The scope with which `snapshot` was read."""
+    pending_effect: Effect | None = None
+    """The read or change in flight. There is at most one."""
     leases: Mapping[str, Lease] = {}
-    """By namespace: ours, as the server last gave it."""
-    renewed: Mapping[str, float] = {}
-    """By namespace: when the last renewal was asked for."""
+    """The Leases that this run holds, by namespace, as the server last returned them."""
+    renewed_at: Mapping[str, float] = {}
+    """The time at which the last renewal was requested, by namespace."""
     intent: Intent | None = None
-    """The change that is about to be sent: its Lease says so before."""
-    written: str = ""
-    """The lasting part of the record as the Lease has it; empty while that is not known."""
-    writing: str = ""
-    """The same of the record that is on its way."""
-    started_wall: float = 0.0
-    """When the run was begun, in wall seconds; 0 before the first reading."""
+    """The change that is about to be sent. It is recorded in the Lease first."""
+    stored_record: str = ""
+    """The comparable form of the record in the Lease, or "" if that is unknown."""
+    pending_record: str = ""
+    """The comparable form of the record that is being written."""
+    start_timestamp: float = 0.0
+    """The run's start time in epoch seconds, or 0 before the first snapshot."""
     part: int = 1
-    """How many times the run was resumed, the first time included."""
-    taken_up: str = ""
-    """What is said in place of the plan when this run is a resumed one."""
-    takes: Mapping[str, str] = {}
-    """Namespace to the resourceVersion of a Lease that may be taken from its holder, who was judged gone."""
-    winding_up: bool = False
-    """The run was resumed only to end it."""
+    """The number of times that the run was started or resumed."""
+    resume_message: str = ""
+    """The first journal message of a resumed run, or "" for a new run."""
+    takeover_versions: Mapping[str, str] = {}
+    """By namespace, the resourceVersion at which a Lease may be taken over because its holder is considered dead."""
+    abandoning: bool = False
+    """Whether the run was resumed only to end it."""
     skipping: str = ""
-    """The node that the operator skipped, until it is given back."""
-    held: frozenset[str] = frozenset()
-    """Namespaces whose lease this run has had."""
-    lease_at: float = float("-inf")
-    """No lease is asked for before this moment: the last try was refused or lost."""
-    others_lease: Mapping[str, tuple[str, float]] = {}
-    """Namespace to (resourceVersion, since when it is seen unchanged) of a lease that another holds."""
-    good: Mapping[str, Good] = {}
-    """By pod UID."""
-    steady: Mapping[str, tuple[float, float]] = {}
-    """UID of a pod beside a ZooKeeper server of no known ensemble to since when, and until when, it was seen as it is:
-    Ready, or gone."""
-    entered: Mapping[str, float] = {}
-    """Pod UID, or node name, to when its present wait began: what Options.timeout counts from."""
+    """The node that the user skipped, until it is uncordoned."""
+    acquired_namespaces: frozenset[str] = frozenset()
+    """The namespaces whose Lease this run has held at any time."""
+    lease_retry_at: float = float("-inf")
+    """The earliest time for the next Lease write, after one was rejected or got no response."""
+    lease_observations: Mapping[str, tuple[str, float]] = {}
+    """By namespace, the resourceVersion of another holder's Lease and the time since which it has been unchanged."""
+    stable_periods: Mapping[str, StablePeriod] = {}
+    """The stable period of each member, by pod UID."""
+    sibling_periods: Mapping[str, tuple[float, float]] = {}
+    """By UID, the first and last time that a pod was seen continuously Ready, or deleted.
+
+    Only the namespaces of unknown servers are tracked.
+    """
+    wait_started: Mapping[str, float] = {}
+    """The start of the current wait, by pod UID or node name. `Options.timeout` counts from here."""
     overrides: frozenset[tuple[str, GateName]] = frozenset()
     evicted: frozenset[str] = frozenset()
-    """UIDs whose eviction has been sent."""
+    """The UIDs of the pods whose eviction has been sent."""
     elections: int = 0
-    """Elections that the evictions of this program have cost."""
-    refused: Mapping[str, tuple[str, str]] = {}
-    """Pod UID to (the server's words, the budget's resourceVersion when it said them)."""
-    listed: bool = False
-    """The pods of the node at work have been sorted after its cordon."""
-    adrift: frozenset[str] = frozenset()
-    """Namespaces whose lease was written last without success: whose it is, a reading tells."""
-    last_looks: int = 0
-    """How often a run that ends has read whether a lease is still to be released."""
-    doubt: frozenset[str] = frozenset()
-    """Nodes whose cordon by us was sent and not answered: the node's own annotation says whose it is."""
-    ahead: frozenset[str] = frozenset()
-    """Nodes whose cordon ahead of their turn is settled, whether we made it or nothing was to do."""
-    cordoned_before: frozenset[str] | None = None
-    """Nodes that were cordoned when the run first looked; None before that."""
-    foreign: frozenset[str] = frozenset()
-    """Nodes that others have cordoned since, and that are cordoned now."""
-    asked: tuple[Action, str] | None = None
-    """What the operator has asked for among the offers, with what was typed; prepared from the next reading."""
-    acting: tuple[Mend, ...] = ()
-    """What is left to do of it, in its order."""
+    """The number of elections caused by this process's evictions."""
+    rejections: Mapping[str, tuple[str, str]] = {}
+    """By pod UID, the message of the last rejected eviction and the PDB's resourceVersion at that time."""
+    pods_listed: bool = False
+    """Whether the current node's pods have been listed and classified since its cordon."""
+    unconfirmed_leases: frozenset[str] = frozenset()
+    """The namespaces whose last Lease write did not succeed, so that only a read can show the holder."""
+    release_checks: int = 0
+    """The number of reads that a closing run has made to find Leases that still need releasing."""
+    unconfirmed_cordons: frozenset[str] = frozenset()
+    """The nodes whose cordon request got no response. The node's annotation shows whose cordon it is."""
+    cordon_ahead_done: frozenset[str] = frozenset()
+    """The nodes whose early cordon is resolved, because it was either made or not needed."""
+    initial_cordons: frozenset[str] | None = None
+    """The nodes that were already cordoned in the run's first snapshot, or None before that snapshot."""
+    foreign_cordons: frozenset[str] = frozenset()
+    """The nodes that others have cordoned since the first snapshot and that are still cordoned."""
+    requested_action: tuple[Action, str] | None = None
+    """The action that the user requested, with its confirmation. It is prepared from the next snapshot."""
+    pending_remediations: tuple[Remediation, ...] = ()
+    """The remaining changes of the requested action, in order."""
     heartbeat: Heartbeat = Heartbeat()
-    cordon_tries: int = 0
-    cordon_at: float = float("-inf")
-    """No cordon or uncordon is sent before this moment: the last one was refused."""
-    noticed: frozenset[Reason] = frozenset()
-    """For what the run has paused once, or what it has mentioned."""
+    cordon_attempts: int = 0
+    cordon_retry_at: float = float("-inf")
+    """The earliest time for the next cordon or uncordon, after one was rejected."""
+    reported_reasons: frozenset[PauseReason] = frozenset()
+    """The conditions for which the run has already paused, or which it has reported."""
     leaders: Mapping[EnsembleKey, PodKey] = {}
-    figures: Mapping[str, tuple[int, int, int, int]] = {}
-    """Budget UID to its figures when the journal told them last."""
+    budget_counts: Mapping[str, tuple[int, int, int, int]] = {}
+    """The status counts that were last journaled, by PDB UID."""
     configs: Mapping[EnsembleKey, EnsembleConfig] = {}
-    """The running configurations as last read: for what is shown and reported, never for a decision."""
-    seen: Mapping[EnsembleKey, Seen] = {}
-    uncordon_also: str = ""
-    """A node outside this run that the operator told, by its typed name, to uncordon."""
+    """The running configurations as last read. They are for display and reports, never for a decision."""
+    quorum_observations: Mapping[EnsembleKey, QuorumObservation] = {}
+    extra_uncordon: str = ""
+    """A node other than the current one that the user asked to uncordon."""
     closing: RunStatus | None = None
-    """The end that the run is coming to while it releases its leases."""
+    """The final status that the run takes once it has released its Leases."""
 
     @property
     def namespaces(self) -> tuple[str, ...]:
-        """Where leases are needed."""
+        """The namespaces in which the run needs a Lease."""
         return tuple(sorted({part.namespace for e in self.ensembles for part in e.parts}))
 
     @property
-    def home(self) -> str:
-        """The namespace whose Lease has the state of this run."""
+    def primary_namespace(self) -> str:
+        """The namespace whose Lease holds this run's state."""
         return self.namespaces[0] if self.namespaces else ""
 
-    def wall_of(self, at: float) -> float:
-        """The wall time of a moment, by the last reading; 0 before the first one."""
-        return self.facts.wall + (at - self.facts.at) if self.facts is not None else 0.0
+    def to_timestamp(self, at: float) -> float:
+        """Convert a monotonic time to epoch seconds using the latest snapshot. Return 0 before the first one."""
+        return self.snapshot.timestamp + (at - self.snapshot.at) if self.snapshot is not None else 0.0
 
-    def with_nodes(self, nodes: tuple[NodeRun, ...]) -> State:
+    def with_nodes(self, nodes: tuple[NodeRun, ...]) -> MachineState:
         return replace(self, run=replace(self.run, nodes=nodes))
 
-    def ensemble(self, key: EnsembleKey | None) -> Ensemble | None:
+    def get_ensemble(self, key: EnsembleKey | None) -> Ensemble | None:
         return next((e for e in self.ensembles if e.key == key), None)
 
-    def planned(self, pod: PodRun, node: str) -> PlannedMember | None:
-        """What the review said of this member on this node."""
-        names = self._names(pod)
+    def find_planned_member(self, pod: PodRun, node: str) -> PlannedMember | None:
+        """Return the plan's entry for this member on this node."""
+        names = self._list_past_names(pod)
         for plan in self.run.plan.nodes:
             if plan.name == node:
-                same = (m for m in plan.members if m.pod.name in names and m.pod.namespace == pod.pod.namespace)
-                return next((m for m in same if m.ensemble == pod.ensemble), None)
+                candidates = (m for m in plan.members if m.pod.name in names and m.pod.namespace == pod.pod.namespace)
+                return next((m for m in candidates if m.ensemble == pod.ensemble), None)
         return None
 
-    def _names(self, pod: PodRun) -> set[str]:
-        """Its own, and those of the pods whose successor it is: the review knew the first of them."""
-        before = {p.successor.uid: p.pod for n in self.run.nodes for p in n.pods if p.successor is not None}
-        found, earlier = {pod.pod.name}, before.get(pod.pod.uid)
-        while earlier is not None and earlier.name not in found:
-            found.add(earlier.name)
-            earlier = before.get(earlier.uid)
-        return found
+    def _list_past_names(self, pod: PodRun) -> set[str]:
+        """Return the names of the pod and of its predecessors. The plan lists the member under the oldest name."""
+        predecessors = {p.successor.uid: p.pod for n in self.run.nodes for p in n.pods if p.successor is not None}
+        names, predecessor = {pod.pod.name}, predecessors.get(pod.pod.uid)
+        while predecessor is not None and predecessor.name not in names:
+            names.add(predecessor.name)
+            predecessor = predecessors.get(predecessor.uid)
+        return names
 
 
 @dataclass(slots=True)
-class Turn:
-    """One input's work: the state as it becomes, and the effects in the order in which they must happen."""
+class StepContext:
+    """The working context for one input: the updated state, and the effects in the order of their execution."""
 
-    state: State
+    state: MachineState
     now: float
     effects: list[Effect] = field(default_factory=list[Effect])
 
@@ -241,9 +243,9 @@ class Turn:
         return self.state.run
 
     @property
-    def facts(self) -> Facts:
-        assert self.state.facts is not None, "only called once something was read"
-        return self.state.facts
+    def snapshot(self) -> ClusterSnapshot:
+        assert self.state.snapshot is not None, "only called once something was read"
+        return self.state.snapshot
 
     @property
     def node(self) -> NodeRun:
@@ -252,64 +254,66 @@ class Turn:
         return node
 
     @property
-    def wall(self) -> float:
-        """Seconds since the epoch as of now, by the last reading."""
-        return self.state.wall_of(self.now)
+    def timestamp(self) -> float:
+        """The current time in epoch seconds, derived from the latest snapshot."""
+        return self.state.to_timestamp(self.now)
 
-    def set(self, **fields: Any) -> None:  # Any: checked by the dataclass that it goes to
-        # Most of what is read again says nothing new, and making a state is what a turn costs.
+    def update(self, **fields: Any) -> None:  # Any: the fields are checked by the struct that receives them
+        # Most snapshots change nothing, and copying the state is the main cost of a step.
         if any(getattr(self.state, name) != value for name, value in fields.items()):
             self.state = replace(self.state, **fields)
 
-    def set_run(self, **fields: Any) -> None:
+    def update_run(self, **fields: Any) -> None:
         if any(getattr(self.run, name) != value for name, value in fields.items()):
-            self.set(run=replace(self.run, **fields))
+            self.update(run=replace(self.run, **fields))
 
-    def set_node(self, **fields: Any) -> None:
-        """Change the node at work."""
-        self._put(replace(self.node, **fields))
+    def update_node(self, **fields: Any) -> None:
+        """Update the current node."""
+        self._replace_node(replace(self.node, **fields))
 
-    def set_named(self, name: str, **fields: Any) -> None:
-        """Change any node of the run."""
-        self.set_run(nodes=tuple(replace(n, **fields) if n.name == name else n for n in self.run.nodes))
+    def update_named_node(self, name: str, **fields: Any) -> None:
+        """Update the run's node with this name."""
+        self.update_run(nodes=tuple(replace(n, **fields) if n.name == name else n for n in self.run.nodes))
 
-    def _put(self, node: NodeRun) -> None:
+    def _replace_node(self, node: NodeRun) -> None:
         nodes = list(self.run.nodes)
         nodes[self.run.current] = node
-        self.set_run(nodes=tuple(nodes))
+        self.update_run(nodes=tuple(nodes))
 
-    def step_node(self, step: NodeStep, note: str = "") -> None:
-        """Enter a step, and keep how long the last one took."""
+    def enter_node_step(self, step: NodeStep, note: str = "") -> None:
+        """Move the current node to `step`, and record the duration of its previous step."""
         node = self.node
-        took = node.took
+        durations = node.durations
         if node.since is not None and node.step is not NodeStep.PENDING:
-            took = (*took, (node.step, self.now - node.since))
-        self._put(replace(node, step=step, since=self.now, took=took, note=note))
-        self.enter(node.name)
+            durations = (*durations, (node.step, self.now - node.since))
+        self._replace_node(replace(node, step=step, since=self.now, durations=durations, note=note))
+        self.start_wait(node.name)
 
-    def set_pod(self, uid: str, **fields: Any) -> PodRun:
-        """Change a pod of the node at work, known by the UID that it was planned with; entering a step is timed."""
+    def update_pod(self, uid: str, **fields: Any) -> PodRun:
+        """Update the current node's pod with this original UID. A new step restarts its timer, unless it is a retry."""
         node = self.node
         old = next(pod for pod in node.pods if pod.pod.uid == uid)
         new = replace(old, **fields)
-        self._put(replace(node, pods=tuple(new if pod is old else pod for pod in node.pods)))
+        self._replace_node(replace(node, pods=tuple(new if pod is old else pod for pod in node.pods)))
         retried = {old.step, new.step} == {PodStep.GATE, PodStep.EVICT}
         if new.step is not old.step and not retried:
-            self.enter(uid)
+            self.start_wait(uid)
         return new
 
-    def enter(self, name: str) -> None:
-        self.set(entered={**self.state.entered, name: self.now})
+    def start_wait(self, name: str) -> None:
+        self.update(wait_started={**self.state.wait_started, name: self.now})
 
-    def waited(self, name: str) -> float:
-        return self.now - self.state.entered.get(name, self.now)
+    def get_wait_time(self, name: str) -> float:
+        return self.now - self.state.wait_started.get(name, self.now)
 
-    def say(self, kind: str, text: str, pod: PodKey | None = None, data: Mapping[str, JsonValue] | None = None) -> None:
-        """A line of the journal about the node at work."""
+    def record(
+        self, kind: str, text: str, pod: PodKey | None = None, data: Mapping[str, JsonValue] | None = None
+    ) -> None:
+        """Append a journal event about the current node."""
         node = self.run.node
         self.effects.append(
-            Record(
-                Event(
+            AppendEvent(
+                JournalEvent(
                     0,
                     0.0,
                     kind,
@@ -322,7 +326,7 @@ class Turn:
             )
         )
 
-    def do(
+    def send(
         self,
         change: Change,
         kind: str,
@@ -330,36 +334,36 @@ class Turn:
         pod: PodKey | None = None,
         data: Mapping[str, JsonValue] | None = None,
     ) -> None:
-        """Announce a change in the journal, then make it. Nothing else may be under way."""
-        assert self.state.busy is None, "one change at a time"
-        self.say(kind, text, pod, {**_data(change), **(data or {})})
-        self.set(busy=change)
+        """Announce a change in the journal, then send it. No other effect may be in flight."""
+        assert self.state.pending_effect is None, "one change at a time"
+        self.record(kind, text, pod, {**_change_to_json(change), **(data or {})})
+        self.update(pending_effect=change)
         if not isinstance(change, CreateLease | UpdateLease):
-            self.set_run(in_flight=text)
+            self.update_run(in_flight=text)
         self.effects.append(change)
 
-    def survey(self, scope: Scope) -> None:
-        assert self.state.busy is None, "one thing at a time"
-        effect = Survey(scope)
-        self.set(busy=effect)
+    def request_snapshot(self, scope: SnapshotScope) -> None:
+        assert self.state.pending_effect is None, "one thing at a time"
+        effect = ReadSnapshot(scope)
+        self.update(pending_effect=effect)
         self.effects.append(effect)
 
-    def wake(self, seconds: float) -> None:
-        self.effects.append(Wake(self.now + seconds))
+    def set_timer(self, seconds: float) -> None:
+        self.effects.append(SetTimer(self.now + seconds))
 
-    def first_time(self, reason: Reason) -> bool:
-        """Whether this was not noticed before; from now on it is."""
-        if reason in self.state.noticed:
+    def mark_reported(self, reason: PauseReason) -> bool:
+        """Mark the reason as reported, and return whether it is new."""
+        if reason in self.state.reported_reasons:
             return False
-        self.set(noticed=self.state.noticed | {reason})
+        self.update(reported_reasons=self.state.reported_reasons | {reason})
         return True
 
-    def tell(self, message: str) -> None:
+    def set_message(self, message: str) -> None:
         if message != self.run.message:
-            self.set_run(message=message)
+            self.update_run(message=message)
 
 
-def _data(change: Change) -> dict[str, JsonValue]:
+def _change_to_json(change: Change) -> dict[str, JsonValue]:
     if isinstance(change, EvictPod):
         return {"namespace": change.pod.namespace, "uid": change.pod.uid, "grace": change.grace}
     if isinstance(change, CreateLease | UpdateLease):
@@ -372,29 +376,29 @@ def _data(change: Change) -> dict[str, JsonValue]:
     return {}
 
 
-def pod_seen(facts: Facts, uid: str, node: str) -> Pod | None:
-    """A pod as just read, by UID, among the ensembles' pods and those on the node."""
-    listed = [*facts.pods.values()]
-    if node in facts.on_node:
-        listed.append(facts.on_node[node])
-    return next((pod for group in listed for pod in group.value or () if pod.uid == uid), None)
+def find_pod(snapshot: ClusterSnapshot, uid: str, node: str) -> Pod | None:
+    """Return the pod with this UID from the snapshot, searching the ensembles' pods and those on the node."""
+    pod_lists = [*snapshot.pods.values()]
+    if node in snapshot.pods_by_node:
+        pod_lists.append(snapshot.pods_by_node[node])
+    return next((pod for pods in pod_lists for pod in pods.value or () if pod.uid == uid), None)
 
 
-def vanished(turn: Turn) -> bool:
-    """Whether the node we planned for is no more: deleted, or another under its name. Either is never touched."""
-    node = turn.node
-    read = turn.facts.node.get(node.name)
-    if read is None or (read.value is None and not read.absent):
+def is_node_gone(ctx: StepContext) -> bool:
+    """Return whether the current node was deleted or replaced. A new node of the same name is never touched."""
+    node = ctx.node
+    observation = ctx.snapshot.target_nodes.get(node.name)
+    if observation is None or (observation.value is None and not observation.absent):
         return False
-    return read.absent or (read.value is not None and read.value.uid != node.uid)
+    return observation.absent or (observation.value is not None and observation.value.uid != node.uid)
 
 
-def gone_words(turn: Turn) -> str:
-    node = turn.node
-    other = node_seen(turn.facts, node.name) is not None
-    return f"{node.name} is another node of the same name now" if other else f"{node.name} was deleted"
+def describe_gone_node(ctx: StepContext) -> str:
+    node = ctx.node
+    replaced = find_node(ctx.snapshot, node.name) is not None
+    return f"{node.name} is another node of the same name now" if replaced else f"{node.name} was deleted"
 
 
-def node_seen(facts: Facts, name: str) -> Node | None:
-    read = facts.node.get(name)
-    return read.value if read is not None else None
+def find_node(snapshot: ClusterSnapshot, name: str) -> Node | None:
+    observation = snapshot.target_nodes.get(name)
+    return observation.value if observation is not None else None

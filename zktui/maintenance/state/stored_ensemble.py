@@ -1,5 +1,7 @@
-"""What a run's record keeps of an ensemble that is more than one StatefulSet: enough to find its pods again, also while
-none of them is there."""
+"""The Lease record's encoding of an ensemble that is not a single StatefulSet.
+
+It holds enough to find the ensemble's pods again, even if none exists at the moment.
+"""
 
 from __future__ import annotations
 
@@ -13,73 +15,76 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.run import JsonValue
 
 
-def crews_to_json(ensemble: Ensemble) -> JsonValue:
-    """Empty for one StatefulSet, which its key tells."""
+def owner_groups_to_json(ensemble: Ensemble) -> JsonValue:
+    """Encode the ensemble's owner groups. The list is empty for a single StatefulSet, which its key identifies."""
     if ensemble.is_statefulset:
         return []
-    return [_crew(crew, ensemble.namespace) for crew in ensemble.parts]
+    return [_encode_group(group, ensemble.namespace) for group in ensemble.parts]
 
 
-def _crew(crew: Ensemble, namespace: str) -> JsonValue:
-    kind, _, name = crew.owner_names[0].partition("/")
-    labels: dict[str, JsonValue] = {**crew.statefulset.template_labels}
+def _encode_group(group: Ensemble, namespace: str) -> JsonValue:
+    kind, _, name = group.owner_names[0].partition("/")
+    labels: dict[str, JsonValue] = {**group.statefulset.template_labels}
     return {
-        "kind": crew.controller.kind if crew.controller is not None else kind,
+        "kind": group.controller.kind if group.controller is not None else kind,
         "name": name,
-        "uid": crew.key.uid,
-        "container": crew.container,
-        "port": crew.client_port,
-        "replicas": crew.statefulset.replicas,
-        "ticks": [crew.tick_time, crew.init_limit, crew.sync_limit],
-        "labels": labels if crew.controller is not None else {},
-        **({"namespace": crew.namespace} if crew.namespace != namespace else {}),
+        "uid": group.key.uid,
+        "container": group.container,
+        "port": group.client_port,
+        "replicas": group.statefulset.replicas,
+        "ticks": [group.tick_time, group.init_limit, group.sync_limit],
+        "labels": labels if group.controller is not None else {},
+        **({"namespace": group.namespace} if group.namespace != namespace else {}),
     }
 
 
-def crews_from_json(key: EnsembleKey, found: Any, sets: Mapping[str, Ensemble]) -> Ensemble | None:
-    """The ensemble as it is now; `sets` are the crews of StatefulSets by UID. None where one of its own is gone.
+def ensemble_from_json(key: EnsembleKey, encoded: Any, statefulset_groups: Mapping[str, Ensemble]) -> Ensemble | None:
+    """Rebuild the ensemble in its current state, or return None if one of its StatefulSets was deleted.
 
-    Raises ValueError, KeyError, TypeError or AttributeError for what `crews_to_json` has not written.
+    `statefulset_groups` is keyed by UID. Raise `ValueError`, `KeyError`, `TypeError` or `AttributeError` if `encoded`
+    did not come from `owner_groups_to_json`.
     """
-    crews = [_read(str(each.get("namespace", key.namespace)), each, sets) for each in found]
-    there = [crew for crew in crews if crew is not None]
-    return combine_ensembles(there, key.name) if there and len(there) == len(crews) else None
+    groups = [_decode_group(str(entry.get("namespace", key.namespace)), entry, statefulset_groups) for entry in encoded]
+    existing = [group for group in groups if group is not None]
+    return combine_ensembles(existing, key.name) if existing and len(existing) == len(groups) else None
 
 
-def crews_in_record(found: Any) -> dict[str, str]:
-    """By UID, the names of the StatefulSets in what `crews_to_json` has written; of anything else none."""
-    crews = cast("list[Any]", found) if isinstance(found, list) else []
-    mine = (cast("dict[str, Any]", crew) for crew in crews if isinstance(crew, dict))
-    return {str(crew.get("uid")): str(crew.get("name")) for crew in mine if crew.get("kind") == "statefulset"}
+def get_statefulset_names(encoded: Any) -> dict[str, str]:
+    """Return the StatefulSet names by UID in the output of `owner_groups_to_json`. Other input yields no names."""
+    groups = cast("list[Any]", encoded) if isinstance(encoded, list) else []
+    entries = (cast("dict[str, Any]", group) for group in groups if isinstance(group, dict))
+    return {str(group.get("uid")): str(group.get("name")) for group in entries if group.get("kind") == "statefulset"}
 
 
-def list_namespaces(keys: Iterable[EnsembleKey], crews: Iterable[object]) -> frozenset[str]:
-    """Return every namespace of a record's ensembles. `crews` is what `crews_to_json` wrote for each of them."""
-    entries = (entry for value in crews if isinstance(value, list) for entry in cast("list[object]", value))
+def list_namespaces(keys: Iterable[EnsembleKey], groups: Iterable[object]) -> frozenset[str]:
+    """Return every namespace of a record's ensembles. `groups` has the output of `owner_groups_to_json` for each."""
+    entries = (entry for value in groups if isinstance(value, list) for entry in cast("list[object]", value))
     others = (cast("dict[str, object]", entry).get("namespace") for entry in entries if isinstance(entry, dict))
     return frozenset({key.namespace for key in keys} | {name for name in others if isinstance(name, str)})
 
 
-def _read(namespace: str, found: Mapping[str, Any], sets: Mapping[str, Ensemble]) -> Ensemble | None:
-    kind, name, uid = str(found["kind"]), str(found["name"]), str(found["uid"])
+def _decode_group(
+    namespace: str, fields: Mapping[str, Any], statefulset_groups: Mapping[str, Ensemble]
+) -> Ensemble | None:
+    kind, name, uid = str(fields["kind"]), str(fields["name"]), str(fields["uid"])
     if kind == "statefulset":
-        return sets.get(uid)
-    labels = {str(key): str(value) for key, value in found["labels"].items()}
-    tick, init, sync = (int(number) for number in found["ticks"])
-    stand_in = StatefulSet(
+        return statefulset_groups.get(uid)
+    labels = {str(key): str(value) for key, value in fields["labels"].items()}
+    tick, init, sync = (int(number) for number in fields["ticks"])
+    placeholder = StatefulSet(
         namespace,
         name,
         uid,
         labels=labels,
-        replicas=int(found["replicas"]),
+        replicas=int(fields["replicas"]),
         pod_management="Parallel",
         selector=Selector.from_labels(labels),
         template_labels=labels,
     )
     return Ensemble(
-        stand_in,
-        str(found["container"]),
-        int(found["port"]),
+        placeholder,
+        str(fields["container"]),
+        int(fields["port"]),
         tick_time=tick,
         init_limit=init,
         sync_limit=sync,

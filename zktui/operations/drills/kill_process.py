@@ -19,15 +19,15 @@ from zktui.core.zookeeper.processes import Process, filter_server_processes, par
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.gates.blockers import check_restarts, require_acknowledged
-from zktui.maintenance.gates.recovery import node_gate
-from zktui.maintenance.gates.rollout_in_progress import under_way
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import Event, Gate, GateName, Standing
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.recreation import updating
-from zktui.maintenance.state.journal import MAKE_ROOM, FileJournal, JournalError
-from zktui.maintenance.state.lease import Work, new_number, signed
-from zktui.maintenance.state.lease_lock import Holder, anybody_else
+from zktui.maintenance.gates.recovery import check_node_ready
+from zktui.maintenance.gates.rollout_in_progress import describe_active_update
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import Gate, GateName, GateStatus, JournalEvent
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.recreation import describe_update_in_progress
+from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError
+from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
+from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.drills.model import DrillPorts, ProcessOutcome, ProcessReview, Tell
 from zktui.operations.drills.monitoring import review_certificates
 from zktui.operations.drills.restart_watch import Following
@@ -40,25 +40,25 @@ async def review(ports: DrillPorts, ensemble: Ensemble, member: str) -> ProcessR
 
     Somebody else who holds the lease is watched until it is known whether they are at work.
     """
-    busy = await anybody_else(ports.cluster, ports.clock, ensemble.namespace, seen=ports.seen)
+    busy = await lease_conflict_reason(ports.cluster, ports.clock, ensemble.namespace, observations=ports.seen)
     monitor = create_monitor(ports, ensemble)
     reviewed = await _evaluate(ports, monitor, member, None)
-    held = Gate(GateName.ALONE, Standing.BLOCKED, busy, ports.clock.now(), unblock=command_hints.format_zktui("where"))
+    held = Gate(GateName.ALONE, GateStatus.BLOCKED, busy, ports.clock.now(), remedy=command_hints.format_zktui("where"))
     gates = tuple(held if busy and gate.name is GateName.ALONE else gate for gate in reviewed.gates)
     certificates = await review_certificates(ports, monitor)
     return replace(reviewed, gates=gates, findings=(*reviewed.findings, *certificates))
 
 
-async def _evaluate(ports: DrillPorts, monitor: MemberMonitor, member: str, lease: Holder | None) -> ProcessReview:
+async def _evaluate(ports: DrillPorts, monitor: MemberMonitor, member: str, lease: LeaseLock | None) -> ProcessReview:
     # A command in a container may take a second or two, after which a survey made beside it would be no evidence.
     process = await _server(ports, monitor.ensemble, member)
     facts = await monitor.poll()
     ensemble, pod = monitor.ensemble, monitor.find_pod(member)
     if pod is None:
-        why = facts.pods[ensemble.key].why or f"{ensemble.name} has no pod {member}"
+        why = facts.pods[ensemble.key].reason or f"{ensemble.name} has no pod {member}"
         return ProcessReview(ensemble, member, None, False, (), None, (why,))
     report = facts.reports.get(pod.uid)
-    quorum, *others = monitor.judge(pod, None, lease)
+    quorum, *others = monitor.evaluate_gates(pod, None, lease)
     return ProcessReview(
         ensemble,
         member,
@@ -86,25 +86,27 @@ async def _server(ports: DrillPorts, ensemble: Ensemble, member: str) -> Process
     return servers[0] if len(servers) == 1 else f"{len(servers)} ZooKeeper servers are among its processes"
 
 
-def _steady_gate(facts: Facts, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
+def _steady_gate(facts: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
     """Its kubelet can start it again, and nothing is rolling: an update deletes members and asks nobody."""
-    dead = node_gate(facts, pod)
+    dead = check_node_ready(facts, pod)
     if dead is not None:
         return dead
     for crew in ensemble.parts:
-        pods = [each for each in facts.members_pods(ensemble) if crew.owns(each)]
+        pods = [each for each in facts.get_member_pods(ensemble) if crew.owns(each)]
         if crew.controller is not None:
-            why, at = updating(crew, pods), facts.at
+            why, at = describe_update_in_progress(crew, pods), facts.at
         else:
-            read = facts.statefulset(crew)
+            read = facts.get_statefulset(crew)
             at = read.at
-            if read.value is None or not read.fresh(now):
-                why = read.why or "the StatefulSet was read too long ago"
+            if read.value is None or not read.is_fresh(now):
+                why = read.reason or "the StatefulSet was read too long ago"
             else:
-                why = under_way(read.value, pods)
+                why = describe_active_update(read.value, pods)
         if why:
-            return Gate(GateName.RETURN, Standing.WAITING, why, at)
-    return Gate(GateName.RETURN, Standing.OK, f"its kubelet on {pod.node} is heard, no update in progress", facts.at)
+            return Gate(GateName.RECOVERY, GateStatus.WAITING, why, at)
+    return Gate(
+        GateName.RECOVERY, GateStatus.OK, f"its kubelet on {pod.node} is heard, no update in progress", facts.at
+    )
 
 
 class ProcessDrill:
@@ -126,13 +128,13 @@ class ProcessDrill:
         self._reviewed = reviewed
         self._acknowledged = acknowledged
         self._monitor = create_monitor(ports, reviewed.ensemble)
-        drill = new_number(ports.clock.timestamp())
+        drill = generate_run_id(ports.clock.timestamp())
         try:
             self._journal = FileJournal(state / "drills" / f"{drill}-process.jsonl")
         except JournalError as error:
-            raise CannotBegin(str(error), MAKE_ROOM) from error
-        mine = signed(holder, Work.DRILL, drill)
-        self._lease = Holder(
+            raise RunStartError(str(error), JOURNAL_ERROR_HINT) from error
+        mine = format_holder(holder, OperationKind.DRILL, drill)
+        self._lease = LeaseLock(
             ports.cluster,
             ports.clock,
             reviewed.ensemble.namespace,
@@ -146,19 +148,19 @@ class ProcessDrill:
         """Raises CannotBegin as long as nothing was done."""
         try:
             self._say("drill", f"end the server of {self._member} in {self._ensemble.namespace}/{self._ensemble.name}")
-            await self._lease.take()
+            await self._lease.acquire()
             try:
                 return await self._ended_and_back()
             finally:
                 await self._lease.release()
-        except CannotBegin as refused:
+        except RunStartError as refused:
             self._say("refused", refused.message)
             raise
         finally:
             self._journal.close()
 
     def _say(self, kind: str, text: str, **data: str | float | bool | None) -> None:
-        event = Event(0, self._ports.clock.timestamp(), kind, text, pod=self._member, data=dict(data))
+        event = JournalEvent(0, self._ports.clock.timestamp(), kind, text, pod=self._member, data=dict(data))
         self._tell(self._journal.append(event))
 
     async def _ended_and_back(self) -> ProcessOutcome:
@@ -170,14 +172,14 @@ class ProcessDrill:
         process = ready.process
         assert process is not None, "and its server"
         if ready.pod is None or ready.pod.uid != pod.uid:
-            raise CannotBegin(f"{pod.name} is another pod by now.", "Nothing was changed.")
+            raise RunStartError(f"{pod.name} is another pod by now.", "Nothing was changed.")
         self._say("kill", f"kill {process.pid} in {pod.name} ({process.program}, SIGTERM)", uid=pod.uid)
         following.start()
         command = ("kill", str(process.pid))
         ran = await self._ports.executor.run(pod.key, ready.ensemble.container, command, timeout=COMMAND_TIMEOUT)
         if isinstance(ran, Rejection) or (isinstance(ran, Success) and ran.value.exit_code != 0):
             why = ran.message if isinstance(ran, Rejection) else ran.value.stderr.strip()
-            raise CannotBegin(f"kill did not work in {pod.name}: {why}.", "Its server was not ended.")
+            raise RunStartError(f"kill did not work in {pod.name}: {why}.", "Its server was not ended.")
         # Without an answer nobody knows: a container that ends takes the command's connection with it.
         async with self._monitor.reporting_causes(lambda cause: self._say("note", cause)):
             outcome = await following.until_back()
@@ -200,8 +202,8 @@ class ProcessDrill:
         """Anyone who has taken the lease meanwhile: a server that was ended is followed until it is back."""
         if self._lease.lease is not None:
             try:
-                await self._lease.keep()
-            except CannotBegin as lost:
+                await self._lease.renew()
+            except RunStartError as lost:
                 self._say("note", lost.message)
 
     async def _open(self) -> ProcessReview:
@@ -210,7 +212,7 @@ class ProcessDrill:
         async def read_gates() -> Sequence[Gate]:
             self._reviewed = reviewed = await _evaluate(self._ports, self._monitor, self._member, self._lease)
             if reviewed.refusals:
-                raise CannotBegin(f"Not now: {reviewed.refusals[0]}.", "Nothing was changed.")
+                raise RunStartError(f"Not now: {reviewed.refusals[0]}.", "Nothing was changed.")
             require_acknowledged(reviewed.findings, self._acknowledged)
             return reviewed.gates
 

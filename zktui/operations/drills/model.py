@@ -12,10 +12,10 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import Event, Finding, Gate, Standing
-from zktui.maintenance.state.lease import Sightings
+from zktui.maintenance.model.run import Finding, Gate, GateStatus, JournalEvent
+from zktui.maintenance.state.lease import LeaseObservations
 
-Tell = Callable[[Event], None]
+Tell = Callable[[JournalEvent], None]
 """Given each event of a drill once it stands in its journal."""
 
 
@@ -28,7 +28,7 @@ class DrillPorts(Struct, frozen=True):
     executor: PodExecutor
     rounds: WriteChecker
     clock: Clock
-    seen: Sightings = {}
+    seen: LeaseObservations = {}
     """Others' leases that were watched."""
     logs: LogSource | None = None
 
@@ -51,11 +51,11 @@ class ProcessReview(Struct, frozen=True):
     @property
     def waits(self) -> tuple[Gate, ...]:
         """Gates that may open by themselves."""
-        return tuple(gate for gate in self.gates if gate.standing is Standing.WAITING)
+        return tuple(gate for gate in self.gates if gate.status is GateStatus.WAITING)
 
     @property
     def blocked(self) -> tuple[Gate, ...]:
-        return tuple(gate for gate in self.gates if gate.standing is Standing.BLOCKED)
+        return tuple(gate for gate in self.gates if gate.status is GateStatus.BLOCKED)
 
     @property
     def go(self) -> bool:

@@ -10,5 +10,5 @@ from zktui.operations.drills.model import DrillPorts
 
 async def review_certificates(ports: DrillPorts, monitor: MemberMonitor) -> tuple[Finding, ...]:
     """Check the quorum certificates of the pods in the monitor's latest survey."""
-    pods = monitor.facts.members_pods(monitor.ensemble)
+    pods = monitor.snapshot.get_member_pods(monitor.ensemble)
     return await check_certificates(ports.executor, ports.logs, monitor.ensemble, pods, ports.clock.timestamp())

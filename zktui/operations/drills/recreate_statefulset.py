@@ -16,11 +16,11 @@ from zktui.core.kube.unstructured import Document, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.gates.blockers import require_acknowledged
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import Event, Gate
-from zktui.maintenance.state.journal import MAKE_ROOM, FileJournal, JournalError
-from zktui.maintenance.state.lease import LEASE_SECONDS, Work, new_number, signed
-from zktui.maintenance.state.lease_lock import Holder
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import Gate, JournalEvent
+from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError
+from zktui.maintenance.state.lease import LEASE_SECONDS, OperationKind, format_holder, generate_run_id
+from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.checks.inventory.collect import STATEFULSETS
 from zktui.operations.drills import storage_recovery as written
 from zktui.operations.drills.model import DrillPorts, StorageOutcome, StorageReview, Tell
@@ -39,7 +39,7 @@ TRIES = 5
 class StorageDrill:
     """Its times are seconds since the deletion was sent, or since `finish` was begun."""
 
-    def __init__(self, ports: DrillPorts, undo: Undo, journal: FileJournal, lease: Holder, tell: Tell) -> None:
+    def __init__(self, ports: DrillPorts, undo: Undo, journal: FileJournal, lease: LeaseLock, tell: Tell) -> None:
         self._ports = ports
         self._undo = undo
         self._journal = journal
@@ -57,7 +57,7 @@ class StorageDrill:
     ) -> StorageDrill:
         """A new one, with its journal. Raises CannotBegin."""
         assert reviewed.document is not None, "a review that may go has read it"
-        ensemble, drill = reviewed.ensemble, new_number(ports.clock.timestamp())
+        ensemble, drill = reviewed.ensemble, generate_run_id(ports.clock.timestamp())
         undo = Undo(
             state / "drills" / f"{drill}-storage",
             ensemble.namespace,
@@ -71,20 +71,24 @@ class StorageDrill:
             made_by_zktui(reviewed.document),
             written.manifest_of(reviewed.document),
         )
-        mine = signed(holder, Work.DRILL, drill)
-        lease = Holder(ports.cluster, ports.clock, ensemble.namespace, mine, seen=ports.seen)
+        mine = format_holder(holder, OperationKind.DRILL, drill)
+        lease = LeaseLock(ports.cluster, ports.clock, ensemble.namespace, mine, observations=ports.seen)
         return cls(ports, undo, _journal(undo.journal), lease, tell)
 
     @classmethod
     def cut_off(cls, ports: DrillPorts, undo: Undo, holder: str, tell: Tell) -> StorageDrill:
         """One whose program has died. Raises CannotBegin while that lives."""
         if undo.under_way:
-            raise CannotBegin(f"The drill in {undo.folder} is under way on this machine.", "Wait for its end.")
+            raise RunStartError(f"The drill in {undo.folder} is under way on this machine.", "Wait for its end.")
         part = len(list(undo.folder.glob("*.jsonl"))) + 1
         journal = _journal(undo.folder / f"journal.{part}.jsonl")
-        mine = signed(holder, Work.DRILL, undo.folder.name.removesuffix("-storage"))
+        mine = format_holder(holder, OperationKind.DRILL, undo.folder.name.removesuffix("-storage"))
         return cls(
-            ports, undo, journal, Holder(ports.cluster, ports.clock, undo.namespace, mine, seen=ports.seen), tell
+            ports,
+            undo,
+            journal,
+            LeaseLock(ports.cluster, ports.clock, undo.namespace, mine, observations=ports.seen),
+            tell,
         )
 
     async def carry_out(
@@ -92,7 +96,7 @@ class StorageDrill:
     ) -> StorageOutcome:
         """Raises CannotBegin as long as nothing was deleted."""
         try:
-            await self._lease.take()
+            await self._lease.acquire()
             fresh = await self._again(reviewed, acknowledged, accept_outage=accept_outage)
             assert fresh.document is not None, "it may go"
             self._undo = replace(self._undo, manifest=written.manifest_of(fresh.document))
@@ -101,7 +105,7 @@ class StorageDrill:
             # Once it is deleted it is created again, whoever loses patience meanwhile.
             swapping = asyncio.ensure_future(self._swap(fresh))
             return await await_despite_cancellation(swapping)
-        except CannotBegin as refused:
+        except RunStartError as refused:
             self._say("refused", refused.message)
             raise
         finally:
@@ -113,7 +117,7 @@ class StorageDrill:
         try:
             wait = f"once the lease of the one that was cut off has run out, {LEASE_SECONDS:.0f} s at most"
             self._say("finish", f"bring the drill of {self._undo.name} to its end, {wait}")
-            await self._lease.take()
+            await self._lease.acquire()
             self._zero = self._ports.clock.now()
             if written.cleared(self._undo):
                 written.over(self._undo)
@@ -122,7 +126,7 @@ class StorageDrill:
                 self._begun = True
                 await self._create()
             elif not isinstance(read, Success):
-                raise CannotBegin(f"{self._undo.name} can't be read: {failure_reason(read)}.", "Look again later.")
+                raise RunStartError(f"{self._undo.name} can't be read: {failure_reason(read)}.", "Look again later.")
             elif get_text(read.value, "metadata", "uid") == self._undo.uid:
                 return await self._not_deleted()
             else:
@@ -151,9 +155,9 @@ class StorageDrill:
                 self._ports, monitor, self._lease, orphan=reviewed.orphan, accept_outage=accept_outage
             )
             if not fresh.go:
-                raise CannotBegin(f"Not now: {fresh.refusals[0]}.", "Nothing was deleted.")
+                raise RunStartError(f"Not now: {fresh.refusals[0]}.", "Nothing was deleted.")
             require_acknowledged(fresh.findings, acknowledged)
-            return [gate for gate in fresh.gates if not gate.open][:1]  # The members' gates repeat each other.
+            return [gate for gate in fresh.gates if not gate.is_open][:1]  # The members' gates repeat each other.
 
         await monitor.wait_for_gates(self._lease, read_gates, lambda text: self._say("wait", text))
         return fresh
@@ -165,7 +169,7 @@ class StorageDrill:
         if not isinstance(made, Success):
             await self._remove_mark(fresh.ensemble, fresh.pods)
             written.over(undo)
-            raise CannotBegin(
+            raise RunStartError(
                 f"Nothing can be written to be found again: {failure_reason(made)}.", "Nothing was deleted."
             )
         self._zxid = int(made.value.zxid)
@@ -185,7 +189,7 @@ class StorageDrill:
         if isinstance(reply, Rejection) and not reply.is_not_found:
             await self._remove_mark(fresh.ensemble, fresh.pods)
             written.over(undo)
-            raise CannotBegin(f"It was not deleted: {reply.message}.", "Nothing was changed.")
+            raise RunStartError(f"It was not deleted: {reply.message}.", "Nothing was changed.")
         if not await self._is_gone(fresh.ensemble, () if fresh.orphan else fresh.pods):
             self._say("note", f"it, or a pod of it, is still there after {GONE:.0f} s")
         await self._create()
@@ -287,8 +291,8 @@ class StorageDrill:
                     if monitor is None or monitor.ensemble.key != ensemble.key:
                         monitor = create_monitor(self._ports, ensemble)
                         await stack.enter_async_context(monitor.reporting_causes(lambda text: self._say("note", text)))
-                    pods = (await monitor.poll()).members_pods(ensemble)
-                    if len(pods) == get_replicas(self._undo.manifest) and monitor.are_all_back():
+                    pods = (await monitor.poll()).get_member_pods(ensemble)
+                    if len(pods) == get_replicas(self._undo.manifest) and monitor.have_all_rejoined():
                         self._found = replace(self._found, whole=self._since())
                         self._say("whole", f"all {len(pods)} members serve", seconds=self._found.whole)
                         return ensemble, tuple(sorted(pods, key=lambda pod: pod.name))
@@ -313,8 +317,8 @@ class StorageDrill:
         if self._lease.lease is None:
             return
         try:
-            await self._lease.keep()
-        except CannotBegin as lost:
+            await self._lease.renew()
+        except RunStartError as lost:
             self._say("note", lost.message)  # what was begun is ended all the same
 
     def _since(self) -> float:
@@ -322,12 +326,12 @@ class StorageDrill:
 
     def _say(self, kind: str, text: str, **data: str | float | bool | None) -> None:
         """Raises CannotBegin where it can't be kept, as long as nothing was begun."""
-        event = Event(0, self._ports.clock.timestamp(), kind, text, data=dict(data))
+        event = JournalEvent(0, self._ports.clock.timestamp(), kind, text, data=dict(data))
         try:
             event = self._journal.append(event)
         except JournalError as error:
             if not self._begun:
-                raise CannotBegin(str(error), "Nothing was deleted.") from error
+                raise RunStartError(str(error), "Nothing was deleted.") from error
         self._tell(event)
 
 
@@ -335,4 +339,4 @@ def _journal(path: Path) -> FileJournal:
     try:
         return FileJournal(path)
     except JournalError as error:
-        raise CannotBegin(str(error), MAKE_ROOM) from error
+        raise RunStartError(str(error), JOURNAL_ERROR_HINT) from error

@@ -17,8 +17,8 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.monitor import MemberMonitor
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.operations.checks.inventory.collect import PODS
 from zktui.operations.checks.rules.exit_status import exit_words
 from zktui.operations.drills.model import DrillPorts, ProcessOutcome
@@ -58,20 +58,20 @@ class Following:
         """Read the container's state, to recognise its restart later. Raises CannotBegin when it can't be read."""
         document = await self._document()
         if document is None:
-            raise CannotBegin(f"The pod {self._pod.name} can't be read.", "Nothing was changed.")
+            raise RunStartError(f"The pod {self._pod.name} can't be read.", "Nothing was changed.")
         status = self._status(document)
         self._was, self._restarts = get_text(status, "containerID"), get_int(status, "restartCount") or 0
 
     def start(self) -> None:
         self._zero = self._looked = self._ports.clock.now()
-        leader = self._monitor.facts.leader(self._ensemble)
+        leader = self._monitor.snapshot.find_leader(self._ensemble)
         self._led_by = leader.pod.name if leader is not None else ""
 
     async def until_back(self) -> ProcessOutcome:
         """Follow the member until it passes the rejoin check, starts in standalone mode, or LONGEST is over."""
         while self._since() < LONGEST:
             restarted = self._found.restarted is not None
-            facts, document = await asyncio.gather(self._monitor.poll(decide=False), self._document())
+            facts, document = await asyncio.gather(self._monitor.poll(for_gates=False), self._document())
             self._judge(facts)
             if document is not None:
                 self._follow_container(document)
@@ -79,16 +79,16 @@ class Following:
             # Only a poll that began after the restart was seen is known to have reached the new server.
             if not restarted:
                 self._monitor.forget(self._pod)
-            elif self._found.ready is not None and self._monitor.is_back(self._pod):
+            elif self._found.ready is not None and self._monitor.has_rejoined(self._pod):
                 self._note(rejoined=self._since())
                 self._say("rejoined", f"{self._pod.name} serves and has caught up", seconds=self._found.rejoined)
                 return self._found
-            elif any(m.pod.uid == self._pod.uid for m in find_standalone_members(facts.members(self._ensemble))):
+            elif any(m.pod.uid == self._pod.uid for m in find_standalone_members(facts.list_members(self._ensemble))):
                 self._note(why=f"{self._pod.name} restarted in standalone mode, and has not joined the ensemble")
                 return self._found
             try:
                 await self._keep()
-            except CannotBegin as lost:
+            except RunStartError as lost:
                 self._say("note", lost.message)  # nothing is left to be done but to look on
             await self._ports.clock.sleep(STEP)
         lacks = "end" if self._found.stopped is None else "start again" if self._found.restarted is None else "rejoin"
@@ -111,16 +111,16 @@ class Following:
         statuses = get_objects(document, "status", "containerStatuses")
         return next((s for s in statuses if get_text(s, "name") == self._ensemble.container), nothing)
 
-    def _judge(self, facts: Facts) -> None:
+    def _judge(self, facts: ClusterSnapshot) -> None:
         """Quorum and leader, by everybody's own answers."""
         now = self._ports.clock.now()
         mine = facts.reports.get(self._pod.uid)
         if self._found.stopped is None and mine is not None and not mine.mode.is_serving:
             self._note(stopped=self._since())
             self._say("stopped", f"{self._pod.name} does not serve any more", seconds=self._found.stopped)
-        quorum = facts.quorum(self._ensemble, now)
+        quorum = facts.evaluate_quorum(self._ensemble, now)
         # What is not known, as on a slow machine, is no outage.
-        late = list_late_members(facts.members(self._ensemble), facts.config(self._ensemble), now)
+        late = list_late_members(facts.list_members(self._ensemble), facts.get_config(self._ensemble), now)
         self._in_outage = quorum.health is QuorumHealth.NO_QUORUM and not late
         if self._in_outage:
             self._note(below=self._found.below + now - self._looked)

@@ -7,7 +7,7 @@ from pathlib import Path
 from zktui.core.interfaces import ClusterContext
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.blockers import require_acknowledged
-from zktui.maintenance.model.errors import READ_ONLY_REASON, CannotBegin, ReadOnlyError, WordMissing
+from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.operations.drills import kill_process as process
 from zktui.operations.drills import storage_review as storage
 from zktui.operations.drills.kill_process import ProcessDrill
@@ -54,7 +54,7 @@ class Drills:
         if not reviewed.go:
             gate = next(iter(reviewed.blocked), None)
             why = reviewed.refusals[0] if reviewed.refusals else gate.evidence if gate is not None else ""
-            raise CannotBegin(f"Not now: {why}.", gate.unblock if gate is not None else "")
+            raise RunStartError(f"Not now: {why}.", gate.remedy if gate is not None else "")
         return await ProcessDrill(self._ports, reviewed, self._folder, self._holder, tell, acknowledged).carry_out()
 
     async def review_storage(
@@ -79,12 +79,12 @@ class Drills:
         """
         self._may(typed, reviewed.word)
         if not reviewed.go:
-            raise CannotBegin(f"Not now: {reviewed.refusals[0]}.", "Nothing was deleted.")
+            raise RunStartError(f"Not now: {reviewed.refusals[0]}.", "Nothing was deleted.")
         require_acknowledged(reviewed.findings, acknowledged)
         key = reviewed.ensemble.key
         other = next((u for u in self.unfinished() if (u.namespace, u.name) == (key.namespace, key.name)), None)
         if other is not None:
-            raise CannotBegin(f"An earlier drill of it was interrupted: {other.folder}.", other.finish)
+            raise RunStartError(f"An earlier drill of it was interrupted: {other.folder}.", other.finish)
         drill = StorageDrill.prepared(self._ports, reviewed, self._folder, self._holder, self._place, tell)
         return await drill.carry_out(reviewed, acknowledged, accept_outage=accept_outage)
 
@@ -104,4 +104,4 @@ class Drills:
         if self.read_only:
             raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
         if typed != word:
-            raise WordMissing(f"Not done: type {word}.", "Nothing was changed.")
+            raise ConfirmationMissingError(f"Not done: type {word}.", "Nothing was changed.")

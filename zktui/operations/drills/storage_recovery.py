@@ -21,8 +21,8 @@ from zktui.core import command_hints
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import Document, dump_json, get_bool, get_mapping, get_nested, get_text
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.state.journal import JournalError, is_written, read
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
 
 MANIFEST, BY_HAND, RECORD, JOURNAL, OVER = "statefulset.json", "BY-HAND.txt", "drill.json", "journal.jsonl", "over"
 REHEARSAL = "zktui-demo"
@@ -68,7 +68,7 @@ class Undo(Struct, frozen=True):
     @property
     def under_way(self) -> bool:
         """A program on this machine is at it."""
-        return self.journal.exists() and is_written(self.journal)
+        return self.journal.exists() and has_live_writer(self.journal)
 
     @property
     def reach(self) -> ConnectionFlags:
@@ -136,7 +136,7 @@ def write(undo: Undo) -> None:
             _sync_folder(folder)
     except OSError as error:
         why = f"The way back can't be written to {undo.folder}: {error.strerror}."
-        raise CannotBegin(why, "Nothing was deleted.") from error
+        raise RunStartError(why, "Nothing was deleted.") from error
 
 
 def _durably(path: Path, words: str) -> None:
@@ -165,7 +165,7 @@ def cleared(undo: Undo) -> bool:
     """Its journals say that the data was found, and that nothing of the drill is left."""
     for path in undo.folder.glob("*.jsonl"):
         with contextlib.suppress(JournalError):
-            if any(event.kind == CLEARED for event in read(path)):
+            if any(event.kind == CLEARED for event in read_journal(path)):
                 return True
     return False
 

@@ -20,10 +20,10 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.gates.blockers import check_restarts
 from zktui.maintenance.gates.data_loss import find_volatile_data
-from zktui.maintenance.gates.rollout_in_progress import held_update, under_way
-from zktui.maintenance.model.run import GateName, Standing
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.state.lease_lock import Holder, anybody_else
+from zktui.maintenance.gates.rollout_in_progress import describe_active_update, describe_paused_update
+from zktui.maintenance.model.run import GateName, GateStatus
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.checks.inventory.collect import STATEFULSETS
 from zktui.operations.drills.model import DrillPorts, StorageReview
 from zktui.operations.drills.monitoring import review_certificates
@@ -37,7 +37,7 @@ TRIES, PAUSE = 10, 1.0
 
 async def review(ports: DrillPorts, ensemble: Ensemble, *, orphan: bool, accept_outage: bool) -> StorageReview:
     """Read everything fresh, and evaluate the gates and the stops. Changes and raises nothing."""
-    busy = await anybody_else(ports.cluster, ports.clock, ensemble.namespace, seen=ports.seen)
+    busy = await lease_conflict_reason(ports.cluster, ports.clock, ensemble.namespace, observations=ports.seen)
     monitor = create_monitor(ports, ensemble)
     reviewed = await evaluate(ports, monitor, None, orphan=orphan, accept_outage=accept_outage)
     if not orphan:
@@ -46,25 +46,25 @@ async def review(ports: DrillPorts, ensemble: Ensemble, *, orphan: bool, accept_
 
 
 async def evaluate(
-    ports: DrillPorts, monitor: MemberMonitor, lease: Holder | None, *, orphan: bool, accept_outage: bool
+    ports: DrillPorts, monitor: MemberMonitor, lease: LeaseLock | None, *, orphan: bool, accept_outage: bool
 ) -> StorageReview:
     """Poll the monitor and review the drill. `lease` is the drill's own, once it has taken it."""
     ensemble = monitor.ensemble
     read = await ports.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
     facts = await _facts(ports, monitor)
     # A standalone member comes last, so that the drill's znode is written to the ensemble.
-    pods = tuple(m.pod for m in sorted(facts.members(ensemble), key=lambda m: m.report.separate))
+    pods = tuple(m.pod for m in sorted(facts.list_members(ensemble), key=lambda m: m.report.separate))
     if not isinstance(read, Success):
         return StorageReview(ensemble, orphan, None, pods, (f"the StatefulSet can't be read: {failure_reason(read)}",))
     document = read.value
-    standalone = () if orphan else tuple(m.pod for m in find_standalone_members(facts.members(ensemble)))
+    standalone = () if orphan else tuple(m.pod for m in find_standalone_members(facts.list_members(ensemble)))
     # With `orphan` no member stops. Otherwise all of them do, under --accept-outage, which waives the quorum gate.
     required = (GateName.ALONE,) if orphan else (GateName.SETTLED, GateName.ALONE)
-    gates = tuple(gate for pod in pods for gate in monitor.judge(pod, None, lease) if gate.name in required)
+    gates = tuple(gate for pod in pods for gate in monitor.evaluate_gates(pod, None, lease) if gate.name in required)
     refusals = (
         *_of_object(document, ensemble),
         *_of_members(facts, ensemble, standalone, ports.clock.now()),
-        *dict.fromkeys(gate.evidence for gate in gates if gate.standing is Standing.BLOCKED),
+        *dict.fromkeys(gate.evidence for gate in gates if gate.status is GateStatus.BLOCKED),
         *_of_data(facts, ensemble, orphan=orphan),
     )
     remarks = _remarks(document, pods, orphan=orphan)
@@ -74,11 +74,11 @@ async def evaluate(
     return StorageReview(ensemble, orphan, document, pods, refusals, remarks, findings, gates)
 
 
-async def _facts(ports: DrillPorts, monitor: MemberMonitor) -> Facts:
+async def _facts(ports: DrillPorts, monitor: MemberMonitor) -> ClusterSnapshot:
     """A reading that can tell whether there is a quorum; the last one where none could."""
     facts = await monitor.poll()
     for _ in range(TRIES - 1):
-        if facts.quorum(monitor.ensemble, ports.clock.now()).health is not QuorumHealth.UNKNOWN:
+        if facts.evaluate_quorum(monitor.ensemble, ports.clock.now()).health is not QuorumHealth.UNKNOWN:
             break
         await ports.clock.sleep(PAUSE)
         facts = await monitor.poll()
@@ -98,11 +98,11 @@ def _of_object(document: Document, ensemble: Ensemble) -> tuple[str, ...]:
     return tuple(found)
 
 
-def _of_members(facts: Facts, ensemble: Ensemble, standalone: tuple[Pod, ...], now: float) -> tuple[str, ...]:
+def _of_members(facts: ClusterSnapshot, ensemble: Ensemble, standalone: tuple[Pod, ...], now: float) -> tuple[str, ...]:
     """Require every member to be up, except the `standalone` ones, which the data-loss stop covers."""
-    pods, quorum = facts.members_pods(ensemble), facts.quorum(ensemble, now)
-    owner = facts.statefulset(ensemble).value
-    if owner is not None and (why := under_way(owner, pods) or held_update(owner, pods)):
+    pods, quorum = facts.get_member_pods(ensemble), facts.evaluate_quorum(ensemble, now)
+    owner = facts.get_statefulset(ensemble).value
+    if owner is not None and (why := describe_active_update(owner, pods) or describe_paused_update(owner, pods)):
         # Made again, it would know the newest revision only: what a partition holds back would be let go.
         return (why,)
     if quorum.health is not QuorumHealth.QUORUM:
@@ -110,7 +110,7 @@ def _of_members(facts: Facts, ensemble: Ensemble, standalone: tuple[Pod, ...], n
     wanted = owner.replicas if owner is not None else 0
     lame = [
         m.pod.name
-        for m in facts.members(ensemble)
+        for m in facts.list_members(ensemble)
         if m.pod not in standalone and not (m.report.is_serving(now) and m.pod.ready)
     ]
     if lame or len(pods) != wanted:
@@ -118,11 +118,11 @@ def _of_members(facts: Facts, ensemble: Ensemble, standalone: tuple[Pod, ...], n
     return ()
 
 
-def _of_data(facts: Facts, ensemble: Ensemble, *, orphan: bool) -> tuple[str, ...]:
+def _of_data(facts: ClusterSnapshot, ensemble: Ensemble, *, orphan: bool) -> tuple[str, ...]:
     """With its pods goes what is on no claim."""
     if orphan:
         return ()
-    pods = facts.members_pods(ensemble)
+    pods = facts.get_member_pods(ensemble)
     loose = [p.name for p in pods if not p.spec.claims or find_volatile_data(facts, ensemble, p, leaves_node=True)]
     return (f"the data of {', '.join(loose)} is on no claim: it would be lost",) if loose else ()
 

@@ -11,7 +11,7 @@ from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import Rejection, Success, failure_reason
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.errors import CannotBegin
+from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Finding
 from zktui.operations.rollout.apply import Outcome, Verdict, apply, preview
 from zktui.operations.rollout.findings import review_replacements
@@ -148,8 +148,8 @@ async def carry_out(
         return await _watched(ports, planned.wanted, done, tell, stopped, timeout)
     lease = hold_of(ports, planned.there, lambda words: tell(Told(ports.clock.timestamp(), words)))
     try:
-        await lease.take()
-    except CannotBegin as busy:
+        await lease.acquire()
+    except RunStartError as busy:
         raise type(busy)(f"{busy.message} Nothing was applied.", busy.hint) from busy
     try:
         await _hold(ports, planned.there)
@@ -186,12 +186,12 @@ async def _hold(ports: Ports, ensemble: Ensemble) -> None:
     """Before the template changes: the update that follows is let go member by member. Raises CannotBegin."""
     found = await ports.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
     if not isinstance(found, Success):
-        raise CannotBegin(f"{unread(found, f'StatefulSet {ensemble.name}').text}. Nothing was applied.")
+        raise RunStartError(f"{unread(found, f'StatefulSet {ensemble.name}').text}. Nothing was applied.")
     if ensemble.statefulset.update_strategy == "OnDelete":
         return
     reply = await ports.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, holding(found.value))
     if not isinstance(reply, Success):
-        raise CannotBegin(f"The update could not be held: {failure_reason(reply)}. Nothing was applied.")
+        raise RunStartError(f"The update could not be held: {failure_reason(reply)}. Nothing was applied.")
 
 
 async def _watched(

@@ -9,9 +9,9 @@ from msgspec import Struct
 
 from zktui.core.interfaces import NoResponse, Rejection, failure_reason
 from zktui.core.zookeeper.quorum import QuorumHealth, is_indispensable
-from zktui.maintenance.gates.foreign_disruptions import strangers
-from zktui.maintenance.model.errors import CannotBegin, LeaseDenied
-from zktui.maintenance.state.lease_lock import free
+from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
+from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
+from zktui.maintenance.state.lease_lock import wait_until_free
 from zktui.operations.rollout.snapshot import Ports, Snapshot, read_steady
 from zktui.util.text import format_count
 
@@ -95,9 +95,11 @@ async def obstacles(
     if reading.failed:  # Without the pods no stop can be checked, so this cannot be overridden.
         return (Obstacle(Code.UNREAD, reading.why),)
     try:
-        await free(ports.cluster, ports.clock, reading.ensemble.namespace, tell=tell, seen=ports.seen)
-    except CannotBegin as busy:
-        code = Code.FORBIDDEN if isinstance(busy, LeaseDenied) else Code.MAINTENANCE
+        await wait_until_free(
+            ports.cluster, ports.clock, reading.ensemble.namespace, on_progress=tell, observations=ports.seen
+        )
+    except RunStartError as busy:
+        code = Code.FORBIDDEN if isinstance(busy, LeaseDeniedError) else Code.MAINTENANCE
         return (Obstacle(code, busy.message.rstrip("."), busy.hint),)
     if ports.clock.now() - reading.at > LOOKED_LATELY:
         reading = await read_steady(reading.ensemble, ports)
@@ -106,7 +108,7 @@ async def obstacles(
 
 def _of_the_ensemble(reading: Snapshot, *, update_may_be_open: bool) -> Iterator[Obstacle]:
     sts, quorum = reading.statefulset, reading.quorum
-    for disruption in strangers(reading.facts, reading.ensemble, frozenset()):
+    for disruption in find_foreign_disruptions(reading.facts, reading.ensemble, frozenset()):
         yield Obstacle(Code.DISRUPTED, disruption.text)
     if reading.why:
         yield Obstacle(Code.UNKNOWN, reading.why)

@@ -25,11 +25,11 @@ from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.maintenance.gates.blockers import check_restarts, require_acknowledged
 from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
-from zktui.maintenance.gates.evaluate import Moved
-from zktui.maintenance.model.errors import CannotBegin, LeaseDenied, Unacknowledged
-from zktui.maintenance.model.run import Gate, GateName, Options, PodStep, Standing
-from zktui.maintenance.state.lease import Work, new_number, signed
-from zktui.maintenance.state.lease_lock import Holder
+from zktui.maintenance.gates.evaluate import MovedMember
+from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
+from zktui.maintenance.model.run import Gate, GateName, GateStatus, Options, PodStep
+from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
+from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.rollout.member_order import (
     describe_order,
     find_member_to_repair,
@@ -128,7 +128,7 @@ class Rolling:
         *,
         timeout: float = MEMBER_TIMEOUT,
         dwell: float | None = None,
-        lease: Holder | None = None,
+        lease: LeaseLock | None = None,
         stopped: Callable[[], bool] = lambda: False,
         waivers: Waivers = NO_WAIVERS,
         rollback: bool = False,
@@ -199,9 +199,9 @@ class Rolling:
     async def _alone(self, change: Document) -> str:
         """With the lease, from before the first change until after the last."""
         try:
-            await self._lease.take()
-        except CannotBegin as busy:
-            denied = isinstance(busy, LeaseDenied)
+            await self._lease.acquire()
+        except RunStartError as busy:
+            denied = isinstance(busy, LeaseDeniedError)
             raise _Ended(Status.BLOCKED, f"{busy.message} Nothing was changed", forbidden=denied) from busy
         try:
             if self._stopped():
@@ -288,9 +288,9 @@ class Rolling:
         if member is None or member.pod.key != attempt.pod or gate is not None:
             await self._hold_again(attempt)
         if member is not None and gate is not None:
-            remedy = f"; it needs: {gate.unblock}" if gate.unblock else ""
+            remedy = f"; it needs: {gate.remedy}" if gate.remedy else ""
             message = f"{member.pod.name} waits for the {gate.name} gate: {gate.evidence}{remedy}"
-            self._report(attempt, message, member.pod.name, topic=f"{member.pod.name} {gate.name} {gate.standing}")
+            self._report(attempt, message, member.pod.name, topic=f"{member.pod.name} {gate.name} {gate.status}")
         elif member is not None and _is_current(reading):
             await self._move(reading, member, attempt)
         else:
@@ -337,9 +337,9 @@ class Rolling:
         """Return the first gate that keeps this member from being replaced now. Raises _Ended at a data-loss stop."""
         pod, waivers = member.pod, self._waivers
         if not self._sure:
-            return Gate(GateName.ALONE, Standing.WAITING, "the lease can't be renewed", reading.at)
+            return Gate(GateName.ALONE, GateStatus.WAITING, "the lease can't be renewed", reading.at)
         accept_outage = any(obstacle.code is Code.OUTAGE for obstacle in waivers.overridden)
-        gates = self._monitor.judge(
+        gates = self._monitor.evaluate_gates(
             pod,
             Options(accept_outage=accept_outage, spare=waivers.spare, dwell=self._dwell),
             self._lease,
@@ -348,22 +348,24 @@ class Rolling:
             evicted=frozenset(self._evicted),
             accepted_disruptions=frozenset(o.text for o in waivers.overridden if o.code is Code.DISRUPTED),
         )
-        if closed := next((gate for gate in gates if not gate.open), None):
+        if closed := next((gate for gate in gates if not gate.is_open), None):
             return closed
         # The controller would wait for such a member, and then act on a decision as old as that wait.
         if unavailable := describe_not_yet_available(reading.statefulset, [m.pod for m in reading.members], pod.uid):
-            return Gate(GateName.RETURN, Standing.WAITING, unavailable, reading.at)
+            return Gate(GateName.RECOVERY, GateStatus.WAITING, unavailable, reading.at)
         try:
             require_acknowledged(check_restarts(reading.facts, reading.ensemble, (pod,)), waivers.acknowledged)
-        except Unacknowledged as stop:
+        except UnacknowledgedFindingError as stop:
             raise _Ended(Status.BLOCKED, f"{stop.message} {stop.hint}".rstrip(".")) from stop
         return None
 
-    def _list_updated(self, reading: Snapshot) -> tuple[Moved, ...]:
+    def _list_updated(self, reading: Snapshot) -> tuple[MovedMember, ...]:
         """Return the members that have the new template, in the form that the settled gate takes."""
         pods = [m.pod for m in reading.members if not reading.old(m)]
-        steps = {True: PodStep.REJOINED, False: PodStep.PLACED}
-        return tuple(Moved(p.name, reading.ensemble.key.uid, steps[self._monitor.is_back(p)], p.uid) for p in pods)
+        steps = {True: PodStep.REJOINED, False: PodStep.SCHEDULED}
+        return tuple(
+            MovedMember(p.name, reading.ensemble.key.uid, steps[self._monitor.has_rejoined(p)], p.uid) for p in pods
+        )
 
     async def _hold_at(self, place: int) -> None:
         self._held = place
@@ -405,12 +407,12 @@ class Rolling:
                 self._check_data(old, compare_watermarks(watermark, returned))
                 watermark = None
             unavailable = find_pods_not_yet_available(reading.statefulset, [m.pod for m in reading.members])
-            if member is not None and pod and self._monitor.is_back(pod, self._dwell) and pod not in unavailable:
+            if member is not None and pod and self._monitor.has_rejoined(pod, self._dwell) and pod not in unavailable:
                 if not reading.old(member):
                     self._replaced.append(name)
                 return
             timeout = self._timeout
-            if pod is not None and self._monitor.is_back(pod):
+            if pod is not None and self._monitor.has_rejoined(pod):
                 timeout += self._dwell + reading.statefulset.min_ready_seconds
             if self._ports.clock.now() - started > timeout:
                 state = reading.why or ("not recreated" if pod is None else self._monitor.describe_absence(pod))
@@ -443,8 +445,8 @@ class Rolling:
     async def _look(self) -> Snapshot:
         """Renew the lease, read, and tell what has changed since the last reading."""
         try:
-            self._sure = await self._lease.keep()
-        except CannotBegin as lost:
+            self._sure = await self._lease.renew()
+        except RunStartError as lost:
             raise _Ended(Status.BLOCKED, lost.message.rstrip(".")) from lost
         reading = await take_snapshot(self._monitor, self._ports.clock)
         if reading.replaced:
@@ -488,7 +490,7 @@ def _is_current(reading: Snapshot) -> bool:
     return not reading.failed and seen_by_controller(reading.statefulset)
 
 
-def hold_of(ports: Ports, ensemble: Ensemble, tell: Callable[[str], object]) -> Holder:
+def hold_of(ports: Ports, ensemble: Ensemble, tell: Callable[[str], object]) -> LeaseLock:
     """The lease for one rolling update; `tell` hears why taking it takes a while."""
-    mine = signed(ports.who, Work.ROLLOUT, new_number(ports.clock.timestamp()))
-    return Holder(ports.cluster, ports.clock, ensemble.namespace, mine, tell, ports.seen)
+    mine = format_holder(ports.who, OperationKind.ROLLOUT, generate_run_id(ports.clock.timestamp()))
+    return LeaseLock(ports.cluster, ports.clock, ensemble.namespace, mine, tell, ports.seen)

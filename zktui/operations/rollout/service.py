@@ -12,7 +12,7 @@ from zktui.core import command_hints
 from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.blockers import require_acknowledged
-from zktui.maintenance.model.errors import READ_ONLY_REASON, CannotBegin, ReadOnlyError, WordMissing
+from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.operations.rollout import deploy as deploying
 from zktui.operations.rollout.apply import Outcome
 from zktui.operations.rollout.deploy import Deployed, Deployment
@@ -172,6 +172,6 @@ class Workloads:
         if self.read_only:
             raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
         if final is not None:
-            raise CannotBegin(f"{final.text}. Nothing was changed.", final.hint)
+            raise RunStartError(f"{final.text}. Nothing was changed.", final.hint)
         if typed != word:
-            raise WordMissing(f"Not begun: type {word}.", "Nothing was changed.")
+            raise ConfirmationMissingError(f"Not begun: type {word}.", "Nothing was changed.")

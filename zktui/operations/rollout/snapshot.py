@@ -11,8 +11,8 @@ from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.separate_data import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.state.lease import Sightings
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.state.lease import LeaseObservations
 
 LOOKS, LOOK_AGAIN = 3, 0.5
 """How often an ensemble is asked before it counts as not whole, and the seconds between."""
@@ -27,7 +27,7 @@ class Ports(Struct, frozen=True):
     clock: Clock
     who: str
     """Whom the lease names: `ann@laptop/1`."""
-    seen: Sightings = {}
+    seen: LeaseObservations = {}
     """Others' leases that were watched."""
     logs: LogSource | None = None
     executor: PodExecutor | None = None
@@ -41,7 +41,7 @@ class Snapshot(Struct, frozen=True):
     members: tuple[Member, ...]
     """By ordinal; terminating pods included."""
     quorum: QuorumStatus
-    facts: Facts
+    facts: ClusterSnapshot
     """The survey that this summarises."""
     why: str = ""
     config: EnsembleConfig | None = None
@@ -79,20 +79,20 @@ async def take_snapshot(monitor: MemberMonitor, clock: Clock) -> Snapshot:
     """Poll the monitor, and summarise its survey. Never raises."""
     facts = await monitor.poll()
     ensemble, now = monitor.ensemble, clock.now()
-    statefulset, pods = facts.statefulset(ensemble), facts.pods[ensemble.key]
+    statefulset, pods = facts.get_statefulset(ensemble), facts.pods[ensemble.key]
     if any(s.name == ensemble.name for s in facts.statefulsets[ensemble.namespace].value or ()) and statefulset.absent:
         return replace(
             _nothing(facts, ensemble, f"StatefulSet {ensemble.name} was deleted and created again"), replaced=True
         )
     if statefulset.value is None or pods.value is None:
-        return _nothing(facts, ensemble, statefulset.why or pods.why)
-    members = tuple(sorted(facts.members(ensemble), key=lambda member: parse_ordinal(member.pod.name)))
-    config, quorum = facts.config(ensemble), facts.quorum(ensemble, now)
+        return _nothing(facts, ensemble, statefulset.reason or pods.reason)
+    members = tuple(sorted(facts.list_members(ensemble), key=lambda member: parse_ordinal(member.pod.name)))
+    config, quorum = facts.get_config(ensemble), facts.evaluate_quorum(ensemble, now)
     # A single standalone server has no configuration to report.
     error = (
         ""
         if config is not None or quorum.voters
-        else describe_separate_servers(members) or facts.configs[ensemble.key].why
+        else describe_separate_servers(members) or facts.configs[ensemble.key].reason
     )
     return Snapshot(facts.at, ensemble, members, quorum, facts, error, config)
 
@@ -112,7 +112,7 @@ async def read_steady(ensemble: Ensemble, ports: Ports) -> Snapshot:
     return reading
 
 
-def _nothing(facts: Facts, ensemble: Ensemble, why: str) -> Snapshot:
+def _nothing(facts: ClusterSnapshot, ensemble: Ensemble, why: str) -> Snapshot:
     return Snapshot(
         facts.at, ensemble, (), QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason=why), facts, why, failed=True
     )

@@ -50,7 +50,7 @@ async def until_whole(
             if now and now != said:
                 tell(Told(ports.clock.timestamp(), now))
                 said = now
-            if (is_whole(reading) and monitor.are_all_back()) or stopped() or ports.clock.now() > end:
+            if (is_whole(reading) and monitor.have_all_rejoined()) or stopped() or ports.clock.now() > end:
                 return reading
             await ports.clock.sleep(LOOK_EVERY)
 

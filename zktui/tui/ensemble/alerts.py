@@ -166,7 +166,9 @@ def _of_sources(view: ClusterView) -> Iterator[Trouble]:
 
 def _out(ensemble: EnsembleView, view: ClusterView, helpers: Helpers) -> tuple[Missing, ...]:
     run = helpers.run
-    taken = {pod.pod.name for pod in taken_by(run, ensemble.key)} if run is not None and not run.status.ended else ()
+    taken = (
+        {pod.pod.name for pod in taken_by(run, ensemble.key)} if run is not None and not run.status.has_ended else ()
+    )
     return missing(ensemble, view, taken, helpers.left)
 
 

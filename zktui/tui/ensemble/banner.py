@@ -110,14 +110,14 @@ def trouble_lines(trouble: Trouble, since: str, *, keys: bool, room: int) -> lis
 
 def run_part(run: Run | None, unfinished: int = 0) -> tuple[Part, ...]:
     """A run that goes on while the wizard is closed, or that nobody drives, with the key that opens it again."""
-    if run is None or run.status.ended or run.status is RunStatus.READY:
+    if run is None or run.status.has_ended or run.status is RunStatus.READY:
         if not unfinished:
             return ()
         words = "unfinished run" if unfinished == 1 else f"{unfinished} unfinished runs"
         return (Part((Piece(f"⚠ {words}", Tone.BLOCKED), Piece(" u", Tone.KEY))),)
     at = f"maintenance {run.current + 1}/{len(run.nodes)}"
     step = f" {run.node.step}" if run.node is not None else ""
-    if run.blocked:
+    if run.blocked_gates:
         piece = Piece(f"✗ {at} blocked", Tone.BLOCKED)
     elif run.status is RunStatus.PAUSED or run.pausing:
         piece = Piece(f"‖ {at} paused", Tone.WAITING)

@@ -21,7 +21,7 @@ def taken_by(run: Run, key: EnsembleKey) -> tuple[PodRun, ...]:
     # By name: one that was recreated has another UID than the one that was planned.
     observers = {m.pod.name for n in run.plan.nodes for m in n.members if m.ensemble == key and not m.voter}
     mine = (pod for node in run.nodes for pod in node.pods if pod.member and pod.ensemble == key)
-    return tuple(pod for pod in mine if pod.step.maybe_away and pod.pod.name not in observers)
+    return tuple(pod for pod in mine if pod.step.is_possibly_down and pod.pod.name not in observers)
 
 
 def unplanned(run: Run, key: EnsembleKey, quorum: QuorumStatus) -> bool:
@@ -39,7 +39,7 @@ class Alarm:
 
     def watch(self, run: Run | None, view: ClusterView) -> None:
         """To be called with each new view; a run that has ended is not watched."""
-        if run is None or run.status.ended or run.started_at is None:
+        if run is None or run.status.has_ended or run.started_at is None:
             self._since.clear()
             self._rung.clear()
             return

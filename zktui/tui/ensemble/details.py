@@ -171,7 +171,7 @@ class DetailsScreen(Fed, Screen[None]):
     async def _set_cordon(self, closed: bool) -> None:
         assert isinstance(self._subject, Node), "only a node is cordoned"
         try:
-            told = await self._session.maintenance.set_cordon(self._subject, closed=closed)
+            told = await self._session.maintenance.set_cordon(self._subject, unschedulable=closed)
         except ZktuiError as error:
             self.notify(str(error), severity="error", timeout=20, markup=False)
         else:

@@ -18,7 +18,7 @@ from zktui.logs.history import LogHistoryReader
 from zktui.logs.markers import get_marker_run_id, make_step_marker
 from zktui.logs.merge import stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.report.log_markers import steps_in
+from zktui.maintenance.report.log_markers import load_markers
 from zktui.tui.support.app_access import app_of
 from zktui.tui.widgets.pane import Pane
 from zktui.util.text import format_count, format_path, join_names
@@ -96,8 +96,8 @@ class Keeping(Pane):
         """The logs since this maintenance began, with its steps among them."""
 
         async def fetch() -> None:
-            steps = await asyncio.to_thread(steps_in, journals)
-            markers = [make_step_marker(run, event.text, event.wall) for event in steps]
+            steps = await asyncio.to_thread(load_markers, journals)
+            markers = [make_step_marker(run, event.text, event.timestamp) for event in steps]
             since = format_log_stamp(began - BEFORE)
             self._fetch(LogRange(since=since), f"reading the logs of {run}", since, markers=markers)
 

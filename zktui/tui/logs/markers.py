@@ -10,7 +10,7 @@ from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.logs.markers import make_step_marker
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.report.log_markers import steps_of
+from zktui.maintenance.report.log_markers import select_markers
 from zktui.session import Session
 
 Note = Callable[[LogLine], object]
@@ -63,8 +63,8 @@ class Happenings:
         events = engine.journal.tail(self._steps)
         if events:
             self._steps = events[-1].seq
-            for event in steps_of(events):
-                self._note(make_step_marker(self._run, event.text, event.wall))
+            for event in select_markers(events):
+                self._note(make_step_marker(self._run, event.text, event.timestamp))
 
     def _tell(self, text: str) -> None:
         """Something that was noticed just now."""

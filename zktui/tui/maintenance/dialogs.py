@@ -62,8 +62,8 @@ def abort(run: Run) -> Confirm:
 RISKS = {
     GateName.BUDGET: "The API server judges the budget itself, and may refuse.",
     GateName.QUORUM: "The ensemble may lose its quorum.",
-    GateName.RETURN: "It may not come back, or not as it was.",
-    GateName.LANDING: "It may have nowhere to run until the node is uncordoned, or come back without its data.",
+    GateName.RECOVERY: "It may not come back, or not as it was.",
+    GateName.PLACEMENT: "It may have nowhere to run until the node is uncordoned, or come back without its data.",
     GateName.SETTLED: "The member moved before may not serve yet: the ensemble may lose its quorum.",
     GateName.ALONE: "Someone else may take another member down at the same time.",
 }
@@ -110,7 +110,7 @@ def act(action: Action) -> Confirm:
     lines = [_line(_sentence(action.text), Tone.STRONG)]
     if danger := DANGERS.get(action.kind):
         lines.append(_line(f"! {danger}", Tone.WAITING))
-    return Confirm("Shall zktui do it?", lines, "do it", word=action.typed, danger=bool(action.typed))
+    return Confirm("Shall zktui do it?", lines, "do it", word=action.confirmation, danger=bool(action.confirmation))
 
 
 LONGEST = 200

@@ -14,7 +14,7 @@ from textual.screen import ModalScreen
 from textual.widgets import Static
 
 from zktui.core.kube.labels import parse_selector
-from zktui.maintenance.model.options import BY_FIELD, Hold, HoldKind, Options
+from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD, Hold, HoldKind, Options
 from zktui.tui.support.format import format_duration
 from zktui.tui.support.text import Piece, content
 from zktui.tui.support.theme import Tone
@@ -44,11 +44,11 @@ class Choice(Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        return BY_FIELD[self.field].name
+        return OPTION_SPECS_BY_FIELD[self.field].name
 
     @property
     def why(self) -> str:
-        return BY_FIELD[self.field].text
+        return OPTION_SPECS_BY_FIELD[self.field].summary
 
 
 def _flag(field: str, *, danger: bool = True) -> Choice:

@@ -6,20 +6,20 @@ from collections.abc import Sequence
 
 from zktui.maintenance.model.run import (
     Action,
+    DrainAction,
     Finding,
+    FindingLevel,
     HoldKind,
-    Level,
-    Needs,
     NodePlan,
     Options,
     Plan,
-    PlanAct,
     PlannedMember,
     PlanStep,
-    Verdict,
+    PlanStepKind,
+    RemedyKind,
 )
-from zktui.maintenance.model.unknown_servers import word_of
-from zktui.maintenance.state.journal_header import options_data, typed
+from zktui.maintenance.model.unknown_servers import get_confirmation
+from zktui.maintenance.state.journal_header import format_option_flags, options_to_json
 from zktui.tui.maintenance.panels.safety import Answer, Light
 from zktui.tui.support.format import NEXT, OK, STOP, Cell, format_duration, key, role, table
 from zktui.tui.support.text import Piece
@@ -31,16 +31,16 @@ BLANK = row()
 OFFER = "f"
 """The key for what zktui offers to do about a finding."""
 LEVELS = {
-    Level.STOP: (f" {STOP} ", Tone.BLOCKED),
-    Level.WARN: (" ! ", Tone.WAITING),
-    Level.INFO: (" · ", Tone.DIM),
+    FindingLevel.STOP: (f" {STOP} ", Tone.BLOCKED),
+    FindingLevel.WARN: (" ! ", Tone.WAITING),
+    FindingLevel.INFO: (" · ", Tone.DIM),
 }
 
 
 def answer(plan: Plan) -> Answer:
     """Whether this plan can go, in one second."""
-    if not plan.go:
-        stops = [(who, finding) for who, finding in told(plan) if finding.level is Level.STOP]
+    if not plan.can_start:
+        stops = [(who, finding) for who, finding in told(plan) if finding.level is FindingLevel.STOP]
         first = sentence(*stops[0]).rstrip(".")
         more = f" And {format_count(len(stops) - 1, 'more reason')}." if len(stops) > 1 else ""
         return Answer(Light.BLOCKED, STOP, "STOP", f"{first}.{more}")
@@ -48,10 +48,10 @@ def answer(plan: Plan) -> Answer:
         first = sentence("", asked[0]).rstrip(".")
         more = f" And {format_count(len(asked) - 1, 'more')}." if len(asked) > 1 else ""
         return Answer(Light.WAITING, "!", "READ THIS", f"{first}.{more} Press k to continue anyway.")
-    warnings = sum(finding.level is Level.WARN for _, finding in told(plan))
+    warnings = sum(finding.level is FindingLevel.WARN for _, finding in told(plan))
     cost = f"{format_count(plan.evictions, 'member eviction')} and {format_count(plan.elections, 'election')}.".capitalize()
     # A gate that only asks for a typed name is no obstacle here, because the wizard can ask.
-    if (closed := plan.closed_gate) is not None and not closed.needs.by_choice:
+    if (closed := plan.closed_gate) is not None and not closed.remedy_kind.is_user_choice:
         return Answer(Light.WAITING, "…", "NOT NOW", f"{sentence('', closed).rstrip('.')}.")
     if warnings:
         known = "thing" if warnings == 1 else "things"
@@ -62,22 +62,22 @@ def answer(plan: Plan) -> Answer:
 def rows(plan: Plan, narrow: bool) -> list[Row]:
     """The whole review, in the order in which a person asks."""
     lines = [row([Piece(" Order", Tone.STRONG)]), *_order(plan, narrow), *_ahead(plan), BLANK]
-    if plan.reasons or plan.saves:
+    if plan.order_reasons or plan.savings:
         lines.append(row([Piece(" Why this order", Tone.STRONG)]))
-        lines += [row(" · ", [Piece(reason)]) for reason in plan.reasons]
+        lines += [row(" · ", [Piece(reason)]) for reason in plan.order_reasons]
         lines += (
-            [row([Piece(f" {OK} ", Tone.SAFE)], [Piece(f"{plan.saves[:1].upper()}{plan.saves[1:]}", Tone.SAFE)])]
-            if plan.saves
+            [row([Piece(f" {OK} ", Tone.SAFE)], [Piece(f"{plan.savings[:1].upper()}{plan.savings[1:]}", Tone.SAFE)])]
+            if plan.savings
             else []
         )
         lines.append(BLANK)
     found = findings(plan)
     if found:
         lines += [row([Piece(" What to know", Tone.STRONG)]), *found, BLANK]
-    nowhere = [(n, m) for n in plan.nodes for m in n.members if m.landing.waits]
+    nowhere = [(n, m) for n in plan.nodes for m in n.members if m.placement.needs_uncordon]
     for node, member in nowhere:
         lines.append(_nowhere(node, member))
-        lines += [row("     ", [Piece(f"{name}: {why}", Tone.DIM)]) for name, why in member.landing.why]
+        lines += [row("     ", [Piece(f"{name}: {why}", Tone.DIM)]) for name, why in member.placement.rejections]
     if nowhere:
         lines.append(BLANK)
     if each := verdicts(plan.nodes):
@@ -97,7 +97,7 @@ def _order(plan: Plan, narrow: bool) -> list[Row]:
         first: list[Cell] = [Piece(f"{number:>4}", Tone.DIM), Piece(node.name, Tone.STRONG)]
         others = "" if narrow else _others(node)
         if not node.members:
-            none = Piece("no member", Tone.DIM) if node.pods_known else Piece("? not known", Tone.WAITING)
+            none = Piece("no member", Tone.DIM) if node.has_known_pods else Piece("? not known", Tone.WAITING)
             cells.append([*first, none, "", "", "", Piece(others, Tone.DIM)])
         for at, member in enumerate(node.members):
             start: list[Cell] = first if at == 0 else ["", ""]
@@ -109,12 +109,12 @@ def _order(plan: Plan, narrow: bool) -> list[Row]:
 
 
 def _member(member: PlannedMember, plan: Plan) -> list[Cell]:
-    if not member.landing.known:
+    if not member.placement.is_known:
         lands = Piece("? not known", Tone.WAITING)
-    elif member.landing.waits:
+    elif member.placement.needs_uncordon:
         lands = Piece("waits for uncordon", Tone.WAITING)
     else:
-        first, *more = member.landing.nodes
+        first, *more = member.placement.nodes
         lands = Piece(f"{first} +{len(more)}" if more else first)
     return [member.pod.name, role(member.mode), lands, _budget(member, plan)]
 
@@ -122,14 +122,14 @@ def _member(member: PlannedMember, plan: Plan) -> list[Cell]:
 def _budget(member: PlannedMember, plan: Plan) -> Piece:
     allowed = member.allowed_before
     if allowed is None:
-        return Piece("none" if plan.budgets_known else "? not known", Tone.WAITING)
+        return Piece("none" if plan.has_known_budgets else "? not known", Tone.WAITING)
     return Piece(f"{allowed} → {max(0, allowed - 1)}", Tone.SAFE if allowed else Tone.BLOCKED)
 
 
 VERDICTS = (
-    (Verdict.REFUSE, "refused", Tone.BLOCKED),
-    (Verdict.EVICT, "evicted", Tone.PLAIN),
-    (Verdict.STAY, "stay", Tone.DIM),
+    (DrainAction.REFUSE, "refused", Tone.BLOCKED),
+    (DrainAction.EVICT, "evicted", Tone.PLAIN),
+    (DrainAction.SKIP, "stay", Tone.DIM),
 )
 
 
@@ -139,7 +139,7 @@ def verdicts(nodes: Sequence[NodePlan]) -> list[Row]:
     for node in nodes:
         first = node.name
         for verdict, word, tone in VERDICTS:
-            names = [other.pod.name for other in node.others if other.verdict is verdict]
+            names = [other.pod.name for other in node.others if other.action is verdict]
             if names:
                 cells.append([Piece(f"   {first}"), Piece(word, tone), Piece(", ".join(names), tone)])
                 first = ""
@@ -149,8 +149,8 @@ def verdicts(nodes: Sequence[NodePlan]) -> list[Row]:
 
 def _others(node: NodePlan) -> str:
     words: list[str] = []
-    for verdict, word in ((Verdict.EVICT, "evicted"), (Verdict.STAY, "stay"), (Verdict.REFUSE, "refused")):
-        number = sum(other.verdict is verdict for other in node.others)
+    for verdict, word in ((DrainAction.EVICT, "evicted"), (DrainAction.SKIP, "stay"), (DrainAction.REFUSE, "refused")):
+        number = sum(other.action is verdict for other in node.others)
         if number:
             words.append(f"{number} {word}")
     return ", ".join(words)
@@ -161,10 +161,10 @@ def _ahead(plan: Plan) -> list[Row]:
     lines = [
         row(
             [Piece(f"   {NEXT} ", Tone.DIM)],
-            [Piece(f"{join_names(node.ahead)} cordoned ahead, right before {node.name}.")],
+            [Piece(f"{join_names(node.cordon_ahead)} cordoned ahead, right before {node.name}.")],
         )
         for node in plan.nodes
-        if node.ahead
+        if node.cordon_ahead
     ]
     toggle = key("c", "to leave that out" if plan.options.cordon_ahead else "to cordon ahead where there is room")
     if lines or not plan.options.cordon_ahead:
@@ -185,13 +185,13 @@ def who_feels_it(plan: Plan) -> list[Row]:
         cells.append([Piece(f"   {member.pod.name}"), Piece(", ".join(known) or "not reported", Tone.DIM)])
     lines = [row(line) for line in table(cells)]
     if plan.session_timeout is not None:
-        if plan.gap < plan.session_timeout:
+        if plan.expected_gap < plan.session_timeout:
             sign, tone, end = OK, Tone.SAFE, ""
-        elif plan.gap == plan.session_timeout:  # what a client was seen to take is no bound: no promise
+        elif plan.expected_gap == plan.session_timeout:  # what a client was seen to take is no bound: no promise
             sign, tone, end = "·", Tone.DIM, ": one with that timeout may expire, and its ephemeral znodes go too"
         else:
             sign, tone, end = "!", Tone.WAITING, ": some may expire, and their ephemeral znodes go too"
-        words = f"A client is without its member for about {format_duration(plan.gap)}; a session may time out after "
+        words = f"A client is without its member for about {format_duration(plan.expected_gap)}; a session may time out after "
         lines.append(row([Piece(f" {sign} ", tone)], [Piece(f"{words}{format_duration(plan.session_timeout)}{end}.")]))
     return lines
 
@@ -210,7 +210,11 @@ def _grouped(steps: Sequence[PlanStep]) -> list[list[PlanStep]]:
     groups: list[list[PlanStep]] = []
     for step in steps:
         last = groups[-1][-1] if groups else None
-        quiet = [each.act is PlanAct.EVICT and not each.member and not each.waits for each in (last, step) if each]
+        quiet = [
+            each.kind is PlanStepKind.EVICT and not each.member and not each.waits_for_pdb
+            for each in (last, step)
+            if each
+        ]
         if last is not None and all(quiet) and last.node == step.node:
             groups[-1].append(step)
         else:
@@ -220,31 +224,31 @@ def _grouped(steps: Sequence[PlanStep]) -> list[list[PlanStep]]:
 
 def _act(steps: Sequence[PlanStep]) -> Piece:
     step = steps[-1]
-    match step.act:
-        case PlanAct.CORDON_AHEAD:
+    match step.kind:
+        case PlanStepKind.CORDON_AHEAD:
             return Piece(f"cordon {step.node} ahead")
-        case PlanAct.CORDON:
+        case PlanStepKind.CORDON:
             return Piece(f"cordon {step.node}")
-        case PlanAct.EVICT if step.member:
+        case PlanStepKind.EVICT if step.member:
             return Piece(f"evict {step.pod} from {step.node}", Tone.STRONG)
-        case PlanAct.EVICT:
+        case PlanStepKind.EVICT:
             what = f"{format_count(len(steps), 'other pod')}" if len(steps) > 1 else step.pod
             return Piece(f"evict {what} from {step.node}")
-        case PlanAct.RETURN:
+        case PlanStepKind.REJOIN:
             return Piece(f"{step.pod} is back on {step.node}")
-        case PlanAct.HOLD:
+        case PlanStepKind.HOLD:
             return Piece(f"hold {step.node}: it is yours")
-        case PlanAct.UNCORDON:
+        case PlanStepKind.UNCORDON:
             return Piece(f"uncordon {step.node}")
 
 
 def _allowed(step: PlanStep) -> Piece:
-    if step.allowed_before is None or (not step.member and not step.waits):
+    if step.allowed_before is None or (not step.member and not step.waits_for_pdb):
         return Piece("")
     words = f"{step.allowed_before} → {step.allowed_after}" if step.allowed_after is not None else "…"
-    if step.waits:
+    if step.waits_for_pdb:
         return Piece(f"{step.allowed_before}: waits", Tone.WAITING)
-    return Piece(words, Tone.SAFE if step.act is not PlanAct.EVICT or step.allowed_before else Tone.BLOCKED)
+    return Piece(words, Tone.SAFE if step.kind is not PlanStepKind.EVICT or step.allowed_before else Tone.BLOCKED)
 
 
 def _serving(step: PlanStep) -> Piece:
@@ -252,11 +256,11 @@ def _serving(step: PlanStep) -> Piece:
     if step.spare is None:
         return Piece("")
     tone = Tone.BLOCKED if step.spare < 0 else Tone.WAITING if step.spare == 0 else Tone.SAFE
-    return Piece(step.standing, tone)
+    return Piece(step.quorum_summary, tone)
 
 
 def _nowhere(node: NodePlan, member: PlannedMember) -> Row:
-    tied = ": its volume is tied to that node" if member.landing.tied else ""
+    tied = ": its volume is tied to that node" if member.placement.pinned else ""
     text = f"{member.pod.name} has nowhere to go while {node.name} is cordoned{tied}. It comes back after the uncordon."
     return row([Piece(" ! ", Tone.WAITING)], [Piece(text)])
 
@@ -268,7 +272,7 @@ def told(plan: Plan) -> list[tuple[str, Finding]]:
         found += [(node.name, finding) for finding in node.findings]
         found += [(member.pod.name, finding) for member in node.members for finding in member.findings]
         found += [(other.pod.name, finding) for other in node.others for finding in other.findings]
-    rank = {Level.STOP: 0, Level.WARN: 1, Level.INFO: 2}
+    rank = {FindingLevel.STOP: 0, FindingLevel.WARN: 1, FindingLevel.INFO: 2}
     unique = {(who, finding.text): (who, finding) for who, finding in found}
     return sorted(unique.values(), key=lambda pair: rank[pair[1].level])
 
@@ -284,8 +288,8 @@ def offered(plan: Plan) -> Action | None:
 
 def asked(plan: Plan) -> Finding | None:
     """What `k` is about: what stops the plan until it is accepted, else, in a plan that can go, what has to be read."""
-    stops = [finding for finding in plan.unacknowledged if finding.level is Level.STOP]
-    return next(iter(stops or (plan.unacknowledged if plan.go else ())), None)
+    stops = [finding for finding in plan.unacknowledged if finding.level is FindingLevel.STOP]
+    return next(iter(stops or (plan.unacknowledged if plan.can_start else ())), None)
 
 
 def findings(plan: Plan) -> list[Row]:
@@ -293,20 +297,20 @@ def findings(plan: Plan) -> list[Row]:
     for who, finding in told(plan):
         sign, tone = LEVELS[finding.level]
         lines.append(row([Piece(sign, tone)], [Piece(sentence(who, finding))]))
-        if finding.acknowledge:
+        if finding.needs_acknowledgment:
             known = finding.code in plan.options.acknowledged
             accepted = [Piece(f"{OK} acknowledged by you", Tone.SAFE)]
-            word = word_of(finding.code)
+            word = get_confirmation(finding.code)
             how = f"and type {word} to evict it" if word else "to continue anyway"
             lines.append(row("   → ", accepted if known else [Piece("press"), *key("k", how)]))
             if word:
                 continue
         if finding.action is not None and finding.action is offered(plan):
             lines.append(row("   → ", [Piece("press"), *key(OFFER, f"to {finding.action.text}")]))
-        elif finding.unblock:
-            weight = Tone.STRONG if finding.level is Level.STOP else Tone.DIM
-            option = [Piece(" · press"), *key("o", "for options")] if finding.needs is Needs.OPTION else []
-            lines.append(row("   → ", [Piece(finding.unblock, weight), *option]))
+        elif finding.remedy:
+            weight = Tone.STRONG if finding.level is FindingLevel.STOP else Tone.DIM
+            option = [Piece(" · press"), *key("o", "for options")] if finding.remedy_kind is RemedyKind.OPTION else []
+            lines.append(row("   → ", [Piece(finding.remedy, weight), *option]))
     return lines
 
 
@@ -323,8 +327,10 @@ def options(chosen: Options) -> list[Row]:
             hold = f"for {format_duration(chosen.hold.seconds)}"
         case HoldKind.LEAVE:
             hold = "left cordoned"
-    told = {name: value for name, value in options_data(chosen).items() if name not in ALWAYS}
+    told = {name: value for name, value in options_to_json(chosen).items() if name not in ALWAYS}
     timeout = format_duration(chosen.timeout) if chosen.timeout else "none"
     grace = "each pod's own" if chosen.grace_period is None else format_duration(chosen.grace_period)
     words = f"hold {hold} · timeout {timeout} · grace period {grace}"
-    return [row("   ", [Piece(words), Piece("".join(f" · {flag}" for flag in typed(told)), Tone.WAITING)])]
+    return [
+        row("   ", [Piece(words), Piece("".join(f" · {flag}" for flag in format_option_flags(told)), Tone.WAITING)])
+    ]

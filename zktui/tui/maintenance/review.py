@@ -13,9 +13,9 @@ from textual.binding import Binding, BindingType
 from textual.containers import Vertical
 
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import Action, Level, Options, Plan
-from zktui.maintenance.model.unknown_servers import word_of
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import Action, FindingLevel, Options, Plan
+from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.session import Session
 from zktui.tui.maintenance import dialogs
 from zktui.tui.maintenance import plan_view as words
@@ -111,7 +111,12 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action == "start":
             plan = self.plan
-            ready = plan is not None and plan.go and not plan.unacknowledged and not self.session.maintenance.read_only
+            ready = (
+                plan is not None
+                and plan.can_start
+                and not plan.unacknowledged
+                and not self.session.maintenance.read_only
+            )
             return True if ready else None
         if action == "acknowledge":
             return self.plan is not None and words.asked(self.plan) is not None
@@ -130,9 +135,9 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
         finding = words.asked(self.plan) if self.plan is not None else None
         if finding is None:
             return
-        word, stops = word_of(finding.code), finding.level is Level.STOP
+        word, stops = get_confirmation(finding.code), finding.level is FindingLevel.STOP
         lines = [row("", [Piece(f"{words.sentence(word, finding)}.", Tone.STRONG)])]
-        lines += [row("", [Piece(f"Instead: {finding.unblock}", Tone.DIM)])] if finding.unblock and not word else []
+        lines += [row("", [Piece(f"Instead: {finding.remedy}", Tone.DIM)])] if finding.remedy and not word else []
 
         def answered(yes: bool | None) -> None:
             if yes and self.plan is not None:
@@ -162,8 +167,8 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
 
     async def _act(self, offer: Action) -> None:
         try:
-            self._done = Piece(await self.session.maintenance.act(offer, offer.typed), Tone.SAFE)
-        except CannotBegin as error:
+            self._done = Piece(await self.session.maintenance.remediate(offer, offer.confirmation), Tone.SAFE)
+        except RunStartError as error:
             self._done = Piece(f"{error.message} {error.hint}".strip(), Tone.BLOCKED)
         self.action_again()
 
@@ -196,8 +201,8 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
         if not yes or self.plan is None:
             return
         try:
-            engine = self.session.maintenance.begin(self.plan, self._note)
-        except CannotBegin as error:
+            engine = self.session.maintenance.start(self.plan, self._note)
+        except RunStartError as error:
             band = self.query_one(Band)
             band.tell(Answer(Light.BLOCKED, "✖", "NOT BEGUN", f"{error.message} {error.hint}".strip()))
             return

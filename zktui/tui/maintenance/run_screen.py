@@ -18,7 +18,7 @@ from textual.widgets import Static
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import ProbeSummary
 from zktui.core.zookeeper.types import EnsembleKey, Member
-from zktui.maintenance.model.run import BudgetSample, Command, CommandKind, NodeStep, Run, RunStatus
+from zktui.maintenance.model.run import BudgetSample, CommandKind, NodeStep, Run, RunCommand, RunStatus
 from zktui.maintenance.state.journal import Journal
 from zktui.session import Session
 from zktui.tui.maintenance import dialogs
@@ -57,7 +57,7 @@ class Runner(Protocol):
     def journal(self) -> Journal: ...
     @property
     def probe(self) -> ProbeSummary | None: ...
-    def command(self, command: Command) -> None: ...
+    def command(self, command: RunCommand) -> None: ...
     def changes(self) -> AbstractAsyncContextManager[asyncio.Event]: ...
 
 
@@ -170,7 +170,7 @@ class RunScreen(WizardScreen[None]):
         lines = figures(run, quorum, known, self._engine.probe, now, short=self.narrow)
         self.query_one(Band).tell(answer(run, quorum, now), safety(run, self._key, quorum), lines)
         self._page("steps", steps.rows(run, now))
-        title, lines = (summary.title(run), summary.rows(run)) if run.status.ended else gates.middle(run, now)
+        title, lines = (summary.title(run), summary.rows(run)) if run.status.has_ended else gates.middle(run, now)
         self._page("now", lines, title)
         self._budget(run, view, now)
         name = f"Ensemble {view.ensemble.name}" if view else "Ensemble"
@@ -207,7 +207,7 @@ class RunScreen(WizardScreen[None]):
     def _head(self, run: Run, now: float) -> None:
         number = len(run.nodes or run.plan.nodes)
         pieces = [Piece(f"  {number} {'node' if number == 1 else 'nodes'}", Tone.STRONG)]
-        if run.node is not None and not run.status.ended and number > 1:
+        if run.node is not None and not run.status.has_ended and number > 1:
             pieces.append(Piece(f" · node {run.current + 1} of {number}: {run.node.name}"))
         if run.started_at is not None:
             end = run.ended_at if run.ended_at is not None else now
@@ -227,7 +227,7 @@ class RunScreen(WizardScreen[None]):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         run = self._engine.run
-        going = not run.status.ended and not run.aborting
+        going = not run.status.has_ended and not run.aborting
         halted = run.status is RunStatus.PAUSED or run.pausing
         match action:
             case "pause":
@@ -248,39 +248,41 @@ class RunScreen(WizardScreen[None]):
             case "skip":
                 return going and run.node is not None and run.node.step not in UNSKIPPABLE
             case "note":
-                return not run.status.ended
+                return not run.status.has_ended
             case "back":
-                return not run.status.ended
+                return not run.status.has_ended
             case "close":
-                return run.status.ended
+                return run.status.has_ended
             case _:
                 return super().check_action(action, parameters)
 
     def action_pause(self) -> None:
-        self._send(Command(CommandKind.PAUSE))
+        self._send(RunCommand(CommandKind.PAUSE))
 
     def action_resume(self) -> None:
-        self._send(Command(CommandKind.RESUME))
+        self._send(RunCommand(CommandKind.RESUME))
 
     def action_uncordon(self) -> None:
         """The node in Hold; else the one that a blocked gate names, by its typed name, for it is not this run's."""
         run = self._engine.run
         if run.node is not None and run.node.step is NodeStep.HOLD:
-            self._send(Command(CommandKind.UNCORDON, node=run.node.name))
+            self._send(RunCommand(CommandKind.UNCORDON, node=run.node.name))
         elif offer := gates.uncordon_offered(run):
-            command = Command(CommandKind.UNCORDON, typed=offer.target, node=offer.target)
+            command = RunCommand(CommandKind.UNCORDON, confirmation=offer.target, node=offer.target)
             self._ask(dialogs.uncordon(offer, run), command)
 
     def action_act(self) -> None:
         """What a blocked gate offers that zktui can do itself."""
         if offer := gates.offered(self._engine.run):
-            self._ask(dialogs.act(offer), Command(CommandKind.ACT, typed=offer.typed, action=offer))
+            self._ask(
+                dialogs.act(offer), RunCommand(CommandKind.REMEDIATE, confirmation=offer.confirmation, action=offer)
+            )
 
     def action_skip(self) -> None:
-        self._ask(dialogs.skip(self._engine.run), Command(CommandKind.SKIP))
+        self._ask(dialogs.skip(self._engine.run), RunCommand(CommandKind.SKIP))
 
     def action_abort(self) -> None:
-        self._ask(dialogs.abort(self._engine.run), Command(CommandKind.ABORT))
+        self._ask(dialogs.abort(self._engine.run), RunCommand(CommandKind.ABORT))
 
     def action_override(self) -> None:
         """One gate, one step, by the pod's typed name; which gate is fixed when the question is asked."""
@@ -288,11 +290,13 @@ class RunScreen(WizardScreen[None]):
         gate, pod = gates.overridable(run), gates.gated(run)
         if run.awaiting_node and run.node is not None:
             name = run.node.name
-            self._ask(dialogs.uncordon_anyway(name, run), Command(CommandKind.UNCORDON, typed=name, node=name))
+            self._ask(
+                dialogs.uncordon_anyway(name, run), RunCommand(CommandKind.UNCORDON, confirmation=name, node=name)
+            )
         elif gate is not None and pod is not None:
-            self._ask(dialogs.override(gate, pod), Command(CommandKind.OVERRIDE, gate.name, pod.pod.name))
+            self._ask(dialogs.override(gate, pod), RunCommand(CommandKind.OVERRIDE, gate.name, pod.pod.name))
 
-    def _ask(self, question: Confirm, command: Command) -> None:
+    def _ask(self, question: Confirm, command: RunCommand) -> None:
         """Send the command if the answer is yes. Both are fixed now, whatever the run does meanwhile."""
 
         def answered(yes: bool | None) -> None:
@@ -304,11 +308,11 @@ class RunScreen(WizardScreen[None]):
     def action_note(self) -> None:
         def written(text: str | None) -> None:
             if text is not None and text != self._engine.run.note:
-                self._send(Command(CommandKind.NOTE, text=text))
+                self._send(RunCommand(CommandKind.NOTE, text=text))
 
         app_of(self).push_screen(NoteScreen(self._engine.run.note), written)
 
-    def _send(self, command: Command) -> None:
+    def _send(self, command: RunCommand) -> None:
         before = self._engine.run.message
         self._engine.command(command)
         if (said := self._engine.run.message) not in ("", before):

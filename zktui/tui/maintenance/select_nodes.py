@@ -16,7 +16,7 @@ from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import CannotBegin
+from zktui.maintenance.model.errors import RunStartError
 from zktui.session import Session
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.review import ReviewScreen, Wanted
@@ -172,9 +172,9 @@ class ChooseScreen(WizardScreen[None]):
         wrong, names = "Whether an empty node has to take a member is not known.", frozenset[str]()
         with self.containing("read which nodes are needed"):
             try:
-                found = await self.session.maintenance.nodes_for(ensemble_nodes=True, ensemble=self._key)
+                found = await self.session.maintenance.select_nodes(ensemble_nodes=True, ensemble=self._key)
                 wrong, names = "", frozenset(found) - carrying
-            except CannotBegin as refused:
+            except RunStartError as refused:
                 wrong = f"{wrong} {refused.message}"
         self._reading = False
         self._taking |= names

@@ -12,9 +12,9 @@ from textual.binding import Binding, BindingType
 from textual.containers import Vertical
 
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import NodeStep, RunStatus, Unfinished
-from zktui.maintenance.state.lease import signature
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import NodeStep, RunStatus, UnfinishedRun
+from zktui.maintenance.state.lease import parse_holder
 from zktui.session import Session
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.panels.safety import Answer, Light
@@ -49,7 +49,7 @@ class UnfinishedScreen(WizardScreen[None]):
     UnfinishedScreen #all { height: auto; max-height: 6; }
     """
 
-    def __init__(self, session: Session, found: Sequence[Unfinished]) -> None:
+    def __init__(self, session: Session, found: Sequence[UnfinishedRun]) -> None:
         """`found` is what is known already; at least one."""
         super().__init__(session)
         self.found = tuple(found)
@@ -77,11 +77,11 @@ class UnfinishedScreen(WizardScreen[None]):
         while True:
             await asyncio.sleep(LOOK)
             with self.containing("read what is unfinished"):
-                self.found = await self.session.maintenance.unfinished()
+                self.found = await self.session.maintenance.list_unfinished()
                 self._paint()
 
     @property
-    def chosen(self) -> Unfinished | None:
+    def chosen(self) -> UnfinishedRun | None:
         """The run under the cursor."""
         uid = self.query_one(Grid).cursor_uid
         return next((one for one in self.found if _uid(one) == uid), next(iter(self.found), None))
@@ -95,7 +95,7 @@ class UnfinishedScreen(WizardScreen[None]):
         self.query_one("#all", Grid).set_rows([TABLE.build_row(_uid(run), run, now) for run in self.found])
         self.query_one("#all").display = len(self.found) > 1
         number = len(self.found)
-        unread = "" if number else "; ".join(map(str, self.session.maintenance.unread))
+        unread = "" if number else "; ".join(map(str, self.session.maintenance.read_failures))
         none = " Not known" if unread else " Every run is over"
         self.say(Piece(f" {format_count(number, 'unfinished run')}" if number else none, Tone.STRONG))
         one = self.chosen
@@ -132,26 +132,28 @@ class UnfinishedScreen(WizardScreen[None]):
                 lines.append(row("", [Piece(f"! {left}", Tone.WAITING)]))
             self._ask(one, "End this run?", "end it", lines, resume=False)
 
-    def _ask(self, one: Unfinished, title: str, yes: str, lines: list[Row], *, resume: bool) -> None:
-        if one.word:
-            whose = f"! {signature(one.holder).who or 'Somebody'} may still be working on it. If so, "
+    def _ask(self, one: UnfinishedRun, title: str, yes: str, lines: list[Row], *, resume: bool) -> None:
+        if one.confirmation:
+            whose = f"! {parse_holder(one.holder).identity or 'Somebody'} may still be working on it. If so, "
             lines.append(row("", [Piece(f"{whose}their run stops before its next change.", Tone.WAITING)]))
 
         def answered(sure: bool | None) -> None:
             if sure:
                 self.run_worker(partial(self._take, one, resume=resume), name="wizard: take over", group="take")
 
-        app_of(self).push_screen(Confirm(title, lines, yes, word=one.word, danger=bool(one.word)), answered)
+        app_of(self).push_screen(
+            Confirm(title, lines, yes, word=one.confirmation, danger=bool(one.confirmation)), answered
+        )
 
-    async def _take(self, one: Unfinished, *, resume: bool) -> None:
+    async def _take(self, one: UnfinishedRun, *, resume: bool) -> None:
         desk = self.session.maintenance
         self._busy = True
         self._refused = ""
         self.refresh_bindings()
         try:
             take = desk.resume if resume else desk.abandon
-            engine: Engine = await take(one, one.word)
-        except CannotBegin as error:
+            engine: Engine = await take(one, one.confirmation)
+        except RunStartError as error:
             self._refused = f"{error.message} {error.hint}".strip()
             self._busy = False
             self._paint()
@@ -162,23 +164,23 @@ class UnfinishedScreen(WizardScreen[None]):
         self.become(RunScreen(self.session, engine))
 
 
-def _uid(one: Unfinished) -> str:
+def _uid(one: UnfinishedRun) -> str:
     return f"{one.namespace}/{one.run_id}"
 
 
-def _resumable(one: Unfinished | None) -> bool:
-    return one is not None and not one.refused
+def _resumable(one: UnfinishedRun | None) -> bool:
+    return one is not None and not one.blocking_reason
 
 
-def _whose(one: Unfinished) -> str:
-    return signature(one.holder).who or ("none; started on this machine" if one.here else "none")
+def _whose(one: UnfinishedRun) -> str:
+    return parse_holder(one.holder).identity or ("none; started on this machine" if one.has_local_journal else "none")
 
 
-def _build_state_cell(run: Unfinished, _now: float) -> Cell:
+def _build_state_cell(run: UnfinishedRun, _now: float) -> Cell:
     return table.cell(run.status.value, Tone.BLOCKED if run.status is RunStatus.FAILED else Tone.WAITING)
 
 
-TABLE = TableLayout[Unfinished, float](
+TABLE = TableLayout[UnfinishedRun, float](
     (Column("BEGUN", 8, 16), lambda run, now: table.cell(_when(run.started, now))),
     (Column("WHOSE", 8, 32), lambda run, _: table.cell(_whose(run), Tone.STRONG)),
     (Column("STATE", 8, 16), _build_state_cell),
@@ -194,12 +196,12 @@ def _when(wall: float, now: float) -> str:
     return f"{format_duration(now - wall)} ago" if now - wall < 36_000 else format_time(wall)
 
 
-def answer(one: Unfinished | None, now: float) -> Answer:
+def answer(one: UnfinishedRun | None, now: float) -> Answer:
     """What to do about it, in one sentence."""
     if one is None:
         return Answer(Light.SAFE, OK, "ALL OVER", "Every run is over, and nothing is left cordoned.")
-    if one.refused:
-        return Answer(Light.BLOCKED, STOP, "BY HAND", f"It can't be resumed. {one.refused}")
+    if one.blocking_reason:
+        return Answer(Light.BLOCKED, STOP, "BY HAND", f"It can't be resumed. {one.blocking_reason}")
     if not one.free:
         wait = (
             f"Its lease expires in {format_duration(one.wait)} unless it is renewed."
@@ -212,14 +214,14 @@ def answer(one: Unfinished | None, now: float) -> Answer:
             "HELD",
             f"{one.holder or 'Somebody'} holds it, renewed {format_duration(now - one.renewed)} ago. {wait}",
         )
-    if one.status.ended:
+    if one.status.has_ended:
         return Answer(
             Light.WAITING, "!", "LEFT BEHIND", f"It {one.status.value}, and {join_names(one.cordoned)} stays cordoned."
         )
     return Answer(Light.WAITING, "!", "UNATTENDED", f"This run is not active. {one.next_step}")
 
 
-def rows(one: Unfinished, now: float) -> list[Row]:
+def rows(one: UnfinishedRun, now: float) -> list[Row]:
     """Whose, where, what next, and how to finish by hand."""
     begun = f"{format_time(one.started)}, {format_duration(now - one.started)} ago" if one.started else "not known"
     lines = [
@@ -233,23 +235,25 @@ def rows(one: Unfinished, now: float) -> list[Row]:
     lines.append(
         _fact("cordoned", [Piece(join_names(one.cordoned, "nothing"), Tone.WAITING if one.cordoned else Tone.SAFE)])
     )
-    if one.away:
-        lines.append(_fact("not back", [Piece(join_names(one.away), Tone.BLOCKED)]))
+    if one.members_down:
+        lines.append(_fact("not back", [Piece(join_names(one.members_down), Tone.BLOCKED)]))
     lines += [BLANK, *_choices(one)]
-    if one.by_hand:
+    if one.manual_commands:
         lines += [BLANK, row([Piece(" To finish by hand", Tone.STRONG)])]
-        lines += [row("   ", [Piece(line, Tone.DIM if line.startswith("#") else Tone.KEY)]) for line in one.by_hand]
+        lines += [
+            row("   ", [Piece(line, Tone.DIM if line.startswith("#") else Tone.KEY)]) for line in one.manual_commands
+        ]
     return [*lines, BLANK, row([Piece(" Nodes", Tone.STRONG)]), *_nodes(one)]
 
 
-def _choices(one: Unfinished) -> list[Row]:
+def _choices(one: UnfinishedRun) -> list[Row]:
     """What can be done here, by its key."""
     leave = row(key("esc", ""), [Piece("leave it: ", Tone.STRONG), Piece("nothing is changed.")])
     if not one.free:
         return [row([Piece(f" {WAIT} ", Tone.WAITING)], "It can be taken over once its lease has expired."), leave]
     abort = row(key("a", "  "), [Piece("abort: ", Tone.STRONG), Piece("it is over; what is cordoned stays so.")])
     if not _resumable(one):
-        cant = [Piece(f"It can't be resumed. {one.refused}")]
+        cant = [Piece(f"It can't be resumed. {one.blocking_reason}")]
         return [row([Piece(f" {STOP} ", Tone.BLOCKED)], cant), abort, leave]
     return [row(key("r", "  "), [Piece("resume: ", Tone.STRONG), Piece(one.next_step)]), abort, leave]
 
@@ -258,14 +262,14 @@ def _fact(name: str, body: list[Piece]) -> Row:
     return row([Piece(f" {name:<10}", Tone.DIM)], body)
 
 
-def _alive(one: Unfinished, now: float) -> str:
+def _alive(one: UnfinishedRun, now: float) -> str:
     if not one.holder:
         return ""
     renewed = f", renewed {format_duration(now - one.renewed)} ago" if one.renewed else ""
-    return renewed + (", from this machine" if one.here else "")
+    return renewed + (", from this machine" if one.has_local_journal else "")
 
 
-def _nodes(one: Unfinished) -> list[Row]:
+def _nodes(one: UnfinishedRun) -> list[Row]:
     lines: list[Row] = []
     for node in one.nodes:
         match node.step:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from zktui.maintenance.model.errors import CannotBegin
+from zktui.maintenance.model.errors import RunStartError
 from zktui.operations.rollout.apply import Outcome, Verdict
 from zktui.operations.rollout.deploy import Deployed, Deployment
 from zktui.operations.rollout.manifest import Wanted
@@ -53,7 +53,7 @@ class DeployWork:
                 lambda: self._stopped,
                 waivers=Waivers(acknowledged=list_stop_codes(planned.findings)),
             )
-        except CannotBegin as refused:
+        except RunStartError as refused:
             return Ending(False, f"{refused.message} {refused.hint}".strip())
         return _ending(done)
 

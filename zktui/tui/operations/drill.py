@@ -6,8 +6,8 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import Event, Gate, Standing
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import Gate, GateStatus, JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.service import Drills
 from zktui.operations.drills.storage_recovery import Undo
@@ -18,9 +18,9 @@ from zktui.tui.widgets.page import Row, build_heading, build_indented_row, row
 
 T = TypeVar("T")
 MARKS = {
-    Standing.OK: ("✓", Tone.SAFE),
-    Standing.WAITING: ("…", Tone.WAITING),
-    Standing.BLOCKED: ("✗", Tone.BLOCKED),
+    GateStatus.OK: ("✓", Tone.SAFE),
+    GateStatus.WAITING: ("…", Tone.WAITING),
+    GateStatus.BLOCKED: ("✗", Tone.BLOCKED),
 }
 
 
@@ -149,15 +149,15 @@ class FinishWork(_Drill):
 async def _told(work: Callable[[], Awaitable[T]], ending: Callable[[T], Ending]) -> Ending:
     try:
         return ending(await work())
-    except CannotBegin as refused:
+    except RunStartError as refused:
         return Ending(False, f"{refused.message} {refused.hint}".strip())
 
 
-def _teller(tell: Tell) -> Callable[[Event], None]:
-    def told(event: Event) -> None:
+def _teller(tell: Tell) -> Callable[[JournalEvent], None]:
+    def told(event: JournalEvent) -> None:
         seconds = event.data.get("seconds")
         after = f"   +{seconds:.1f} s" if isinstance(seconds, int | float) else ""
-        tell(event.wall, f"{event.text}{after}")
+        tell(event.timestamp, f"{event.text}{after}")
 
     return told
 
@@ -181,5 +181,5 @@ def _storage_ended(found: StorageOutcome) -> Ending:
 
 
 def _gate(gate: Gate) -> Row:
-    mark, tone = MARKS[gate.standing]
+    mark, tone = MARKS[gate.status]
     return row([Piece(f"   {mark} ", tone), Piece(f"{gate.name.value:<8}")], [Piece(gate.evidence)])

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from zktui.core.interfaces import Reply, Success, failure_reason
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.errors import CannotBegin
+from zktui.maintenance.model.errors import RunStartError
 from zktui.operations.rollout.member_order import member_words, quorum_words
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.resources import Wish
@@ -94,7 +94,7 @@ class Rollout:
                 lambda: self._stopped,
                 waivers=Waivers(acknowledged=list_stop_codes(found.findings)),
             )
-        except CannotBegin as refused:
+        except RunStartError as refused:
             return Ending(False, f"{refused.message} {refused.hint}".strip())
         return ending_of(end, moved=self.stoppable)
 

@@ -36,7 +36,7 @@ class Prepared(Struct, frozen=True):
 
 def list_stop_codes(findings: Iterable[Finding]) -> frozenset[str]:
     """Return the codes that the user has accepted by the time a work with these findings is carried out."""
-    return frozenset(finding.code for finding in findings if finding.acknowledge)
+    return frozenset(finding.code for finding in findings if finding.needs_acknowledgment)
 
 
 class Ending(Struct, frozen=True):

@@ -12,7 +12,7 @@ from textual.screen import Screen
 from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import Finding
-from zktui.maintenance.model.unknown_servers import word_of
+from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.session import Session
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.operations.task import Doing, Ending, Prepared, Work, Works, list_stop_codes
@@ -142,7 +142,7 @@ class WorkScreen(Fed, Screen[None]):
         prepared = self._prepared
         if prepared is None or not prepared.may_begin or self._doing is not None:
             return
-        self._acknowledge(prepared, [finding for finding in prepared.findings if finding.acknowledge])
+        self._acknowledge(prepared, [finding for finding in prepared.findings if finding.needs_acknowledgment])
 
     def _acknowledge(self, prepared: Prepared, stops: Sequence[Finding]) -> None:
         """Have each stop accepted by a typed word in turn, and then ask whether to begin."""
@@ -156,7 +156,13 @@ class WorkScreen(Fed, Screen[None]):
 
         lines = [row("", [Piece(stops[0].text, Tone.BLOCKED)])]
         app_of(self).push_screen(
-            Confirm("Accept this risk?", lines, "accept it", word=word_of(stops[0].code) or stops[0].code, danger=True),
+            Confirm(
+                "Accept this risk?",
+                lines,
+                "accept it",
+                word=get_confirmation(stops[0].code) or stops[0].code,
+                danger=True,
+            ),
             answered,
         )
 
@@ -197,7 +203,7 @@ def _before(prepared: Prepared) -> Sequence[Row]:
     if not stands and not list_stop_codes(prepared.findings):
         stands = [row(Piece(" ✓ ", Tone.SAFE), [Piece("nothing blocks it now", Tone.SAFE)])]
     for finding in prepared.findings:
-        mark, tone = (" ✗ ", Tone.BLOCKED) if finding.acknowledge else (" ! ", Tone.WAITING)
+        mark, tone = (" ✗ ", Tone.BLOCKED) if finding.needs_acknowledgment else (" ! ", Tone.WAITING)
         stands.append(row(Piece(mark, tone), [Piece(finding.text, tone)]))
     return [*stands, BLANK, *prepared.rows]
 

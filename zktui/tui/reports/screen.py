@@ -17,13 +17,13 @@ from textual.screen import Screen
 
 from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.report import outline as outlined
-from zktui.maintenance.report.archive import BROKEN, RUNNING, PastRun, list_runs
-from zktui.maintenance.report.model import UNATTENDED, Report
-from zktui.maintenance.report.outages import BELOW, SHORT, UNKNOWN
-from zktui.maintenance.report.outline import Look, Section, outline
+from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, PastRun, list_runs
+from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport
+from zktui.maintenance.report.outages import BELOW_MAJORITY, QUORUM_UNKNOWN, SINGLE_POLL_SECONDS
+from zktui.maintenance.report.outline import ReportSection, TextStyle, build_outline
 from zktui.maintenance.report.probe_gaps import list_open_gaps
-from zktui.maintenance.state.journal_header import place_in, reach_of
-from zktui.maintenance.state.lease import signature
+from zktui.maintenance.state.journal_header import parse_context, to_connection_flags
+from zktui.maintenance.state.lease import parse_holder
 from zktui.session import Session
 from zktui.tui.support.format import LEADER_SIGN, Cell, format_duration, table
 from zktui.tui.support.text import Piece
@@ -39,16 +39,16 @@ from zktui.util.text import format_path, format_time
 
 BLANK = row()
 LOOKS = {
-    Look.PLAIN: Tone.PLAIN,
-    Look.STRONG: Tone.STRONG,
-    Look.ASIDE: Tone.DIM,
-    Look.GOOD: Tone.SAFE,
-    Look.WATCH: Tone.WAITING,
-    Look.BAD: Tone.BLOCKED,
-    Look.LEADER: Tone.LEADER,
+    TextStyle.PLAIN: Tone.PLAIN,
+    TextStyle.STRONG: Tone.STRONG,
+    TextStyle.MUTED: Tone.DIM,
+    TextStyle.GOOD: Tone.SAFE,
+    TextStyle.WARNING: Tone.WAITING,
+    TextStyle.BAD: Tone.BLOCKED,
+    TextStyle.LEADER: Tone.LEADER,
 }
-STATUS_TONES = {"done": Tone.SAFE, "failed": Tone.BLOCKED, BROKEN: Tone.BLOCKED, RUNNING: Tone.STRONG}
-SIGNS = {"done": "✓ ", "failed": "✖ ", BROKEN: "✖ ", RUNNING: "▸ "}
+STATUS_TONES = {"done": Tone.SAFE, "failed": Tone.BLOCKED, STATUS_BROKEN: Tone.BLOCKED, STATUS_RUNNING: Tone.STRONG}
+SIGNS = {"done": "✓ ", "failed": "✖ ", STATUS_BROKEN: "✖ ", STATUS_RUNNING: "▸ "}
 
 
 def row_of(run: PastRun) -> grid.Row:
@@ -57,42 +57,44 @@ def row_of(run: PastRun) -> grid.Row:
 
 
 def _build_begun_cell(run: PastRun) -> grid.Cell:
-    return grid.cell(run.id) if run.report is None else grid.cell(_date(run.report.began), rank=run.report.began)
+    return (
+        grid.cell(run.id) if run.report is None else grid.cell(_date(run.report.started_at), rank=run.report.started_at)
+    )
 
 
 def _build_status_cell(run: PastRun) -> grid.Cell:
     return grid.cell(f"{SIGNS.get(run.status, '! ')}{run.status}", STATUS_TONES.get(run.status, Tone.WAITING))
 
 
-def _build_nodes_cell(report: Report) -> grid.Cell:
+def _build_nodes_cell(report: RunReport) -> grid.Cell:
     return grid.cell(", ".join(get_strings(report.plan, "nodes")) or "–")
 
 
-def _build_moved_cell(report: Report) -> grid.Cell:
-    return grid.cell(str(len(report.evicted)), rank=len(report.evicted))
+def _build_moved_cell(report: RunReport) -> grid.Cell:
+    return grid.cell(str(len(report.member_moves)), rank=len(report.member_moves))
 
 
-def _build_duration_cell(report: Report) -> grid.Cell:
-    seconds = report.ended - report.began
+def _build_duration_cell(report: RunReport) -> grid.Cell:
+    seconds = report.ended_at - report.started_at
     return grid.cell(format_duration(seconds), rank=seconds)
 
 
-def _build_holder_cell(report: Report) -> grid.Cell:
-    return grid.cell(signature(report.who).who or "–", Tone.DIM)
+def _build_holder_cell(report: RunReport) -> grid.Cell:
+    return grid.cell(parse_holder(report.user).identity or "–", Tone.DIM)
 
 
-def _below(report: Report) -> grid.Cell:
-    least, most = report.outage(BELOW)
-    outages = report.outages_of(BELOW)
+def _below(report: RunReport) -> grid.Cell:
+    least, most = report.sum_outage_seconds(BELOW_MAJORITY)
+    outages = report.list_outages(BELOW_MAJORITY)
     if not outages:
-        watched = most == 0 and not report.outages_of(UNKNOWN)
+        watched = most == 0 and not report.list_outages(QUORUM_UNKNOWN)
         return grid.cell("never seen", Tone.SAFE, 0) if watched else grid.cell("partly unknown", Tone.WAITING, 0)
-    if not all(outage.over for outage in outages):
+    if not all(outage.has_ended for outage in outages):
         return grid.cell(f"{least:.1f} s, open", Tone.BLOCKED, least)
-    return grid.cell("seen once" if least < SHORT else f"{least:.1f} s at least", Tone.WAITING, least)
+    return grid.cell("seen once" if least < SINGLE_POLL_SECONDS else f"{least:.1f} s at least", Tone.WAITING, least)
 
 
-def _format_gap(report: Report) -> grid.Cell:
+def _format_gap(report: RunReport) -> grid.Cell:
     probe = report.probe
     if probe is None or not probe.sessions:
         return grid.cell("–", Tone.DIM)
@@ -101,7 +103,7 @@ def _format_gap(report: Report) -> grid.Cell:
     )
 
 
-def _require_report(build_cell: Callable[[Report], grid.Cell]) -> Callable[[PastRun], grid.Cell]:
+def _require_report(build_cell: Callable[[RunReport], grid.Cell]) -> Callable[[PastRun], grid.Cell]:
     """Wrap `build_cell` so that a run whose report cannot be read shows a dash."""
     return lambda run: grid.cell("–", Tone.DIM) if run.report is None else build_cell(run.report)
 
@@ -125,21 +127,24 @@ def rows(run: PastRun) -> list[Row]:
     if told is None:
         return [*problem, row(" ", [Piece("Nothing of this run could be read.", Tone.DIM)])]
     lines = [*problem, *_head(run, told)]
-    for section in (_left(told), *map(_section, outline(told))):
+    for section in (_left(told), *map(_section, build_outline(told))):
         lines += [BLANK, *section] if section else []
     return lines
 
 
-def _section(section: Section) -> list[Row]:
+def _section(section: ReportSection) -> list[Row]:
     lines = [row([Piece(f" {section.title}", Tone.STRONG)])]
     rows = [[_piece(cell) for cell in cells] for cells in section.rows]
-    if section.heads:
-        rows.insert(0, [Piece(name.upper(), Tone.DIM) for name in section.heads])
+    if section.headers:
+        rows.insert(0, [Piece(name.upper(), Tone.DIM) for name in section.headers])
     if section.rows:
         lines += [row(line) for line in table([_indented(cells) for cells in rows])]
     for line in section.lines:
-        at = [Piece("   "), *([Piece(f"{format_time(line.wall)}  ", Tone.DIM)] if line.wall is not None else [])]
-        lines.append(row(at, [Piece(line.text, LOOKS[line.look])]))
+        at = [
+            Piece("   "),
+            *([Piece(f"{format_time(line.timestamp)}  ", Tone.DIM)] if line.timestamp is not None else []),
+        ]
+        lines.append(row(at, [Piece(line.text, LOOKS[line.style])]))
     return lines
 
 
@@ -147,35 +152,36 @@ def _indented(cells: Sequence[Piece]) -> list[Cell]:
     return [[Piece("   "), cells[0]], *cells[1:]]
 
 
-def _piece(cell: outlined.Cell) -> Piece:
-    sign = f"{LEADER_SIGN} " if cell.look is Look.LEADER else ""
-    return Piece(f"{sign}{cell.text}", LOOKS[cell.look])
+def _piece(cell: outlined.ReportCell) -> Piece:
+    sign = f"{LEADER_SIGN} " if cell.style is TextStyle.LEADER else ""
+    return Piece(f"{sign}{cell.text}", LOOKS[cell.style])
 
 
-def _head(run: PastRun, told: Report) -> list[Row]:
+def _head(run: PastRun, told: RunReport) -> list[Row]:
     tone = STATUS_TONES.get(run.status, Tone.WAITING)
     lines = [
         row(" ", [Piece(told.message, tone)]),
         row(
-            " ", f"{_date(told.began)}, {format_duration(told.ended - told.began)}, by {told.who or 'an unknown user'}"
+            " ",
+            f"{_date(told.started_at)}, {format_duration(told.ended_at - told.started_at)}, by {told.user or 'an unknown user'}",
         ),
     ]
     if told.parts > 1:
         lines.append(row(" ", [Piece(f"resumed: {told.parts} programs worked at it", Tone.DIM)]))
     lines += [row([Piece(" note  ", Tone.DIM)], [Piece(note, Tone.STRONG)]) for note in told.notes]
-    if (place := place_in(told.plan)) is not None:
+    if (place := parse_context(told.plan)) is not None:
         lines.append(row([Piece(" context  ", Tone.DIM)], [Piece(place.context)]))
-    lines.append(row([Piece(" file  ", Tone.DIM)], [Piece(format_path(run.markdown), Tone.DIM)]))
+    lines.append(row([Piece(" file  ", Tone.DIM)], [Piece(format_path(run.markdown_path), Tone.DIM)]))
     return lines
 
 
-def _left(told: Report) -> list[Row]:
+def _left(told: RunReport) -> list[Row]:
     if not told.cordoned:
         return []
-    perhaps = ", as far as its journal goes" if told.status == UNATTENDED else ""
+    perhaps = ", as far as its journal goes" if told.status == STATUS_UNATTENDED else ""
     lines = [row([Piece(" ! ", Tone.WAITING)], [Piece(f"Left cordoned by this run{perhaps}:", Tone.WAITING)])]
     # It may be a run of another cluster than the one on the screen.
-    undo = reach_of(place_in(told.plan)).format_kubectl("uncordon", *told.cordoned)
+    undo = to_connection_flags(parse_context(told.plan)).format_kubectl("uncordon", *told.cordoned)
     return [*lines, row("   ", [Piece(undo, Tone.KEY)])]
 
 
@@ -273,7 +279,7 @@ class RunsScreen(Fed, Screen[PastRun | None]):
         run = self._found.get(self._grid.cursor_uid)
         if run is None or run.report is None:
             return
-        place = place_in(run.report.plan)
+        place = parse_context(run.report.plan)
         if place is not None and place.server != self._session.context.server:
             self.notify(f"That run was made in another cluster, by context {place.context}.", markup=False)
             return

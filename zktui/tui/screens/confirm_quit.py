@@ -80,5 +80,5 @@ def _where(run: Run) -> str:
 def _stays(run: Run) -> list[str]:
     """What is not as it was, and stays so while nobody drives the run."""
     lines = [f"Cordoned by it: {', '.join(run.cordoned)}." if run.cordoned else "It has cordoned nothing."]
-    away = [pod.pod.name for node in run.nodes for pod in node.pods if pod.member and pod.step.maybe_away]
+    away = [pod.pod.name for node in run.nodes for pod in node.pods if pod.member and pod.step.is_possibly_down]
     return [*lines, f"Not back yet: {', '.join(away)}."] if away else lines

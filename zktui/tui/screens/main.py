@@ -18,7 +18,7 @@ from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import FaultInjector
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
-from zktui.maintenance.model.run import Unfinished
+from zktui.maintenance.model.run import UnfinishedRun
 from zktui.operations.checks.model import Chapter
 from zktui.session import Session
 from zktui.tui.checks.pane import ChecksPane
@@ -124,7 +124,7 @@ class MainScreen(Fed, Screen[None]):
         self._chosen: EnsembleKey | None = None
         self._situation: Situation | None = None
         self._tab = self._before_checks = "ensemble"
-        self._unfinished: tuple[Unfinished, ...] = ()
+        self._unfinished: tuple[UnfinishedRun, ...] = ()
         self._stands = False
         """The first frame was drawn."""
         self._looked = False
@@ -255,7 +255,7 @@ class MainScreen(Fed, Screen[None]):
             session.context,
             Helpers(
                 engine.run if engine is not None else None,
-                frozenset(name for run in self._unfinished for name in run.away),
+                frozenset(name for run in self._unfinished for name in run.members_down),
             ),
             self._onsets,
             read_only=session.settings.read_only,
@@ -294,7 +294,7 @@ class MainScreen(Fed, Screen[None]):
 
     async def _look(self) -> None:
         """Find out which runs are not over. What is found first is shown, unless another screen is open by then."""
-        found = await self._session.maintenance.unfinished()
+        found = await self._session.maintenance.list_unfinished()
         show, self._shown = not self._shown, True
         if found != self._unfinished:
             self._unfinished = found
@@ -442,7 +442,7 @@ class MainScreen(Fed, Screen[None]):
         """What the members logged while a past run was under way."""
         if run is not None and self._situation is None:
             self.action_focus_pane("logs")
-            self._log_pane.show_run(run.id, run.began, run.paths)
+            self._log_pane.show_run(run.id, run.started_at, run.paths)
 
     def action_ensembles(self) -> None:
         from zktui.tui.ensemble.picker import EnsemblesScreen  # noqa: PLC0415  # likewise

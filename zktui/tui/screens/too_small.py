@@ -82,7 +82,7 @@ def _standing(session: Session) -> list[Content]:
 
     view = session.store.rebuild_view()
     engine = session.engine
-    run = engine.run if engine is not None and not engine.run.status.ended else None
+    run = engine.run if engine is not None and not engine.run.status.has_ended else None
     lines: list[Content] = []
     for each in view.ensembles:
         quorum = each.quorum

@@ -11,7 +11,7 @@ from tests.unit.core.builders import statefulset
 from zktui.cli.handlers.drill import outcome_words, review_words, teller
 from zktui.cli.handlers.where import left_words
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import Event, Gate, GateName, Standing
+from zktui.maintenance.model.run import Gate, GateName, GateStatus, JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview
 from zktui.operations.drills.storage_recovery import Undo
 
@@ -45,8 +45,8 @@ def test_what_came_of_it() -> None:
 
 def test_what_stands_in_the_way() -> None:
     gates = (
-        Gate(GateName.QUORUM, Standing.BLOCKED, "1 of 3 serve without zk-1, majority is 2", 0.0),
-        Gate(GateName.ALONE, Standing.OK, "no other disruption of members", 0.0),
+        Gate(GateName.QUORUM, GateStatus.BLOCKED, "1 of 3 serve without zk-1, majority is 2", 0.0),
+        Gate(GateName.ALONE, GateStatus.OK, "no other disruption of members", 0.0),
     )
     words = review_words(ProcessReview(ENSEMBLE, "zk-1", None, True, gates, None, ("ps \x1b[31m",)))
     assert words.splitlines() == [
@@ -58,7 +58,7 @@ def test_what_stands_in_the_way() -> None:
 
 
 def test_events_as_they_happen(capsys: pytest.CaptureFixture[str]) -> None:
-    event = Event(1, 0.0, "rejoined", "zk-1 is \x1b[2J back", data={"seconds": 5.25})
+    event = JournalEvent(1, 0.0, "rejoined", "zk-1 is \x1b[2J back", data={"seconds": 5.25})
     teller("text")(event)
     teller("text")(replace(event, data={}))
     first, second = capsys.readouterr().out.splitlines()

@@ -11,8 +11,8 @@ from tests.ui.fakes import WALL, World
 from zktui.cli.handlers.incident import IncidentRequest, incident
 from zktui.core.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.model.run import Event
-from zktui.maintenance.state.journal import FileJournal, path_for
+from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.state.journal import FileJournal, get_journal_path
 
 
 def line(member: int, second: float, text: str) -> LogLine:
@@ -35,10 +35,10 @@ async def world() -> World:
 async def test_a_timeline_with_the_lines_behind_each_entry(
     world: World, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    journal = FileJournal(path_for(tmp_path, "20260921-140320-aaaa"))
+    journal = FileJournal(get_journal_path(tmp_path, "20260921-140320-aaaa"))
     plan = {"run": "20260921-140320-aaaa", "who": "ann@desk/1 (x)", "nodes": ["node-3"]}
-    journal.append(Event(0, WALL - 590, "plan", "planned", data=plan))
-    journal.append(Event(0, WALL - 582, "evict", "evicting zk-2", pod="zk-2"))
+    journal.append(JournalEvent(0, WALL - 590, "plan", "planned", data=plan))
+    journal.append(JournalEvent(0, WALL - 582, "evict", "evicting zk-2", pod="zk-2"))
     journal.close()
     code = await incident(world.session(tmp_path), IncidentRequest(utc=True, lines=1))
     out, err = capsys.readouterr()

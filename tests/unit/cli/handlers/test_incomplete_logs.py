@@ -18,8 +18,8 @@ from zktui.core.interfaces import LogBatch, LogRange
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.maintenance.model.run import Event
-from zktui.maintenance.state.journal import FileJournal, path_for
+from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.state.journal import FileJournal, get_journal_path
 from zktui.tui.logs.markers import Happenings
 
 CONTAINER = "kubernetes-zookeeper"
@@ -85,8 +85,8 @@ async def test_a_rotated_log_is_reported_by_every_command(
     world: World, kubelet: KubeletLogs, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     kubelet.truncated = "it begins late"
-    journal = FileJournal(path_for(tmp_path, "20260921-130000-aaaa"))
-    journal.append(Event(0, WALL - 3000, "done", "ended before the first line of the log"))
+    journal = FileJournal(get_journal_path(tmp_path, "20260921-130000-aaaa"))
+    journal.append(JournalEvent(0, WALL - 3000, "done", "ended before the first line of the log"))
     journal.close()
     session = world.session(tmp_path)
     assert await incident(session, IncidentRequest()) == 1

@@ -20,8 +20,8 @@ from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.logs.parser import LogLevel
 from zktui.logs.pattern import SearchQuery
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.model.run import Event
-from zktui.maintenance.state.journal import FileJournal, path_for
+from zktui.maintenance.model.run import JournalEvent
+from zktui.maintenance.state.journal import FileJournal, get_journal_path
 from zktui.session import Session
 from zktui.util import terminal
 from zktui.util.errors import NoEnsembleError, UsageError, ZktuiError
@@ -167,12 +167,12 @@ async def test_the_time_of_a_maintenance_with_its_steps(
     session: Session, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     began = WALL - 600
-    path = path_for(tmp_path, "20260921-140320-aaaa")
+    path = get_journal_path(tmp_path, "20260921-140320-aaaa")
     path.parent.mkdir(parents=True, exist_ok=True)
     journal = FileJournal(path)
     for second, kind, text in ((8.0, "plan", "planned"), (10.5, "evict", "evicting zk-1"), (12.0, "renew", "renewed")):
-        journal.append(Event(0, began + second, kind, text))
-    journal.append(Event(0, began + 13.0, "done", "all is done"))
+        journal.append(JournalEvent(0, began + second, kind, text))
+    journal.append(JournalEvent(0, began + 13.0, "done", "all is done"))
     journal.close()
     _, rows, err = await printed(session, capsys, run="last")
     assert [" ".join(row.split()[1:4]) for row in rows] == [

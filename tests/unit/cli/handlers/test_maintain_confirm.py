@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from tests.ui.maintenance import run_states as states
 from zktui.cli.handlers import maintain
 from zktui.core.kube.objects import PodKey
-from zktui.maintenance.model.run import Finding, Level, PodVerdict, Verdict
+from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, PodDrainVerdict
 
 
 @pytest.mark.parametrize(("typed", "yes"), [("yes", True), ("y", False), (None, False)])
@@ -20,9 +20,9 @@ async def test_it_names_the_servers_whose_quorum_nobody_guards(
 
     monkeypatch.setattr(maintain, "read_line", read_line)
     text = "looks like a ZooKeeper server: once evicted it never comes back"
-    told = Finding(Level.WARN, text, code="unknown-zookeeper:a/zoo", acknowledge=True)
+    told = Finding(FindingLevel.WARN, text, code="unknown-zookeeper:a/zoo", needs_acknowledgment=True)
     first, *rest = states.review().nodes
-    first = replace(first, others=(PodVerdict(PodKey("a", "zoo", "u"), Verdict.EVICT, (told,)),))
+    first = replace(first, others=(PodDrainVerdict(PodKey("a", "zoo", "u"), DrainAction.EVICT, (told,)),))
     plan = replace(states.review(), nodes=(first, *rest))
     assert await maintain._confirmed(plan) is yes  # pyright: ignore[reportPrivateUsage]  # the question alone
     asked = capsys.readouterr().out

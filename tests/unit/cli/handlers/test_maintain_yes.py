@@ -13,4 +13,4 @@ def test_a_budget_that_can_never_open_is_accepted_with_yes_alone(yes: bool) -> N
     """As kubectl drain, it then waits for somebody who opens it."""
     request = Request(("node-1",), DRAIN, yes=yes, plan_only=True)
     found = planned(world(web_budget=0), ("node-1",), options_of(request, 1))
-    assert found.go and [finding.code for finding in found.unacknowledged] == ([] if yes else ["budget-never"])
+    assert found.can_start and [finding.code for finding in found.unacknowledged] == ([] if yes else ["budget-never"])

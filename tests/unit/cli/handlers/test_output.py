@@ -14,11 +14,12 @@ from zktui.cli.main import main
 from zktui.cli.parser import as_kubectl, parser
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.run import (
-    Event,
     Finding,
+    FindingLevel,
     Gate,
     GateName,
-    Level,
+    GateStatus,
+    JournalEvent,
     NodePlan,
     NodeRun,
     NodeStep,
@@ -28,7 +29,6 @@ from zktui.maintenance.model.run import (
     PodStep,
     Run,
     RunStatus,
-    Standing,
 )
 from zktui.util.text import format_age, format_count, sanitize
 
@@ -39,7 +39,7 @@ def plan(*findings: Finding) -> Plan:
 
 def run(status: RunStatus, *gates: Gate) -> Run:
     pod = PodRun(PodKey("default", "zk-0", "u"), True, PodStep.GATE, gates=gates)
-    return Run("r", plan(), status, (NodeRun("node-1", "n1", NodeStep.CLAIM, (pod,)),))
+    return Run("r", plan(), status, (NodeRun("node-1", "n1", NodeStep.ACQUIRE, (pod,)),))
 
 
 @pytest.mark.parametrize(
@@ -155,8 +155,8 @@ def test_counting() -> None:
     )
 
 
-CLOSED = Gate(GateName.BUDGET, Standing.BLOCKED, "allows 0", 0.0)
-OPEN = Gate(GateName.BUDGET, Standing.OK, "allows 1", 0.0)
+CLOSED = Gate(GateName.BUDGET, GateStatus.BLOCKED, "allows 0", 0.0)
+OPEN = Gate(GateName.BUDGET, GateStatus.OK, "allows 1", 0.0)
 
 
 @pytest.mark.parametrize(
@@ -174,10 +174,10 @@ def test_exit_codes_of_a_run(ended: Run, interrupted: bool, code: int) -> None:
     assert exit_code(ended, interrupted=interrupted) == code
 
 
-STOP = Finding(Level.STOP, "no quorum", "bring it back", "no-quorum")
-DENIED = Finding(Level.STOP, "not permitted: patch nodes", "", "permission")
-DEGRADED = Finding(Level.WARN, "2 of 3 voters serve", "", "degraded")
-CLOSED = Finding(Level.WARN, "The run would wait before evicting zk-1", "", "gate-closed")
+STOP = Finding(FindingLevel.STOP, "no quorum", "bring it back", "no-quorum")
+DENIED = Finding(FindingLevel.STOP, "not permitted: patch nodes", "", "permission")
+DEGRADED = Finding(FindingLevel.WARN, "2 of 3 voters serve", "", "degraded")
+CLOSED = Finding(FindingLevel.WARN, "The run would wait before evicting zk-1", "", "gate-closed")
 
 
 @pytest.mark.parametrize(
@@ -199,6 +199,6 @@ def test_go_or_no_go(findings: tuple[Finding, ...], code: int, last: str) -> Non
 
 
 def test_a_line_of_the_journal_obeys_nothing() -> None:
-    shown = line(Event(1, 1_700_000_000.0, "note", "pod \x1b[2Jgone"))
+    shown = line(JournalEvent(1, 1_700_000_000.0, "note", "pod \x1b[2Jgone"))
     assert shown.endswith("  pod ␛[2Jgone")
     assert len(shown.split("  ")[0]) == len("10:21:02")

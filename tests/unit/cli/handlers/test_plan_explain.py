@@ -10,8 +10,8 @@ from tests.unit.maintenance.plans import ALL, DRAIN, budgets, planned, world
 from zktui.cli.handlers import plan_explain
 from zktui.cli.handlers.maintain import go_or_no_go
 from zktui.cli.handlers.plan import document, text, verdict
-from zktui.maintenance.model.run import Finding, Level
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
+from zktui.maintenance.model.run import Finding, FindingLevel
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 
 
 def test_explain_tells_each_landing_each_gate_and_each_step() -> None:
@@ -57,7 +57,7 @@ def test_members_of_several_namespaces_are_told_apart() -> None:
     found = planned(world(), ("node-2",))
     (node,) = found.nodes
     (member,) = node.members
-    lost = replace(member, findings=(Finding(Level.WARN, "its data is lost"),))
+    lost = replace(member, findings=(Finding(FindingLevel.WARN, "its data is lost"),))
     other = replace(lost, pod=member.pod._replace(namespace="other"), findings=())
     assert f"! {member.pod.name}" not in text(replace(found, nodes=(replace(node, members=(lost,)),)))
     told = text(replace(found, nodes=(replace(node, members=(lost, other)),)))
@@ -101,8 +101,8 @@ def test_the_document_has_the_steps_and_who_feels_them() -> None:
 def test_what_could_not_be_read_is_neither_none_nor_nowhere() -> None:
     """A missing right on budgets is not "no budget", on nodes not "nowhere to land", on pods not "no member"."""
 
-    def denied(facts: Facts) -> Facts:
-        forbidden = Reading[Any](facts.at, None, "forbidden", denied=True)
+    def denied(facts: ClusterSnapshot) -> ClusterSnapshot:
+        forbidden = Observation[Any](facts.at, None, "forbidden", denied=True)
         return replace(facts, nodes=forbidden, budgets=dict.fromkeys(facts.budgets, forbidden))
 
     found = planned(world(), ("node-2",), edit=denied)
@@ -113,9 +113,9 @@ def test_what_could_not_be_read_is_neither_none_nor_nowhere() -> None:
     (member,) = node["members"]
     assert (member["landing"], member["waitsForUncordon"], member["disruptionsAllowed"]) == (None, None, None)
 
-    def unlisted(facts: Facts) -> Facts:
-        forbidden = Reading[Any](facts.at, None, "forbidden", denied=True)
-        return replace(facts, on_node={"node-2": forbidden}, pods=dict.fromkeys(facts.pods, forbidden))
+    def unlisted(facts: ClusterSnapshot) -> ClusterSnapshot:
+        forbidden = Observation[Any](facts.at, None, "forbidden", denied=True)
+        return replace(facts, pods_by_node={"node-2": forbidden}, pods=dict.fromkeys(facts.pods, forbidden))
 
     found = planned(world(), ("node-2",), edit=unlisted)
     assert "no member of the ensemble runs here" not in text(found)

@@ -23,7 +23,7 @@ async def paused(tmp_path):
     yield table, engine
     prompting.cancel()
     await asyncio.wait({prompting})
-    await table.finish(table.desk.leave())
+    await table.finish(table.desk.detach())
 
 
 @pytest.fixture

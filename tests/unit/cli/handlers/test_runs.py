@@ -10,7 +10,7 @@ import pytest
 from zktui.cli.handlers.probe import gap_document, gap_line
 from zktui.cli.handlers.runs import RunsRequest, runs
 from zktui.core.interfaces import ProbeGap
-from zktui.maintenance.model.run import Event
+from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import FileJournal
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, UsageError
 
@@ -19,9 +19,9 @@ T0 = 1_800_000_000.0
 
 def written(folder: Path, run: str, *, node: str = "node-1", end: str = "done") -> None:
     journal = FileJournal(folder / "runs" / f"{run}.jsonl")
-    journal.append(Event(0, T0, "plan", "maintenance", data={"run": run, "who": "ann", "nodes": [node]}))
+    journal.append(JournalEvent(0, T0, "plan", "maintenance", data={"run": run, "who": "ann", "nodes": [node]}))
     if end:
-        journal.append(Event(0, T0 + 90, end, "The end.", data={"cordoned": [] if end == "done" else [node]}))
+        journal.append(JournalEvent(0, T0 + 90, end, "The end.", data={"cordoned": [] if end == "done" else [node]}))
     journal.close()
 
 

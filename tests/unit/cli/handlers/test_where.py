@@ -20,13 +20,13 @@ from zktui.cli.main import main
 from zktui.cli.parser import parser
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
-from zktui.maintenance.model.read_errors import Unread
-from zktui.maintenance.model.run import Hold, HoldKind, NodeRun, NodeStep, Options, RunStatus, Unfinished
-from zktui.maintenance.resume.from_journals import Remembered
+from zktui.maintenance.model.read_errors import ReadFailure
+from zktui.maintenance.model.run import Hold, HoldKind, NodeRun, NodeStep, Options, RunStatus, UnfinishedRun
+from zktui.maintenance.resume.from_journals import JournaledRun
 from zktui.util.errors import BlockedError, NotPermittedError, UsageError
 
 NOW = 1_800_000_000.0
-RUN = Unfinished(
+RUN = UnfinishedRun(
     run_id="20261123-210635-ab12",
     namespace="default",
     holder="ann@laptop/1 (20261123-210635-ab12)",
@@ -40,22 +40,22 @@ RUN = Unfinished(
         NodeRun("node-3", "n3"),
     ),
     cordoned=("node-2",),
-    away=("zk-1",),
+    members_down=("zk-1",),
     note="new kernel",
     options=Options(hold=Hold(HoldKind.SECONDS, 1.0)),
     free=True,
     wait=0.0,
-    word="",
+    confirmation="",
     next_step="Continue draining node-2: wait until zk-1 has left.",
-    by_hand=("kubectl uncordon node-2",),
+    manual_commands=("kubectl uncordon node-2",),
 )
-ANOTHERS = replace(RUN, free=False, wait=40.0, word=RUN.run_id)
-ALIVE = replace(RUN, free=False, wait=None, word=RUN.run_id)
+ANOTHERS = replace(RUN, free=False, wait=40.0, confirmation=RUN.run_id)
+ALIVE = replace(RUN, free=False, wait=None, confirmation=RUN.run_id)
 PLACE = ClusterContext("staging", "c", "https://staging:6443", "ann", "default", "/home/ann/.kube/config")
 EMPTY = Overview(PLACE)
-LEASE = Unread("the lease default/zktui-maintenance", 'cannot get resource "leases"', denied=True)
-SILENT = Unread("nodes", "no answer in 10 s")
-IN_PROD = Remembered(
+LEASE = ReadFailure("the lease default/zktui-maintenance", 'cannot get resource "leases"', denied=True)
+SILENT = ReadFailure("nodes", "no answer in 10 s")
+IN_PROD = JournaledRun(
     "20261123-210635-ab12",
     dataclasses.replace(PLACE, context="prod", server="https://prod:6443"),
     "ann@laptop/1",
@@ -64,8 +64,8 @@ IN_PROD = Remembered(
     ("node-2",),
     frozenset({"zoo"}),
     NOW - 90,
-    under_way=False,
-    over=Path("/state/runs/20261123-210635-ab12.over"),
+    in_progress=False,
+    ended_marker=Path("/state/runs/20261123-210635-ab12.over"),
 )
 
 
@@ -110,7 +110,7 @@ def test_a_person_in_a_hurry_is_told_everything() -> None:
         ),
     ],
 )
-def test_whose_it_is(run: Unfinished, words: str) -> None:
+def test_whose_it_is(run: UnfinishedRun, words: str) -> None:
     assert standing(run, NOW).startswith(words)
 
 
@@ -122,7 +122,7 @@ def test_whose_it_is(run: Unfinished, words: str) -> None:
         (replace(RUN, nodes=RUN.nodes[:1]), "every node is done, and it was not ended"),
     ],
 )
-def test_how_it_stands(run: Unfinished, words: str) -> None:
+def test_how_it_stands(run: UnfinishedRun, words: str) -> None:
     assert headline(run) == words
 
 
@@ -130,7 +130,7 @@ def test_anothers_run_takes_its_id() -> None:
     told = describe(ANOTHERS, NOW)
     assert f"zktui resume --take-over {RUN.run_id}" in told
     assert "zktui resume" not in describe(ALIVE, NOW), "it goes on where it is"
-    refused = replace(RUN, refused="The state of the run is corrupted.")
+    refused = replace(RUN, blocking_reason="The state of the run is corrupted.")
     over = replace(RUN, status=RunStatus.ABORTED)
     assert "It is over. Once uncordoned, as below, it leaves nothing: node-2" in describe(over, NOW)
     assert "To end it" not in describe(over, NOW), "it was ended, and ending it once more changes nothing"
@@ -192,13 +192,13 @@ def test_resume_does_not_call_finished_what_it_may_not_see() -> None:
     with pytest.raises(NotPermittedError, match=r"Whether anything is unfinished is not known.*cannot get"):
         not_here(replace(EMPTY, unread=(LEASE,)), Taking())
     with pytest.raises(BlockedError, match=f"Run {RUN.run_id} can't be resumed"):
-        not_here(replace(EMPTY, unread=(LEASE,), remembered=(replace(IN_PROD, here=True),)), Taking())
+        not_here(replace(EMPTY, unread=(LEASE,), remembered=(replace(IN_PROD, in_this_cluster=True),)), Taking())
     not_here(EMPTY, Taking())
 
 
 def test_nothing_in_it_is_obeyed_by_a_terminal() -> None:
     evil = "\x1b[2J\u202e\r"
-    told = describe(replace(RUN, note=evil, message=evil, holder=evil, next_step=evil, by_hand=(evil,)), NOW)
+    told = describe(replace(RUN, note=evil, message=evil, holder=evil, next_step=evil, manual_commands=(evil,)), NOW)
     assert "\x1b" not in told and "\u202e" not in told and "\r" not in told
 
 
@@ -230,12 +230,12 @@ def test_which_run_is_meant() -> None:
         (ANOTHERS, Taking(yes=True), BlockedError, f"zktui resume --take-over {RUN.run_id}"),
         (ANOTHERS, Taking(yes=True, ending=True), BlockedError, f"zktui abort --take-over {RUN.run_id}"),
         (RUN, Taking(), UsageError, "no terminal to ask"),
-        (replace(RUN, refused="It is corrupted."), Taking(yes=True), BlockedError, "It is corrupted."),
+        (replace(RUN, blocking_reason="It is corrupted."), Taking(yes=True), BlockedError, "It is corrupted."),
         (replace(RUN, options=Options()), Taking(yes=True), UsageError, "asks before it uncordons"),
     ],
 )
 def test_what_is_refused_without_a_terminal(
-    run: Unfinished, taking: Taking, error: type[Exception], words: str
+    run: UnfinishedRun, taking: Taking, error: type[Exception], words: str
 ) -> None:
     """--yes answers the question whether to begin, and nothing else."""
     with pytest.raises(error) as refused:
@@ -249,10 +249,10 @@ def test_what_is_refused_without_a_terminal(
         (RUN, Taking(yes=True)),
         (ANOTHERS, Taking(typed=RUN.run_id)),
         (replace(RUN, options=Options()), Taking(yes=True, hold=Hold(HoldKind.SECONDS, 0.0))),
-        (replace(RUN, options=Options(), refused="It is corrupted."), Taking(yes=True, ending=True)),
+        (replace(RUN, options=Options(), blocking_reason="It is corrupted."), Taking(yes=True, ending=True)),
     ],
 )
-def test_what_is_not_refused(run: Unfinished, taking: Taking) -> None:
+def test_what_is_not_refused(run: UnfinishedRun, taking: Taking) -> None:
     refuse(run, taking)
 
 
@@ -270,14 +270,14 @@ def test_flags() -> None:
 class Watching:
     """A desk whose looks find this, one after another: a run, or what could not be read."""
 
-    def __init__(self, *looks: Unfinished | Unread | None) -> None:
+    def __init__(self, *looks: UnfinishedRun | ReadFailure | None) -> None:
         self.looks = list(looks)
-        self.unread: tuple[Unread, ...] = ()
+        self.read_failures: tuple[ReadFailure, ...] = ()
 
-    async def unfinished(self) -> tuple[Unfinished, ...]:
+    async def list_unfinished(self) -> tuple[UnfinishedRun, ...]:
         found = self.looks.pop(0)
-        self.unread = (found,) if isinstance(found, Unread) else ()
-        return (found,) if isinstance(found, Unfinished) else ()
+        self.read_failures = (found,) if isinstance(found, ReadFailure) else ()
+        return (found,) if isinstance(found, UnfinishedRun) else ()
 
 
 async def test_a_lease_that_is_not_read_once_is_watched_on(

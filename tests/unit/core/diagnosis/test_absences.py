@@ -19,7 +19,7 @@ from zktui.core.kube.objects import Node, OwnerReference, Pod
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
 from zktui.maintenance.model.run import Hold, HoldKind, Options, RunStatus
-from zktui.maintenance.service import Desk
+from zktui.maintenance.service import MaintenanceService
 
 ENSEMBLE = make_ensemble()
 PENDING = make_pod("zk-1", phase="Pending")
@@ -146,10 +146,12 @@ async def test_a_run_quotes_why_the_pod_is_not_recreated(tmp_path: Path, is_hung
     events.is_hung = is_hung
     table.world.control = lambda: None
     ports = (table.cluster, table.members, table.clock, table.view)
-    desk = Desk(*ports, state_folder=tmp_path, holder="ann", read_only=False, logs=FakeLogs(), objects=events)
+    desk = MaintenanceService(
+        *ports, state_folder=tmp_path, holder="ann", read_only=False, logs=FakeLogs(), objects=events
+    )
     options = Options(ignore_daemonsets=True, timeout=30.0, hold=Hold(HoldKind.SECONDS, 0.0))
     before = asyncio.all_tasks()
-    engine = desk.begin(await table.finish(desk.review(["node-2"], options)))
+    engine = desk.start(await table.finish(desk.review(["node-2"], options)))
     if not is_hung:
         await table.clock.until(lambda: "FailedCreate" in engine.run.message)
         assert engine.run.status is RunStatus.RUNNING

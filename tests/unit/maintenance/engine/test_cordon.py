@@ -12,22 +12,28 @@ from tests.unit.maintenance.engine.test_state_machine import QUICK, Stage, both,
 from tests.unit.maintenance.schedules.runner import HOLDER
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Node, Taint
-from zktui.maintenance.engine.finish import words_left_behind
-from zktui.maintenance.engine.state_machine import begin
+from zktui.maintenance.engine.finish import describe_leftovers
+from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, Options, RunStatus
 from zktui.maintenance.state.effects import Change, CordonNode
-from zktui.maintenance.state.node_annotations import KEEP, on_cordon, on_uncordon, run_of, undo_by_hand
+from zktui.maintenance.state.node_annotations import (
+    AUTOSCALER_ANNOTATIONS,
+    build_cordon_annotations,
+    build_uncordon_annotations,
+    format_uncordon_commands,
+    get_cordon_run_id,
+)
 
 RUN = "zktui/run"
-SCALE_DOWN, DO_NOT_DISRUPT = KEEP
+SCALE_DOWN, DO_NOT_DISRUPT = AUTOSCALER_ANNOTATIONS
 
 
 def ahead(when: Callable[[Stage], None] = lambda _: None, options: Options = QUICK) -> Stage:
     """A run of node-4 and then node-2, in which node-2 is to be cordoned ahead."""
     made = stage(("node-4", "node-2"), when, options)
     first, second = made.plan.nodes
-    made.plan = replace(made.plan, nodes=(replace(first, ahead=("node-2",)), second))
-    made.first.state = begin("run-1", made.plan, (made.world.ensemble(),), HOLDER)
+    made.plan = replace(made.plan, nodes=(replace(first, cordon_ahead=("node-2",)), second))
+    made.first.state = create_state("run-1", made.plan, (made.world.ensemble(),), HOLDER)
     return made
 
 
@@ -77,13 +83,13 @@ def test_an_abort_names_the_node_that_was_cordoned_ahead() -> None:
     when = once(in_step(NodeStep.HOLD), lambda s: s.order(CommandKind.ABORT))
     run = ahead(when, replace(QUICK, hold=Hold(HoldKind.ASK))).play().state.run
     assert set(run.cordoned) == {"node-4", "node-2"}
-    assert "kubectl uncordon node-4 node-2" in words_left_behind(run)
+    assert "kubectl uncordon node-4 node-2" in describe_leftovers(run)
 
 
 def test_an_abort_names_what_still_holds_autoscalers_off() -> None:
     when = once(in_step(NodeStep.HOLD), lambda s: s.order(CommandKind.ABORT))
     options = replace(QUICK, hold=Hold(HoldKind.ASK), keep_node=True)
-    message = words_left_behind(stage(("node-4",), when, options).play().state.run)
+    message = describe_leftovers(stage(("node-4",), when, options).play().state.run)
     assert (
         f"kubectl uncordon node-4; kubectl annotate nodes node-4 {RUN}-" in message and f"{DO_NOT_DISRUPT}-" in message
     )
@@ -190,32 +196,37 @@ def test_autoscalers_are_asked_to_spare_the_node_and_what_they_were_told_before_
 
 
 def test_without_being_asked_no_autoscaler_is_told_anything() -> None:
-    assert set(on_cordon(Node("n", "u"), "r", keep=False)) == {RUN}
+    assert set(build_cordon_annotations(Node("n", "u"), "r", keep_node=False)) == {RUN}
 
 
 def test_an_annotation_that_somebody_changed_meanwhile_stays_theirs() -> None:
-    put = on_cordon(Node("n", "u"), "r", keep=True)
+    put = build_cordon_annotations(Node("n", "u"), "r", keep_node=True)
     there = {key: value for key, value in put.items() if value is not None} | {DO_NOT_DISRUPT: "no longer"}
-    undone = on_uncordon(Node("n", "u", annotations=there))
+    undone = build_uncordon_annotations(Node("n", "u", annotations=there))
     assert undone == {RUN: None, "zktui/kept": None, SCALE_DOWN: None}
 
 
 @pytest.mark.parametrize("kept", ["", "[]", "7", "{", '{"app": "x"}', '{"karpenter.sh/do-not-disrupt": 5}'])
 def test_an_annotation_that_is_not_ours_to_read_puts_nothing_back(kept: str) -> None:
-    annotations = {**KEEP, "zktui/kept": kept, RUN: "r"}
-    assert on_uncordon(Node("n", "u", annotations=annotations)) == {RUN: None, "zktui/kept": None}
+    annotations = {**AUTOSCALER_ANNOTATIONS, "zktui/kept": kept, RUN: "r"}
+    assert build_uncordon_annotations(Node("n", "u", annotations=annotations)) == {RUN: None, "zktui/kept": None}
 
 
 def test_a_run_is_read_off_a_node_only_while_that_is_cordoned() -> None:
     node = Node("n", "u", unschedulable=True, annotations={RUN: "r"})
-    assert run_of(node) == "r"
-    assert run_of(replace(node, unschedulable=False)) == ""
+    assert get_cordon_run_id(node) == "r"
+    assert get_cordon_run_id(replace(node, unschedulable=False)) == ""
 
 
 def test_what_undoes_our_cordons_by_hand() -> None:
-    assert undo_by_hand((), keep=True) == ()
-    assert undo_by_hand(("a", "b"), keep=False) == ("kubectl uncordon a b", "kubectl annotate nodes a b zktui/run-")
-    assert undo_by_hand(("a",), keep=True)[1].endswith(f"{RUN}- zktui/kept- {SCALE_DOWN}- {DO_NOT_DISRUPT}-")
+    assert format_uncordon_commands((), keep_node=True) == ()
+    assert format_uncordon_commands(("a", "b"), keep_node=False) == (
+        "kubectl uncordon a b",
+        "kubectl annotate nodes a b zktui/run-",
+    )
+    assert format_uncordon_commands(("a",), keep_node=True)[1].endswith(
+        f"{RUN}- zktui/kept- {SCALE_DOWN}- {DO_NOT_DISRUPT}-"
+    )
 
 
 @pytest.mark.parametrize("again", [False, True])

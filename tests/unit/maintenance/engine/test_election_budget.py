@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.test_state_machine import QUICK, Stage, stage
 from tests.unit.maintenance.schedules.runner import HOLDER, read
-from zktui.maintenance.engine.state_machine import begin
+from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.run import CommandKind, RunStatus
-from zktui.maintenance.planner.build_plan import plan
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.planner.build_plan import build_plan
+from zktui.maintenance.snapshot.scope import SnapshotScope
 
 
 def led_by(
@@ -22,10 +22,10 @@ def led_by(
     made = stage(nodes, when)
     lead(made, name)
     ensemble = made.world.ensemble()
-    scope = Scope((ensemble,), tuple(made.world.nodes), decide=True, select=True)
+    scope = SnapshotScope((ensemble,), tuple(made.world.nodes), for_gates=True, for_drain_filters=True)
     options = replace(QUICK, acknowledged=accepted)
-    made.plan = plan(read(made.world, scope), nodes, options, 0, (ensemble,))
-    made.state = begin("run-1", made.plan, (ensemble,), HOLDER)
+    made.plan = build_plan(read(made.world, scope), nodes, options, 0, (ensemble,))
+    made.state = create_state("run-1", made.plan, (ensemble,), HOLDER)
     return made
 
 
@@ -40,7 +40,7 @@ def elected(name: str) -> Callable[[Stage], None]:
     done: list[str] = []
 
     def when(made: Stage) -> None:
-        if made.state.facts is not None and not done:
+        if made.state.snapshot is not None and not done:
             done.append(name)
             lead(made, name)
 

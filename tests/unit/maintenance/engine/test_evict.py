@@ -12,11 +12,11 @@ from tests.unit.maintenance.engine.test_state_machine import QUICK, Stage, in_st
 from tests.unit.maintenance.schedules.runner import HOLDER, read
 from tests.unit.maintenance.sim.cluster import World
 from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause
-from zktui.maintenance.engine.finish import words_left_behind
-from zktui.maintenance.engine.state_machine import begin
+from zktui.maintenance.engine.finish import describe_leftovers
+from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunStatus
-from zktui.maintenance.planner.build_plan import plan
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.planner.build_plan import build_plan
+from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Change, EvictPod
 
 WEBHOOK = 'admission webhook "keeper.example" denied the request: the operator moves it itself'
@@ -46,11 +46,11 @@ def test_everything_is_read_again_right_before_each_eviction_and_after_each_refu
     ages: list[float] = []
 
     def when(s: Stage) -> None:
-        busy = s.state.busy
-        if isinstance(busy, EvictPod) and s.state.facts is not None and s.state.scope is not None:
-            assert s.state.scope.decide
-            facts = s.state.facts
-            members = [facts.reports[p.uid].at for p in facts.members_pods(s.state.ensembles[0])]
+        busy = s.state.pending_effect
+        if isinstance(busy, EvictPod) and s.state.snapshot is not None and s.state.scope is not None:
+            assert s.state.scope.for_gates
+            facts = s.state.snapshot
+            members = [facts.reports[p.uid].at for p in facts.get_member_pods(s.state.ensembles[0])]
             budgets = facts.budgets["default"].at
             ages.append(s.now - min(facts.pods[s.state.ensembles[0].key].at, budgets, *members))
 
@@ -96,7 +96,7 @@ def test_a_missing_right_ends_the_run_with_verb_and_resource() -> None:
     made.play()
     assert made.state.run.status is RunStatus.FAILED
     assert "not permitted to create pods/eviction" in made.state.run.message
-    assert "kubectl uncordon node-1" in words_left_behind(made.state.run)
+    assert "kubectl uncordon node-1" in describe_leftovers(made.state.run)
 
 
 def test_a_blocked_member_does_not_keep_another_ensembles_from_going() -> None:
@@ -105,9 +105,9 @@ def test_a_blocked_member_does_not_keep_another_ensembles_from_going() -> None:
     world = made.world
     World(made.rng, 3, ordered=False, beside=world, name="keeper", scatter=False)
     ensembles = made.ensembles
-    facts = read(world, Scope(ensembles, tuple(world.nodes), decide=True, select=True))
-    made.plan = plan(facts, ("node-2",), QUICK, 0, ensembles)
-    made.first.state = begin("run-1", made.plan, ensembles, HOLDER)
+    facts = read(world, SnapshotScope(ensembles, tuple(world.nodes), for_gates=True, for_drain_filters=True))
+    made.plan = build_plan(facts, ("node-2",), QUICK, 0, ensembles)
+    made.first.state = create_state("run-1", made.plan, ensembles, HOLDER)
     frozen = world.named("zk-0")
     assert frozen is not None
     made.when = once(in_step(NodeStep.DRAIN), lambda s: s.world.freeze(frozen, 20))

@@ -8,17 +8,17 @@ from tests.unit.maintenance.schedules.operators import Operator
 from tests.unit.maintenance.schedules.runner import Schedule
 from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.run import NodeStep, RunStatus
-from zktui.maintenance.state.effects import Input, Replied
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.state.effects import Input, ReplyInput
+from zktui.maintenance.state.run_state import MachineState
 
 
 def test_its_cordon_is_named_though_it_is_another_s_now() -> None:
     """The journal's failure is the last that is heard: it must not take the place of what was about to be said."""
     played = Schedule(3, nodes=1, ordered=False)
 
-    def strike(op: Operator, before: State, event: Input) -> None:
+    def strike(op: Operator, before: MachineState, event: Input) -> None:
         node, leases = op.state.run.node, played.world.leases
-        if isinstance(event, Replied) and isinstance(event.reply, Rejection):
+        if isinstance(event, ReplyInput) and isinstance(event.reply, Rejection):
             op.disk_full = True
         elif node is not None and node.step is NodeStep.HOLD and leases["default"].holder != "bob":
             leases["default"] = replace(leases["default"], holder="bob", resource_version="taken")

@@ -11,7 +11,7 @@ from tests.unit.maintenance.sim.fakes import bench
 from zktui.cli.handlers.maintain import exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.maintenance.model.run import Command, CommandKind, Hold, HoldKind, NodeStep, RunStatus
+from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunCommand, RunStatus
 
 OPTIONS = replace(QUICK, hold=Hold(HoldKind.SECONDS, 20.0))
 
@@ -60,7 +60,7 @@ async def test_the_timeout_ends_the_wait_with_the_node_cordoned(tmp_path):
 async def test_only_the_typed_name_overrides_it(tmp_path):
     table, engine = await switch_off_during_hold(tmp_path)
     await pass_time(table)
-    engine.command(Command(CommandKind.UNCORDON))
+    engine.command(RunCommand(CommandKind.UNCORDON))
     await pass_time(table, 5)
     assert is_waiting(table)
     prompt = find_prompt(engine.run)
@@ -73,7 +73,7 @@ async def test_only_the_typed_name_overrides_it(tmp_path):
 @pytest.mark.parametrize("command", [CommandKind.UNCORDON, CommandKind.SKIP])
 async def test_a_hold_that_the_operator_ends_is_checked_too(tmp_path, command):
     table, engine = await switch_off_during_hold(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
-    engine.command(Command(command))
+    engine.command(RunCommand(command))
     await pass_time(table)
     assert is_waiting(table)
 
@@ -81,8 +81,8 @@ async def test_a_hold_that_the_operator_ends_is_checked_too(tmp_path, command):
 async def test_a_resumed_run_checks_again(tmp_path):
     table, _ = await switch_off_during_hold(tmp_path)
     await pass_time(table)
-    await table.finish(table.desk.leave())
-    (unfinished,) = await table.finish(table.desk.unfinished())
+    await table.finish(table.desk.detach())
+    (unfinished,) = await table.finish(table.desk.list_unfinished())
     engine = await table.finish(table.desk.resume(unfinished))
     await pass_time(table)
     assert is_waiting(table)

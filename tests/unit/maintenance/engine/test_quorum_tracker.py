@@ -11,17 +11,17 @@ from tests.unit.maintenance.sim.fakes import Bench, bench
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.maintenance.engine.quorum_tracker import who_serves
+from zktui.maintenance.engine.quorum_tracker import describe_quorum
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.run import Event, Hold, HoldKind, Options, RunStatus
+from zktui.maintenance.model.run import Hold, HoldKind, JournalEvent, Options, RunStatus
 
 QUICK = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 5.0))
 
 
 async def begun(table: Bench, *nodes: str) -> Engine:
     plan = await table.finish(table.desk.review(nodes, QUICK))
-    assert plan.go, plan.stops
-    return table.desk.begin(plan)
+    assert plan.can_start, plan.stops
+    return table.desk.start(plan)
 
 
 async def ended(table: Bench) -> None:
@@ -30,7 +30,7 @@ async def ended(table: Bench) -> None:
     assert run.status is RunStatus.DONE, run.message
 
 
-def quorums(engine: Engine) -> list[Event]:
+def quorums(engine: Engine) -> list[JournalEvent]:
     return [event for event in engine.journal.events if event.kind == "quorum"]
 
 
@@ -50,7 +50,7 @@ def quorums(engine: Engine) -> list[Event]:
 )
 def test_a_count_is_told_only_where_it_is_an_answer(quorum: QuorumStatus, told: str) -> None:
     """Readings that come late on a busy machine are no outage, and the journal may not read like one."""
-    assert who_serves(quorum) == told
+    assert describe_quorum(quorum) == told
 
 
 def follower_node(table: Bench) -> str:
@@ -61,14 +61,14 @@ async def test_exposed_from_the_first_voter_that_our_eviction_took_until_all_ser
     table = bench(tmp_path)
     engine = await begun(table, follower_node(table))
     await table.clock.until(lambda: engine.run.spare is not None)
-    assert (engine.run.spare, engine.run.exposed_since) == (1, None)
-    await table.clock.until(lambda: engine.run.exposed_since is not None)
-    since = engine.run.exposed_since
+    assert (engine.run.spare, engine.run.degraded_since) == (1, None)
+    await table.clock.until(lambda: engine.run.degraded_since is not None)
+    since = engine.run.degraded_since
     assert engine.run.spare == 0
     assert table.world.deleted_by_us
     await table.clock.until(lambda: engine.run.spare == 1)
     assert since is not None and since < table.clock.now()
-    assert engine.run.exposed_since is None
+    assert engine.run.degraded_since is None
     await ended(table)
 
 
@@ -79,7 +79,7 @@ async def test_a_member_that_others_took_down_spares_one_less_and_is_no_exposure
     victim = next(p for p in table.world.members() if p.uid != table.world.leader)
     table.world.freeze(victim, 3.0)
     await table.clock.until(lambda: engine.run.spare == 0)
-    assert engine.run.exposed_since is None
+    assert engine.run.degraded_since is None
     await ended(table)
 
 
@@ -106,7 +106,7 @@ async def test_what_is_not_read_is_not_known(tmp_path: Path, monkeypatch: pytest
     with monkeypatch.context() as patch:
         patch.setattr(table.cluster, "list_pods", broken)
         await table.clock.until(lambda: engine.run.spare is None)
-        assert engine.run.exposed_since is None, "nothing of ours is away"
+        assert engine.run.degraded_since is None, "nothing of ours is away"
     await table.clock.until(lambda: engine.run.spare == 1)
     await ended(table)
     assert "unknown" in [event.data["health"] for event in quorums(engine)]

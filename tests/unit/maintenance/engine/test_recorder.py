@@ -16,13 +16,13 @@ from zktui.core.interfaces import EventSpec, ProbeGap, ProbeSession, ProbeSummar
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.run import Command, CommandKind, Hold, HoldKind, Options, Run, RunStatus
+from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, Options, Run, RunCommand, RunStatus
 from zktui.maintenance.report.archive import find_runs, list_runs
 from zktui.maintenance.report.as_json import to_document, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
-from zktui.maintenance.report.model import UNATTENDED, Report, report
-from zktui.maintenance.report.outages import BELOW, LEADERLESS
-from zktui.maintenance.service import Desk
+from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport, build_report
+from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS
+from zktui.maintenance.service import MaintenanceService
 
 QUICK = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 1.0))
 ALL = ("node-1", "node-2", "node-3", "node-4")
@@ -78,12 +78,12 @@ class Table(Bench):
         self.board = Board()
         self.desk = self.another_desk()
 
-    def another_desk(self) -> Desk:
+    def another_desk(self) -> MaintenanceService:
         def witness(writes: bool) -> Witness:
             self.witnesses.append(Witness(writes))
             return self.witnesses[-1]
 
-        return Desk(
+        return MaintenanceService(
             self.cluster,
             self.members,
             self.clock,
@@ -91,8 +91,8 @@ class Table(Bench):
             state_folder=self.folder,
             holder="ann@laptop",
             read_only=False,
-            witness=witness,
-            announcer=self.board,
+            probe_factory=witness,
+            event_recorder=self.board,
         )
 
 
@@ -102,8 +102,8 @@ def laid(folder: Path, seed: int = 1) -> Table:
 
 async def begun(table: Table, nodes: tuple[str, ...], options: Options = QUICK, note: str = "") -> Engine:
     plan = await table.finish(table.desk.review(nodes, options))
-    assert plan.go, plan.stops
-    return table.desk.begin(plan, note)
+    assert plan.can_start, plan.stops
+    return table.desk.start(plan, note)
 
 
 async def ended(table: Table) -> Run:
@@ -111,8 +111,8 @@ async def ended(table: Table) -> Run:
     return await table.finish(table.desk.task)
 
 
-def told(engine: Engine) -> Report:
-    return report(engine.journal.events)
+def told(engine: Engine) -> RunReport:
+    return build_report(engine.journal.events)
 
 
 @pytest.mark.parametrize("seed", range(1, 7))
@@ -134,28 +134,28 @@ async def test_the_report_of_a_rolling_maintenance_says_what_has_happened(tmp_pa
     found = told(engine)
 
     assert (found.status, found.cordoned, found.notes) == ("done", (), ("new kernel",))
-    assert found.who.startswith("ann@laptop")
+    assert found.user.startswith("ann@laptop")
     assert found.run_id == engine.run.id
-    assert {(m.pod, m.uid, m.node) for m in found.evicted} == {(name, *was) for name, was in before.items()}
+    assert {(m.pod, m.uid, m.node) for m in found.member_moves} == {(name, *was) for name, was in before.items()}
     after = {p.name: p for p in table.world.members()}
-    for move in found.evicted:
-        assert move.gone is not None and move.rejoined is not None
-        assert move.evicted < move.gone < move.rejoined
-        assert move.answers == (f"evict {move.pod}: 201",)
-        assert move.placed_on == after[move.pod].node
+    for move in found.member_moves:
+        assert move.deleted_at is not None and move.rejoined_at is not None
+        assert move.evicted_at < move.deleted_at < move.rejoined_at
+        assert move.replies == (f"evict {move.pod}: 201",)
+        assert move.new_node == after[move.pod].node
     assert len(found.elections) == table.world.elections == 1
     assert found.elections[0].leader == next(p.name for p in after.values() if p.uid == table.world.leader)
     down = 0.25 * sum(not serving for _, serving in quorum)
-    least, most = found.outage(LEADERLESS)
+    least, most = found.sum_outage_seconds(LEADERLESS)
     assert most is not None
     assert least - 0.25 <= down <= most + 0.25, "the servers' own account lies between what the report says"
-    assert found.outage(BELOW)[1] is not None
-    assert found.readings > 10 and 0 < found.widest < 5
+    assert found.sum_outage_seconds(BELOW_MAJORITY)[1] is not None
+    assert found.poll_count > 10 and 0 < found.max_poll_interval < 5
     assert {node.name for node in found.nodes} == set(ALL)
     for node in found.nodes:
-        times = [node.cordoned, node.drained, node.held, node.uncordoned, node.verified]
+        times = [node.cordoned_at, node.drained_at, node.held_at, node.uncordoned_at, node.verified_at]
         assert None not in times
-    assert {point.allowed for point in found.budget} == {0, 1}
+    assert {point.allowed for point in found.budget_points} == {0, 1}
 
 
 async def test_it_is_written_beside_the_journal_and_read_back(tmp_path: Path) -> None:
@@ -165,8 +165,8 @@ async def test_it_is_written_beside_the_journal_and_read_back(tmp_path: Path) ->
     (past,) = list_runs(tmp_path)
     assert (past.id, past.status, past.problem) == (engine.run.id, "done", "")
     assert past.report == told(engine)
-    assert past.markdown.read_text() == to_markdown(told(engine))
-    assert oct(past.markdown.stat().st_mode & 0o777) == "0o600"
+    assert past.markdown_path.read_text() == to_markdown(told(engine))
+    assert oct(past.markdown_path.stat().st_mode & 0o777) == "0o600"
     lines = [json.loads(line) for line in (tmp_path / "runs" / f"{past.id}.report.jsonl").read_text().splitlines()]
     assert lines == [json.loads(line) for line in to_jsonl(told(engine)).splitlines()]
     assert (lines[0]["kind"], lines[0]["status"], lines[0]["membersMoved"]) == ("Report", "done", 1)
@@ -179,12 +179,12 @@ async def test_a_run_that_fails_or_is_aborted_is_reported_with_what_stays_cordon
     table = laid(tmp_path)
     engine = await begun(table, ("node-4",), replace(QUICK, hold=Hold()))
     await table.clock.until(lambda: engine.run.cordoned == ("node-4",))
-    engine.command(Command(CommandKind.ABORT))
+    engine.command(RunCommand(CommandKind.ABORT))
     await ended(table)
     (past,) = list_runs(tmp_path)
     assert past.report is not None
     assert (past.status, past.report.cordoned) == ("aborted", ("node-4",))
-    assert "kubectl --context CONTEXT uncordon node-4" in past.markdown.read_text()
+    assert "kubectl --context CONTEXT uncordon node-4" in past.markdown_path.read_text()
     assert ("Node", "node-4", "ZktuiStopped") in table.board.said
     assert [n.warning for n in table.board.notices if n.reason == "ZktuiStopped"] == [True]
 
@@ -199,8 +199,8 @@ async def test_a_run_that_is_left_has_a_report_too(tmp_path: Path) -> None:
         await ended(table)
     (past,) = list_runs(tmp_path)
     assert past.report is not None
-    assert (past.status, past.report.cordoned) == (UNATTENDED, ("node-4",))
-    assert past.markdown.exists()
+    assert (past.status, past.report.cordoned) == (STATUS_UNATTENDED, ("node-4",))
+    assert past.markdown_path.exists()
     assert table.witnesses[0].stopped == 1
 
 
@@ -217,10 +217,10 @@ async def test_a_run_that_was_killed_names_what_it_had_cordoned_and_was_about_to
     await table.clock.until(look)
     for lines, really in cordoned:
         if lines:
-            killed = report(engine.journal.events[:lines])
-            assert killed.status == UNATTENDED
+            killed = build_report(engine.journal.events[:lines])
+            assert killed.status == STATUS_UNATTENDED
             assert not really or killed.cordoned == ("node-4",)
-    engine.command(Command(CommandKind.ABORT))
+    engine.command(RunCommand(CommandKind.ABORT))
     await ended(table)
 
 
@@ -234,16 +234,16 @@ async def test_a_resumed_run_has_one_report_of_all_its_parts(tmp_path: Path) -> 
     with pytest.raises(asyncio.CancelledError):
         await ended(table)
     table.desk = table.another_desk()
-    (unfinished,) = await table.finish(table.desk.unfinished())
+    (unfinished,) = await table.finish(table.desk.list_unfinished())
     assert unfinished.run_id == engine.run.id
-    await table.finish(table.desk.resume(unfinished, unfinished.word))
+    await table.finish(table.desk.resume(unfinished, unfinished.confirmation))
     assert (await ended(table)).status is RunStatus.DONE
     (past,) = list_runs(tmp_path)
     assert len(past.paths) == 2
     assert past.report is not None
     assert (past.status, past.report.parts, past.report.cordoned) == ("done", 2, ())
-    assert [(m.pod, m.uid) for m in past.report.evicted] == [(follower.name, follower.uid)]
-    assert "resumed: 2 programs worked at it" in past.markdown.read_text()
+    assert [(m.pod, m.uid) for m in past.report.member_moves] == [(follower.name, follower.uid)]
+    assert "resumed: 2 programs worked at it" in past.markdown_path.read_text()
 
 
 async def test_the_probe_is_told_the_pods_as_they_are_and_ended_with_the_run(tmp_path: Path) -> None:

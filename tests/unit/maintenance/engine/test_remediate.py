@@ -10,7 +10,7 @@ from tests.unit.maintenance.gates.test_remediations import discard, widowed
 from tests.unit.maintenance.sim.fakes import Bench
 from zktui.core.interfaces import Reply, Success
 from zktui.core.kube.objects import PersistentVolume, VolumeClaim
-from zktui.maintenance.model.errors import CannotBegin
+from zktui.maintenance.model.errors import RunStartError
 
 
 async def test_a_member_is_not_discarded_while_another_is_being_disrupted(
@@ -28,8 +28,8 @@ async def test_a_member_is_not_discarded_while_another_is_being_disrupted(
     monkeypatch.setattr(bench.cluster, "list_claims", list_claims)
     monkeypatch.setattr(bench.cluster, "list_volumes", list_volumes)
     bench.world.deleted_by_us.add(bench.world.leader)
-    with pytest.raises(CannotBegin, match="The alone gate is closed"):
-        await bench.finish(bench.desk.act(offer, offer.typed))
+    with pytest.raises(RunStartError, match="The alone gate is closed"):
+        await bench.finish(bench.desk.remediate(offer, offer.confirmation))
     assert not any(call.startswith("delete") for call in bench.cluster.calls)
     bench.world.deleted_by_us.clear()
-    assert (await bench.finish(bench.desk.act(offer, offer.typed))).startswith("Done: delete claim")
+    assert (await bench.finish(bench.desk.remediate(offer, offer.confirmation))).startswith("Done: delete claim")

@@ -17,23 +17,23 @@ from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply,
 from zktui.core.kube.objects import Lease, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import PlanStopped, ReadOnlyError, RunUnderWay
+from zktui.maintenance.model.errors import PlanBlockedError, ReadOnlyError, RunInProgressError
 from zktui.maintenance.model.run import (
-    Command,
     CommandKind,
     GateName,
+    GateStatus,
     Hold,
     HoldKind,
     NodeStep,
     Options,
     PodStep,
     Run,
+    RunCommand,
     RunStatus,
-    Standing,
 )
-from zktui.maintenance.snapshot.collect import ensembles_in, survey
-from zktui.maintenance.snapshot.scope import Scope
-from zktui.maintenance.state.journal import read
+from zktui.maintenance.snapshot.collect import discover_ensembles, read_snapshot
+from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.journal import read_journal
 
 QUICK = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 1.0))
 ALL = ("node-1", "node-2", "node-3", "node-4")
@@ -41,8 +41,8 @@ ALL = ("node-1", "node-2", "node-3", "node-4")
 
 async def begun(table: Bench, nodes: tuple[str, ...], options: Options = QUICK) -> Engine:
     plan = await table.finish(table.desk.review(nodes, options))
-    assert plan.go, plan.stops
-    return table.desk.begin(plan)
+    assert plan.can_start, plan.stops
+    return table.desk.start(plan)
 
 
 async def ended(table: Bench, limit: float = 600) -> Run:
@@ -79,14 +79,14 @@ async def test_every_change_is_on_disk_before_it_is_made(tmp_path: Path) -> None
     at_eviction: list[str] = []
 
     def look(pod: PodKey) -> Reply[EvictionReceipt] | None:
-        at_eviction.append([e.pod for e in read(path) if e.kind == "evict"][-1])
+        at_eviction.append([e.pod for e in read_journal(path) if e.kind == "evict"][-1])
         assert pod.name == at_eviction[-1]
         return None
 
     table.cluster.on_evict = look
     await ended(table)
     assert "zk-0" in at_eviction
-    assert read(path) == engine.journal.events
+    assert read_journal(path) == engine.journal.events
     assert oct(path.stat().st_mode & 0o777) == "0o600"
 
 
@@ -111,14 +111,14 @@ async def test_pause_is_acknowledged_at_once_and_what_is_in_flight_is_told(tmp_p
     table.cluster.evict_delay = 3.0
     engine = await begun(table, ("node-1",))
     await table.clock.until(lambda: engine.run.in_flight.startswith("evict zk-0"))
-    engine.command(Command(CommandKind.PAUSE))
+    engine.command(RunCommand(CommandKind.PAUSE))
     assert engine.run.pausing and "evict zk-0" in engine.run.message
     await table.clock.until(lambda: engine.run.status is RunStatus.PAUSED)
     assert any(e.kind == "reply" and "evict zk-0: 201" in e.text for e in engine.journal.events)
     calls = list(table.cluster.calls)
     await table.clock.until(lambda: table.clock.now() > 60)
     assert table.cluster.calls == calls, "nothing is changed while paused"
-    engine.command(Command(CommandKind.RESUME))
+    engine.command(RunCommand(CommandKind.RESUME))
     assert engine.run.status is RunStatus.RUNNING
     assert (await ended(table)).status is RunStatus.DONE
 
@@ -128,7 +128,7 @@ async def test_abort_waits_for_what_is_in_flight_and_names_what_is_cordoned(tmp_
     table.cluster.evict_delay = 3.0
     engine = await begun(table, ("node-1",))
     await table.clock.until(lambda: engine.run.in_flight.startswith("evict zk-0"))
-    engine.command(Command(CommandKind.ABORT))
+    engine.command(RunCommand(CommandKind.ABORT))
     assert engine.run.aborting
     run = await ended(table)
     assert run.status is RunStatus.ABORTED
@@ -148,7 +148,7 @@ async def test_hold_waits_for_the_operator(tmp_path: Path) -> None:
     assert engine.run.nodes[0].step is NodeStep.HOLD
     assert table.world.leases[NAMESPACE].renewed_at is not None
     assert not table.world.leases[NAMESPACE].is_expired(table.clock.timestamp()), "the lease is kept while holding"
-    engine.command(Command(CommandKind.UNCORDON))
+    engine.command(RunCommand(CommandKind.UNCORDON))
     assert (await ended(table)).status is RunStatus.DONE
 
 
@@ -163,9 +163,9 @@ async def test_leave_ends_with_the_node_cordoned_and_says_so(tmp_path: Path) -> 
 async def test_a_member_with_nowhere_to_land_waits_for_the_uncordon_and_rejoins(tmp_path: Path) -> None:
     table = bench(tmp_path, spare=0)
     engine = await begun(table, ("node-2",))
-    assert engine.run.plan.nodes[0].members[0].landing.waits
+    assert engine.run.plan.nodes[0].members[0].placement.needs_uncordon
     await table.clock.until(lambda: engine.run.nodes[0].step is NodeStep.HOLD)
-    assert engine.run.nodes[0].pods[-1].step is PodStep.WAITS
+    assert engine.run.nodes[0].pods[-1].step is PodStep.UNSCHEDULABLE
     run = await ended(table)
     assert run.status is RunStatus.DONE
     assert run.nodes[0].pods[-1].successor_node == "node-2"
@@ -183,14 +183,14 @@ async def test_a_blocked_gate_offers_the_uncordon_that_opens_it(tmp_path: Path) 
     assert world.quorum()
     table.clock._now = 10.0  # pyright: ignore[reportPrivateUsage] - the world's own time has passed
     engine = await begun(table, ("node-3",), replace(QUICK, hold=Hold(HoldKind.SECONDS, 1)))
-    await table.clock.until(lambda: bool(engine.run.blocked))
-    gate = next(g for g in engine.run.blocked if g.name is GateName.QUORUM)
+    await table.clock.until(lambda: bool(engine.run.blocked_gates))
+    gate = next(g for g in engine.run.blocked_gates if g.name is GateName.QUORUM)
     assert gate.action is not None and gate.action.target == "node-2"
     assert "so that zk-1 can schedule" in gate.action.text
     assert not any(c.startswith("cordon") for c in table.cluster.calls), "no cordon before the first gate has passed"
-    engine.command(Command(CommandKind.UNCORDON, node="node-2"))
+    engine.command(RunCommand(CommandKind.UNCORDON, node="node-2"))
     assert "type its name" in engine.run.message, "someone else's cordon is not undone by a key alone"
-    engine.command(Command(CommandKind.UNCORDON, node="node-2", typed="node-2"))
+    engine.command(RunCommand(CommandKind.UNCORDON, node="node-2", confirmation="node-2"))
     run = await ended(table)
     assert run.status is RunStatus.DONE
     assert any(e.kind == "uncordon" and "operator typed node-2" in e.text for e in engine.journal.events)
@@ -203,9 +203,9 @@ async def test_another_runs_lease_blocks_and_is_named(tmp_path: Path) -> None:
         Lease(NAMESPACE, "zktui-maintenance", holder="bob@desk", duration=30, renewed_at=now), create=True
     )
     engine = await begun(table, ("node-1",))
-    await table.clock.until(lambda: bool(engine.run.blocked))
+    await table.clock.until(lambda: bool(engine.run.blocked_gates))
     alone = next(g for g in engine.run.gates if g.name is GateName.ALONE)
-    assert alone.standing is Standing.BLOCKED and "bob@desk" in alone.evidence
+    assert alone.status is GateStatus.BLOCKED and "bob@desk" in alone.evidence
     assert table.cluster.calls == []
     await table.clock.until(lambda: bool(table.cluster.calls), 200)
     assert table.clock.now() > 30, "an expired lease is taken, once it was also seen unchanged for its duration"
@@ -299,7 +299,7 @@ async def test_a_leader_that_was_slow_once_stops_no_plan(
         return MemberReport(pod.key, report.at, mode, error="no answer in time", duration=timeout)
 
     monkeypatch.setattr(table.members, "poll", slowly)
-    assert (await table.finish(table.desk.review(("node-1",), QUICK))).go
+    assert (await table.finish(table.desk.review(("node-1",), QUICK))).can_start
     slow = 9
     stopped = await table.finish(table.desk.review(("node-1",), QUICK))
     assert [f.code for f in stopped.stops] == [stop]
@@ -322,7 +322,7 @@ async def test_members_that_have_not_told_yet_whom_they_count_stop_no_plan(
         )
 
     monkeypatch.setattr(table.members, "read_config", late)
-    assert (await table.finish(table.desk.review(("node-1",), QUICK))).go
+    assert (await table.finish(table.desk.review(("node-1",), QUICK))).can_start
     assert asked == 2
 
 
@@ -331,24 +331,24 @@ async def test_a_review_changes_nothing_and_raises_nothing(tmp_path: Path) -> No
     plan = await table.finish(table.desk.review(("node-9",), QUICK))
     assert [f.code for f in plan.stops] == ["node-not-found"]
     assert table.cluster.calls == [] and not table.world.leases
-    with pytest.raises(PlanStopped):
-        table.desk.begin(plan)
+    with pytest.raises(PlanBlockedError):
+        table.desk.start(plan)
 
 
 async def test_read_only_begins_nothing(tmp_path: Path) -> None:
     table = bench(tmp_path, read_only=True)
     plan = await table.finish(table.desk.review(("node-1",), QUICK))
     with pytest.raises(ReadOnlyError):
-        table.desk.begin(plan)
+        table.desk.start(plan)
     assert not (tmp_path / "runs").exists()
 
 
 async def test_one_run_at_a_time(tmp_path: Path) -> None:
     table = bench(tmp_path)
     engine = await begun(table, ("node-1",))
-    with pytest.raises(RunUnderWay):
-        table.desk.begin(engine.run.plan)
-    engine.command(Command(CommandKind.ABORT))
+    with pytest.raises(RunInProgressError):
+        table.desk.start(engine.run.plan)
+    engine.command(RunCommand(CommandKind.ABORT))
     await ended(table)
 
 
@@ -386,10 +386,10 @@ async def test_a_silent_leader_keeps_everybody_where_they_are(tmp_path: Path) ->
     plan = await table.finish(table.desk.review(("node-1", "node-2", "node-3"), QUICK))
     leader = table.world.pods[table.world.leader]
     table.world.freeze(leader, 6)
-    engine = table.desk.begin(plan)
+    engine = table.desk.start(plan)
     await table.clock.until(lambda: bool(engine.run.gates))
     quorum = next(g for g in engine.run.gates if g.name is GateName.QUORUM)
-    assert quorum.standing is Standing.WAITING
+    assert quorum.status is GateStatus.WAITING
     modes = {table.world.mode(p) for p in table.world.members() if p is not leader}
     assert modes == {ServerMode.FOLLOWER}, "they still claim to follow"
     assert not any(c.startswith(("evict", "cordon")) for c in table.cluster.calls)
@@ -405,8 +405,10 @@ async def test_a_review_finds_an_ensemble_that_no_watch_has_seen_yet(tmp_path):
         return replace(reply, value=()) if allow_cached else reply
 
     table.cluster.list_statefulsets = behind
-    facts = await table.finish(survey(table.cluster, table.members, table.clock, Scope((), ("node-1",), select=True)))
-    assert [ensemble.name for ensemble in ensembles_in(facts)] == ["zk"]
+    facts = await table.finish(
+        read_snapshot(table.cluster, table.members, table.clock, SnapshotScope((), ("node-1",), for_drain_filters=True))
+    )
+    assert [ensemble.name for ensemble in discover_ensembles(facts)] == ["zk"]
 
 
 async def test_questions_about_sessions_do_not_let_the_evidence_expire(tmp_path: Path) -> None:
@@ -426,7 +428,7 @@ async def test_questions_about_sessions_do_not_let_the_evidence_expire(tmp_path:
     table.members.poll, table.members.read_sessions = far(table.members.poll), far(table.members.read_sessions)
     (shown,) = table.view().ensembles
     leaders = frozenset(m.pod.uid for m in shown.members if m.pod.name == shown.quorum.leader)
-    scope = Scope((shown.ensemble,), decide=True, sessions=True, leaders=leaders)
-    facts = await table.finish(survey(table.cluster, table.members, table.clock, scope))
+    scope = SnapshotScope((shown.ensemble,), for_gates=True, sessions=True, leaders=leaders)
+    facts = await table.finish(read_snapshot(table.cluster, table.members, table.clock, scope))
     newest = max(report.at for report in facts.reports.values())
-    assert facts.quorum(shown.ensemble, newest).serving == len(facts.sessions) == 3
+    assert facts.evaluate_quorum(shown.ensemble, newest).serving == len(facts.sessions) == 3

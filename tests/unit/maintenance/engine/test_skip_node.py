@@ -54,7 +54,7 @@ def at(step: NodeStep, node: str = "node-1") -> Callable[[Skipping], bool]:
 
 
 def evicting(name: str) -> Callable[[Skipping], bool]:
-    return lambda s: isinstance(s.state.busy, EvictPod) and s.state.busy.pod.name == name
+    return lambda s: isinstance(s.state.pending_effect, EvictPod) and s.state.pending_effect.pod.name == name
 
 
 def ended_well(made: Skipping) -> None:
@@ -68,7 +68,7 @@ def ended_well(made: Skipping) -> None:
     assert made.world.quorum() and len(made.world.members()) == 3
 
 
-@pytest.mark.parametrize("step", [NodeStep.PENDING, NodeStep.CLAIM])
+@pytest.mark.parametrize("step", [NodeStep.PENDING, NodeStep.ACQUIRE])
 def test_not_begun_it_is_passed_over(step: NodeStep) -> None:
     made = skipped(at(step))
     ended_well(made)
@@ -77,7 +77,7 @@ def test_not_begun_it_is_passed_over(step: NodeStep) -> None:
 
 
 def test_while_it_is_cordoned_it_is_uncordoned_at_once() -> None:
-    made = skipped(lambda s: isinstance(s.state.busy, CordonNode))
+    made = skipped(lambda s: isinstance(s.state.pending_effect, CordonNode))
     ended_well(made)
     assert "web-1" not in made.evicted()
     assert any("uncordon node-1" in line for line in made.log)
@@ -121,7 +121,7 @@ def test_it_is_acknowledged_at_once() -> None:
 
 
 def test_the_last_node_skipped_ends_the_run() -> None:
-    made = skipped(at(NodeStep.CLAIM, "node-2"))
+    made = skipped(at(NodeStep.ACQUIRE, "node-2"))
     assert made.state.run.status is RunStatus.DONE
     assert [n.step for n in made.state.run.nodes] == [NodeStep.VERIFIED, NodeStep.SKIPPED]
 

@@ -14,10 +14,9 @@ from tests.unit.maintenance.sim.cluster import NAMESPACE, SimPod
 from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
-from zktui.maintenance.engine.finish import words_left_behind
-from zktui.maintenance.engine.state_machine import begin
+from zktui.maintenance.engine.finish import describe_leftovers
+from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.run import (
-    Command,
     CommandKind,
     GateName,
     Hold,
@@ -25,21 +24,22 @@ from zktui.maintenance.model.run import (
     NodeStep,
     Options,
     PodStep,
+    RunCommand,
     RunStatus,
 )
-from zktui.maintenance.planner.build_plan import plan
-from zktui.maintenance.report.model import report
-from zktui.maintenance.snapshot.cluster_snapshot import Reading
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.planner.build_plan import build_plan
+from zktui.maintenance.report.model import build_report
+from zktui.maintenance.snapshot.cluster_snapshot import Observation
+from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
     Change,
+    CommandInput,
     CordonNode,
     CreateLease,
     EvictPod,
     Input,
-    Survey,
-    Surveyed,
-    Told,
+    ReadSnapshot,
+    SnapshotInput,
     UpdateLease,
 )
 
@@ -53,7 +53,7 @@ class Stage(Schedule):
     readings: int = 0
 
     def deliver(self, operator: Operator, event: Input) -> None:
-        self.readings += isinstance(event, Surveyed)
+        self.readings += isinstance(event, SnapshotInput)
         super().deliver(operator, event)
         self.when(self)
 
@@ -66,10 +66,10 @@ class Stage(Schedule):
         return any(text in line for line in self.log)
 
     def order(self, kind: CommandKind, gate: GateName | None = None, typed: str = "") -> None:
-        super().deliver(self.first, Told(Command(kind, gate, typed)))
+        super().deliver(self.first, CommandInput(RunCommand(kind, gate, typed)))
 
     def tell_uncordon(self, node: str) -> None:
-        super().deliver(self.first, Told(Command(CommandKind.UNCORDON, node=node)))
+        super().deliver(self.first, CommandInput(RunCommand(CommandKind.UNCORDON, node=node)))
 
 
 def once(condition: Callable[[Stage], bool], act: Callable[[Stage], None]) -> Callable[[Stage], None]:
@@ -90,9 +90,9 @@ def stage(
     kind: type[Stage] = Stage,
 ) -> Stage:
     made = kind(5, Faults(), nodes=len(names), options=options, horizon=200)
-    scope = Scope((made.world.ensemble(),), tuple(made.world.nodes), decide=True, select=True)
-    made.plan = plan(read(made.world, scope), names, options, 0, (made.world.ensemble(),))
-    made.state = begin("run-1", made.plan, (made.world.ensemble(),), HOLDER)
+    scope = SnapshotScope((made.world.ensemble(),), tuple(made.world.nodes), for_gates=True, for_drain_filters=True)
+    made.plan = build_plan(read(made.world, scope), names, options, 0, (made.world.ensemble(),))
+    made.state = create_state("run-1", made.plan, (made.world.ensemble(),), HOLDER)
     made.when = when
     return made
 
@@ -120,11 +120,11 @@ def resuming() -> Callable[[Stage], None]:
 
 
 def claiming(s: Stage) -> bool:
-    return isinstance(s.state.busy, CreateLease)
+    return isinstance(s.state.pending_effect, CreateLease)
 
 
 def evicting(s: Stage, name: str = "zk-") -> bool:
-    return isinstance(s.state.busy, EvictPod) and s.state.busy.pod.name.startswith(name)
+    return isinstance(s.state.pending_effect, EvictPod) and s.state.pending_effect.pod.name.startswith(name)
 
 
 def test_others_go_first_and_members_last() -> None:
@@ -209,7 +209,7 @@ def test_an_exhausted_timeout_ends_the_run_and_names_what_is_cordoned() -> None:
     played = stage(("node-1",), once(in_step(NodeStep.DRAIN), broken), replace(QUICK, timeout=20)).play()
     run = played.state.run
     assert run.status is RunStatus.FAILED and "did not come back" in run.message
-    assert "kubectl uncordon node-1" in words_left_behind(run) and "kubectl" not in run.message
+    assert "kubectl uncordon node-1" in describe_leftovers(run) and "kubectl" not in run.message
     assert played.world.nodes["node-1"].unschedulable, "nothing is undone after a failure"
 
 
@@ -220,10 +220,10 @@ def test_a_node_that_can_not_be_read_is_waited_for_no_longer_than_asked(step: No
 
         def deliver(self, operator: Operator, event: Input) -> None:
             self.blind = self.blind or self.step is step
-            if self.blind and isinstance(event, Surveyed):
-                unread = Reading[Any](event.facts.at, None, "the API server did not answer in time")
-                facts = replace(event.facts, node=dict.fromkeys(event.facts.node, unread))
-                event = replace(event, facts=facts)
+            if self.blind and isinstance(event, SnapshotInput):
+                unread = Observation[Any](event.snapshot.at, None, "the API server did not answer in time")
+                facts = replace(event.snapshot, target_nodes=dict.fromkeys(event.snapshot.target_nodes, unread))
+                event = replace(event, snapshot=facts)
             super().deliver(operator, event)
 
     played = stage(("node-1",), options=replace(QUICK, timeout=20), kind=Blind).play()
@@ -253,11 +253,11 @@ def test_an_overdue_pod_is_told_and_never_deleted_by_force() -> None:
         pod.gone_at = s.now + 60
 
     def when(s: Stage) -> None:
-        leaving = [p for n in s.state.run.nodes for p in n.pods if p.step is PodStep.LEAVING and p.member]
+        leaving = [p for n in s.state.run.nodes for p in n.pods if p.step is PodStep.TERMINATING and p.member]
         if leaving and not overdue:
             first(s)
-        if s.state.run.blocked:
-            overdue.append(s.state.run.blocked[0].evidence)
+        if s.state.run.blocked_gates:
+            overdue.append(s.state.run.blocked_gates[0].evidence)
 
     first = once(lambda s: True, stick)
     played = stage(("node-1",), when).play()
@@ -339,8 +339,8 @@ def test_a_leader_found_on_a_node_that_waits_for_its_gates_lets_the_others_go_fi
 
     made.world.report = report
     made.plan = replace(made.plan, nodes=tuple(sorted(made.plan.nodes, key=lambda node: node.name)))
-    made.state = begin("run-1", made.plan, (made.world.ensemble(),), HOLDER)
-    made.when = once(lambda s: s.now > 3 and s.step is NodeStep.CLAIM, elect)
+    made.state = create_state("run-1", made.plan, (made.world.ensemble(),), HOLDER)
+    made.when = once(lambda s: s.now > 3 and s.step is NodeStep.ACQUIRE, elect)
     made.play()
     assert made.state.run.status is RunStatus.DONE, made.state.run.message
     assert [key.name for key in made.world.evicted if key.name.startswith("zk-")][-1] == "zk-0"
@@ -366,13 +366,13 @@ def test_an_override_wants_the_pods_name_and_opens_one_gate_for_one_pod() -> Non
     words: list[str] = []
 
     def when(s: Stage) -> None:
-        blocked = [g.name for g in s.state.run.blocked]
-        if GateName.LANDING in blocked and not words:
-            s.order(CommandKind.OVERRIDE, gate=GateName.LANDING, typed="yes")
+        blocked = [g.name for g in s.state.run.blocked_gates]
+        if GateName.PLACEMENT in blocked and not words:
+            s.order(CommandKind.OVERRIDE, gate=GateName.PLACEMENT, typed="yes")
             words.append(s.state.run.message)
             s.order(CommandKind.OVERRIDE, gate=GateName.ALONE, typed="zk-0")
             words.append(s.state.run.message)
-            s.order(CommandKind.OVERRIDE, gate=GateName.LANDING, typed="zk-0")
+            s.order(CommandKind.OVERRIDE, gate=GateName.PLACEMENT, typed="zk-0")
 
     made = stage(("node-1",), when)
     made.world.nodes["node-4"].unschedulable = True
@@ -406,7 +406,7 @@ def test_a_command_is_acknowledged_in_the_very_state_whatever_is_under_way(kind:
     seen: list[bool] = []
 
     def when(s: Stage) -> None:
-        if s.now > len(seen) and not s.state.run.status.ended and s.state.closing is None and not seen:
+        if s.now > len(seen) and not s.state.run.status.has_ended and s.state.closing is None and not seen:
             s.order(kind)
             run = s.state.run
             seen.append(run.aborting or run.pausing or run.status is RunStatus.PAUSED)
@@ -423,7 +423,7 @@ def test_an_abort_is_heard_while_a_run_ends_already_and_changes_nothing() -> Non
     heard: list[bool] = []
 
     def when(s: Stage) -> None:
-        if s.state.closing is not None and not s.state.run.status.ended:
+        if s.state.closing is not None and not s.state.run.status.has_ended:
             s.order(CommandKind.ABORT)
             heard.append(s.state.run.aborting)
 
@@ -576,7 +576,7 @@ def test_from_a_member_that_is_back_to_the_next_cordon_it_reads_once_more() -> N
     def when(s: Stage) -> None:
         if s.said("zk-0 is Ready"):
             readings.setdefault("back", s.readings)
-        if isinstance(s.state.busy, CordonNode) and s.state.busy.node.name == "node-2":
+        if isinstance(s.state.pending_effect, CordonNode) and s.state.pending_effect.node.name == "node-2":
             readings.setdefault("next", s.readings)
 
     played = stage(("node-1", "node-2"), when, replace(QUICK, hold=Hold(HoldKind.SECONDS, 0.0))).play()
@@ -591,13 +591,17 @@ def test_a_node_that_is_uncordoned_by_override_waits_for_no_reading(age: float) 
 
     def when(s: Stage) -> None:
         s.world.nodes["node-1"].off_since = 0.0
-        if s.state.run.awaiting_node and s.state.busy is None and not readings:
-            assert s.state.facts is not None
-            s.first.base += s.state.facts.at + age - s.first.clock  # so much later
+        if s.state.run.awaiting_node and s.state.pending_effect is None and not readings:
+            assert s.state.snapshot is not None
+            s.first.base += s.state.snapshot.at + age - s.first.clock  # so much later
             readings.append(s.readings)
             s.order(CommandKind.UNCORDON, typed="node-1")
-            assert isinstance(s.state.busy, UpdateLease)
-        if isinstance(s.state.busy, CordonNode) and not s.state.busy.unschedulable and len(readings) == 1:
+            assert isinstance(s.state.pending_effect, UpdateLease)
+        if (
+            isinstance(s.state.pending_effect, CordonNode)
+            and not s.state.pending_effect.unschedulable
+            and len(readings) == 1
+        ):
             readings.append(s.readings)
 
     played = stage(("node-1",), when).play()
@@ -610,9 +614,9 @@ def test_a_hold_that_was_just_written_down_is_not_read_after_at_once() -> None:
     seen: list[bool] = []
 
     def when(s: Stage) -> None:
-        told = s.state.renewed and s.state.written and not isinstance(s.state.busy, UpdateLease)
-        if s.step is NodeStep.HOLD and '"step":"hold"' in s.state.written and told and not seen:
-            seen.append(isinstance(s.state.busy, Survey))
+        told = s.state.renewed_at and s.state.stored_record and not isinstance(s.state.pending_effect, UpdateLease)
+        if s.step is NodeStep.HOLD and '"step":"hold"' in s.state.stored_record and told and not seen:
+            seen.append(isinstance(s.state.pending_effect, ReadSnapshot))
 
     stage(("node-1",), when).play()
     assert seen == [False]
@@ -624,7 +628,7 @@ def test_an_eviction_rests_on_a_reading_after_its_lease() -> None:
     order: list[list[str]] = []
 
     def when(s: Stage) -> None:
-        busy = s.state.busy
+        busy = s.state.pending_effect
         if busy is not None and (not last or last[-1] != type(busy).__name__):
             last.append(type(busy).__name__)
         if isinstance(busy, EvictPod):
@@ -646,7 +650,7 @@ def test_a_run_that_is_done_looks_until_it_sees_who_serves() -> None:
     told = [event for event in made.first.journal if event.kind == "quorum"]
     assert any(event.data["health"] != "quorum" for event in told), "it was seen"
     assert told[-1].data["health"] == "quorum"
-    assert not [outage for outage in report(made.first.journal).outages if not outage.over]
+    assert not [outage for outage in build_report(made.first.journal).outages if not outage.has_ended]
 
 
 def test_an_ensemble_that_stays_ill_does_not_keep_a_run_from_its_end() -> None:
@@ -658,7 +662,7 @@ def test_an_ensemble_that_stays_ill_does_not_keep_a_run_from_its_end() -> None:
     made = stage(("node-1",), once(in_step(NodeStep.HOLD), freeze))
     made.play()
     assert made.state.run.status is RunStatus.DONE
-    assert any(not outage.over for outage in report(made.first.journal).outages)
+    assert any(not outage.has_ended for outage in build_report(made.first.journal).outages)
 
 
 def test_a_run_is_done_once_no_member_looks_for_a_leader() -> None:

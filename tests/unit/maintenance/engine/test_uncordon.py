@@ -14,17 +14,17 @@ from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.gates.remediations import out_of_service_offer
+from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.model.run import (
-    POWERED_OFF,
+    POWERED_OFF_CONFIRMATION,
     RUN_ANNOTATION,
     STATE_ANNOTATION,
-    Command,
     CommandKind,
     Hold,
     HoldKind,
     NodeStep,
     Options,
+    RunCommand,
     RunStatus,
 )
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
@@ -52,8 +52,8 @@ async def held(folder: Path, options: Options = OPTIONS) -> tuple[Bench, Engine]
     table.members = Wordless(table.world, table.clock)
     table.desk._members = table.members  # pyright: ignore[reportPrivateUsage]  # the bench made it
     plan = await table.finish(table.desk.review(("node-2",), options))
-    assert plan.go, plan.stops
-    engine = table.desk.begin(plan)
+    assert plan.can_start, plan.stops
+    engine = table.desk.start(plan)
     await table.clock.until(at(engine, NodeStep.HOLD))
     return table, engine
 
@@ -88,7 +88,7 @@ async def test_without_a_quorum_the_operators_key_gives_a_node_back(tmp_path: Pa
     table, engine = await held(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
     cut(table)
     await table.clock.until(lambda: engine.run.spare is None or engine.run.spare < 0)
-    engine.command(Command(CommandKind.UNCORDON))
+    engine.command(RunCommand(CommandKind.UNCORDON))
     await uncordoned(table)
 
 
@@ -114,7 +114,7 @@ async def test_without_a_quorum_a_lease_whose_renewal_was_lost_is_ours_again(tmp
 async def test_without_a_quorum_a_skipped_node_is_given_back(tmp_path: Path) -> None:
     table, engine = await held(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
     cut(table)
-    engine.command(Command(CommandKind.SKIP))
+    engine.command(RunCommand(CommandKind.SKIP))
     await uncordoned(table)
 
 
@@ -123,7 +123,7 @@ async def test_without_a_quorum_another_node_that_the_operator_names_is_uncordon
     table.world.nodes["node-3"].unschedulable = True
     cut(table)
     await table.clock.until(lambda: engine.run.spare is None or engine.run.spare < 0)
-    engine.command(Command(CommandKind.UNCORDON, node="node-3", typed="node-3"))
+    engine.command(RunCommand(CommandKind.UNCORDON, node="node-3", confirmation="node-3"))
     await uncordoned(table, "node-3", 2 * SOON)
     assert table.world.nodes["node-2"].unschedulable, "that one is held"
 
@@ -134,7 +134,11 @@ async def test_without_a_quorum_a_dead_node_is_taken_out_of_service_by_the_run(t
     cut(table)
     await table.clock.until(lambda: engine.run.spare is None or engine.run.spare < 0)
     table.world.nodes["node-3"].ready = False
-    engine.command(Command(CommandKind.ACT, action=out_of_service_offer("node-3"), typed=POWERED_OFF))
+    engine.command(
+        RunCommand(
+            CommandKind.REMEDIATE, action=build_out_of_service_action("node-3"), confirmation=POWERED_OFF_CONFIRMATION
+        )
+    )
     await table.clock.until(lambda: any(call.startswith("taint node-3") for call in table.cluster.calls), 2 * SOON)
 
 
@@ -145,7 +149,7 @@ async def test_without_a_quorum_a_dead_node_is_taken_out_of_service_at_once(tmp_
     for pod in table.world.members():
         table.world.freeze(pod, 600)
     table.world.nodes["node-2"].ready = False
-    await table.finish(table.desk.act(out_of_service_offer("node-2"), POWERED_OFF), 2 * SOON)
+    await table.finish(table.desk.remediate(build_out_of_service_action("node-2"), POWERED_OFF_CONFIRMATION), 2 * SOON)
     assert table.cluster.calls == ["taint node-2 node.kubernetes.io/out-of-service"]
 
 
@@ -155,8 +159,8 @@ async def test_without_a_quorum_a_resumed_run_gives_back_what_it_holds(tmp_path:
     if told:
         await table.clock.until(lambda: '"step":"hold"' in table.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
     cut(table)
-    await table.finish(table.desk.leave())
-    found = await table.finish(table.desk.unfinished())
+    await table.finish(table.desk.detach())
+    found = await table.finish(table.desk.list_unfinished())
     assert (found[0].nodes[0].step is NodeStep.HOLD) is told
     engine = await table.finish(table.desk.resume(found[0]))
     assert engine.run.status is RunStatus.RUNNING

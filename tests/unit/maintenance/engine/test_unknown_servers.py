@@ -12,7 +12,16 @@ from tests.unit.maintenance.sim.custom_workloads import Fleet, another_desk, bes
 from tests.unit.maintenance.sim.fakes import Bench
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.kube.overrides import parse_override_annotations
-from zktui.maintenance.model.run import Command, CommandKind, GateName, Level, PodStep, Run, RunStatus, Standing
+from zktui.maintenance.model.run import (
+    CommandKind,
+    FindingLevel,
+    GateName,
+    GateStatus,
+    PodStep,
+    Run,
+    RunCommand,
+    RunStatus,
+)
 
 PODSET = OwnerReference("StrimziPodSet", "my-zk", "podset-1", "core.strimzi.io/v1beta2")
 FORCED = replace(QUICK, force=True)
@@ -45,9 +54,9 @@ async def test_each_stops_the_plan_by_its_name_whatever_is_forced(tmp_path: Path
     podset(fleet)
     options = replace(FORCED, delete_emptydir_data=True, accept_outage=True, acknowledged=frozenset({"no-budget"}))
     plan = await table.finish(table.desk.review(("node-4",), options))
-    assert not plan.go
+    assert not plan.can_start
     assert {stop.code for stop in plan.stops} == {f"unknown-zookeeper:podset/my-zk-{n}" for n in (0, 1)}
-    assert all("start-zookeeper" in stop.text and stop.unblock == f"--acknowledge {stop.code}" for stop in plan.stops)
+    assert all("start-zookeeper" in stop.text and stop.remedy == f"--acknowledge {stop.code}" for stop in plan.stops)
 
     one = replace(options, acknowledged=frozenset({"unknown-zookeeper:podset/my-zk-0"}))
     plan = await table.finish(table.desk.review(("node-4",), one))
@@ -61,7 +70,7 @@ async def test_what_the_user_calls_none_goes_like_any_other_pod_and_the_review_s
     fleet.pods = {uid: replace(pod, override=said) for uid, pod in fleet.pods.items()}
     plan = await table.finish(table.desk.review(("node-4",), FORCED))
     assert not [stop for stop in plan.stops if stop.code.startswith("unknown-zookeeper")]
-    warned = [found.text for found in plan.every_finding() if found.code == "said-none"]
+    warned = [found.text for found in plan.list_findings() if found.code == "said-none"]
     assert len(warned) == 2 and all("annotation zktui/zookeeper=false" in text for text in warned)
 
 
@@ -108,14 +117,16 @@ async def test_one_that_others_have_just_deleted_keeps_its_brothers(tmp_path: Pa
     table, fleet = beside(tmp_path)
     podset(fleet)
     engine = await begun(table, ("node-4",), replace(QUICK, acknowledged=words(fleet)))
-    await table.clock.until(lambda: any(p.lineage and p.lineage.kin for n in engine.run.nodes for p in n.pods))
+    await table.clock.until(
+        lambda: any(p.unknown_server and p.unknown_server.siblings for n in engine.run.nodes for p in n.pods)
+    )
     gone = next(pod for pod in fleet.seen() if pod.name == "my-zk-2")
     del fleet.pods[gone.uid]
     back = table.clock.now() + 6
     fleet.due.append((back, lambda: fleet.again(gone)))
     run = await ended(table)
     assert run.status is RunStatus.DONE, run.message
-    first = min(p.evicted_at or 0.0 for n in run.nodes for p in n.pods if p.lineage is not None)
+    first = min(p.evicted_at or 0.0 for n in run.nodes for p in n.pods if p.unknown_server is not None)
     assert first > back and len(fleet.evicted) == 2
 
 
@@ -123,7 +134,9 @@ async def test_one_whose_owner_wants_fewer_is_not_awaited_for_ever(tmp_path: Pat
     table, fleet = beside(tmp_path)
     podset(fleet)
     engine = await begun(table, ("node-4",), replace(QUICK, acknowledged=words(fleet)))
-    await table.clock.until(lambda: any(p.lineage and p.lineage.kin for n in engine.run.nodes for p in n.pods))
+    await table.clock.until(
+        lambda: any(p.unknown_server and p.unknown_server.siblings for n in engine.run.nodes for p in n.pods)
+    )
     del fleet.pods[next(pod.uid for pod in fleet.seen() if pod.name == "my-zk-2")]
     run = await ended(table)
     assert run.status is RunStatus.DONE and len(fleet.evicted) == 2
@@ -140,7 +153,7 @@ async def test_a_successor_that_fell_silent_again_keeps_the_next_one(tmp_path: P
     fleet.serves_at[successor] = silent_until = table.clock.now() + 30
     run = await ended(table)
     assert run.status is RunStatus.DONE, run.message
-    times = sorted(p.evicted_at or 0.0 for n in run.nodes for p in n.pods if p.lineage is not None)
+    times = sorted(p.evicted_at or 0.0 for n in run.nodes for p in n.pods if p.unknown_server is not None)
     assert len(times) >= 3 and times[1] > silent_until
     asked = [event.pod for event in engine.journal.events if event.kind == "evict" and "zoo" in event.pod]
     assert asked == fleet.evicted, "one was to go while another was away"
@@ -148,7 +161,7 @@ async def test_a_successor_that_fell_silent_again_keeps_the_next_one(tmp_path: P
 
 def _back(run: Run) -> list[str]:
     """UIDs of successors that serve."""
-    pods = (p for n in run.nodes for p in n.pods if p.lineage is not None and p.step is PodStep.REJOINED)
+    pods = (p for n in run.nodes for p in n.pods if p.unknown_server is not None and p.step is PodStep.REJOINED)
     return [p.successor.uid for p in pods if p.successor is not None]
 
 
@@ -158,15 +171,15 @@ async def test_after_a_bare_one_no_other_goes_but_by_its_typed_name(tmp_path: Pa
     plan = await table.finish(table.desk.review(("node-4",), FORCED))
     assert all("never comes back" in stop.text for stop in plan.stops if stop.code.startswith("unknown-zookeeper"))
     engine = await begun(table, ("node-4",), replace(FORCED, acknowledged=words(fleet)))
-    await table.clock.until(lambda: bool(engine.run.blocked))
-    (gate,) = engine.run.blocked
-    assert (gate.name, gate.standing) == (GateName.SETTLED, Standing.BLOCKED)
+    await table.clock.until(lambda: bool(engine.run.blocked_gates))
+    (gate,) = engine.run.blocked_gates
+    assert (gate.name, gate.status) == (GateName.SETTLED, GateStatus.BLOCKED)
     assert "one had no controller" in gate.evidence
-    engine.command(Command(CommandKind.OVERRIDE, GateName.SETTLED, "one"))
+    engine.command(RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "one"))
     begun_at = table.clock.now()
     await table.clock.until(lambda: table.clock.now() > begun_at + 30)
     assert fleet.evicted == ["one"], "another pod's name opens nothing"
-    engine.command(Command(CommandKind.OVERRIDE, GateName.SETTLED, "two"))
+    engine.command(RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "two"))
     run = await ended(table)
     assert run.status is RunStatus.DONE and fleet.evicted == ["one", "two"]
 
@@ -177,7 +190,7 @@ async def test_a_bare_one_that_was_made_again_by_hand_lets_the_next_go(tmp_path:
     fleet.add("two", "node-1", None)
     gone = fleet.seen()[0]
     engine = await begun(table, ("node-4", "node-1"), replace(FORCED, acknowledged=words(fleet)))
-    await table.clock.until(lambda: bool(engine.run.blocked))
+    await table.clock.until(lambda: bool(engine.run.blocked_gates))
     assert not table.world.nodes["node-1"].unschedulable, "it could not be drained: it is not cordoned"
     fleet.again(gone)
     run = await ended(table)
@@ -188,11 +201,11 @@ async def test_a_resumed_run_still_waits_for_the_one_that_went_before(tmp_path: 
     table, fleet = beside(tmp_path)
     podset(fleet)
     engine = await begun(table, ALL, replace(QUICK, acknowledged=words(fleet)))
-    await table.clock.until(lambda: any(p.lineage and p.gone_at for n in engine.run.nodes for p in n.pods))
-    await table.finish(table.desk.leave())
+    await table.clock.until(lambda: any(p.unknown_server and p.deleted_at for n in engine.run.nodes for p in n.pods))
+    await table.finish(table.desk.detach())
     table.desk = another_desk(table)
-    (left,) = await table.finish(table.desk.unfinished())
-    await table.finish(table.desk.resume(left, left.word))
+    (left,) = await table.finish(table.desk.list_unfinished())
+    await table.finish(table.desk.resume(left, left.confirmation))
     run = await ended(table)
     assert run.status is RunStatus.DONE, run.message
     assert len(fleet.evicted) >= 3 and len(fleet.serving()) == 3
@@ -211,6 +224,6 @@ async def test_what_is_accepted_is_still_told(tmp_path: Path) -> None:
     table, fleet = beside(tmp_path)
     podset(fleet)
     plan = await table.finish(table.desk.review(("node-4",), replace(QUICK, acknowledged=words(fleet))))
-    told = [f for f in plan.every_finding() if f.code.startswith("unknown-zookeeper")]
-    assert plan.go and not plan.unacknowledged
-    assert len(told) == 2 and {finding.level for finding in told} == {Level.WARN}
+    told = [f for f in plan.list_findings() if f.code.startswith("unknown-zookeeper")]
+    assert plan.can_start and not plan.unacknowledged
+    assert len(told) == 2 and {finding.level for finding in told} == {FindingLevel.WARN}

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 from tests.unit.maintenance.sim.fakes import Bench, bench
 from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.engine.runner import Engine, Watched, listen
-from zktui.maintenance.model.run import Command, CommandKind, Hold, HoldKind, NodeStep, Options, RunStatus
-from zktui.maintenance.state.effects import Survey
+from zktui.maintenance.engine.runner import Engine, StoreWatch, watch_store
+from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, Options, RunCommand, RunStatus
+from zktui.maintenance.state.effects import ReadSnapshot
 
 HELD = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.ASK))
 
@@ -55,12 +55,12 @@ async def test_only_what_a_run_may_wait_for_stirs_it(tmp_path: Path) -> None:
     stirs: list[str] = []
     shown = Shown(view)
     (mine,) = view.ensembles
-    watched = Watched(shown.changes, lambda: shown.view)
+    watched = StoreWatch(shown.changes, lambda: shown.view)
     none: frozenset[EnsembleKey] = frozenset()
     for keys, expected in ((frozenset({mine.ensemble.key}), 3), (none, 0)):
         shown.view = view
         stirs.clear()
-        task = asyncio.create_task(listen(watched, keys, lambda: stirs.append("")))
+        task = asyncio.create_task(watch_store(watched, keys, lambda: stirs.append("")))
         await breathe()
         await shown.show(replace(view, revision=2, at=view.at + 1))
         assert not stirs, "nothing has changed but its age"
@@ -73,7 +73,7 @@ async def test_only_what_a_run_may_wait_for_stirs_it(tmp_path: Path) -> None:
 
 async def held(table: Bench) -> Engine:
     plan = await table.finish(table.desk.review(("node-1",), HELD))
-    engine = table.desk.begin(plan)
+    engine = table.desk.start(plan)
     await table.clock.until(_in(engine, NodeStep.HOLD))
     return engine
 
@@ -83,17 +83,17 @@ def _in(engine: Engine, step: NodeStep) -> Callable[[], bool]:
 
 
 def _reads(engine: Engine) -> bool:
-    return isinstance(engine._state.busy, Survey)  # pyright: ignore[reportPrivateUsage]  # what is under way
+    return isinstance(engine._state.pending_effect, ReadSnapshot)  # pyright: ignore[reportPrivateUsage]  # what is under way
 
 
 def _waits(engine: Engine) -> bool:
-    return engine._state.busy is None  # pyright: ignore[reportPrivateUsage]  # what is under way
+    return engine._state.pending_effect is None  # pyright: ignore[reportPrivateUsage]  # what is under way
 
 
 async def test_a_run_that_waits_reads_at_once_when_something_changes(tmp_path: Path) -> None:
     table = bench(tmp_path)
     shown = Shown(table.view())
-    table.desk._watched = Watched(shown.changes, lambda: shown.view)  # pyright: ignore[reportPrivateUsage]  # wiring's
+    table.desk._store_watch = StoreWatch(shown.changes, lambda: shown.view)  # pyright: ignore[reportPrivateUsage]  # wiring's
     engine = await held(table)
     await table.clock.until(lambda: _waits(engine))
     before = table.clock.now()
@@ -104,7 +104,7 @@ async def test_a_run_that_waits_reads_at_once_when_something_changes(tmp_path: P
     changed = [call for call in table.cluster.calls if call.startswith(("evict", "cordon", "uncordon"))]
     await table.clock.until(lambda: not _reads(engine))
     assert [c for c in table.cluster.calls if c.startswith(("evict", "cordon", "uncordon"))] == changed, "it only reads"
-    engine.command(Command(CommandKind.UNCORDON))
+    engine.command(RunCommand(CommandKind.UNCORDON))
     assert table.desk.task is not None
     assert (await table.finish(table.desk.task)).status is RunStatus.DONE
 
@@ -112,7 +112,7 @@ async def test_a_run_that_waits_reads_at_once_when_something_changes(tmp_path: P
 async def test_a_change_during_a_reading_brings_the_next_one_soon(tmp_path: Path) -> None:
     table = bench(tmp_path)
     shown = Shown(table.view())
-    table.desk._watched = Watched(shown.changes, lambda: shown.view)  # pyright: ignore[reportPrivateUsage]  # wiring's
+    table.desk._store_watch = StoreWatch(shown.changes, lambda: shown.view)  # pyright: ignore[reportPrivateUsage]  # wiring's
     engine = await held(table)
     await table.clock.until(lambda: _waits(engine))
     await table.clock.until(lambda: _reads(engine))
@@ -121,6 +121,6 @@ async def test_a_change_during_a_reading_brings_the_next_one_soon(tmp_path: Path
     before = table.clock.now()
     await table.clock.until(lambda: _reads(engine))
     assert table.clock.now() - before < 0.2, "in Hold it would be 2 s"
-    engine.command(Command(CommandKind.ABORT))
+    engine.command(RunCommand(CommandKind.ABORT))
     assert table.desk.task is not None
     await table.finish(table.desk.task)

@@ -15,8 +15,8 @@ from zktui.core.kube.objects import OwnerReference
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks
 from zktui.core.zookeeper.types import DataDirs, MemberDetail, ServerMode, Zxid
 from zktui.maintenance.gates.data_loss import is_loss_accepted
-from zktui.maintenance.model.run import GateName, Level, PodStep
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.model.run import FindingLevel, GateName, PodStep
+from zktui.maintenance.snapshot.scope import SnapshotScope
 
 CODE = "data-loss:default/zk-0"
 OUTAGE = replace(DRAIN, accept_outage=True)
@@ -36,7 +36,7 @@ def review(cluster, spec, dirs, options=OUTAGE, edit=lambda facts: facts):
 
 
 def landing_gate(plan):
-    return next(gate for gate in plan.nodes[0].members[0].gates if gate.name is GateName.LANDING)
+    return next(gate for gate in plan.nodes[0].members[0].gates if gate.name is GateName.PLACEMENT)
 
 
 @pytest.mark.parametrize(
@@ -48,32 +48,32 @@ def test_the_only_voter_is_a_stop_until_its_code_is_acknowledged(spec, dirs, rea
     cluster = world(replicas=1 + observers, observers=observers)
     plan = review(cluster, spec, dirs)
     (stop,) = plan.stops
-    assert (stop.code, stop.acknowledge) == (CODE, True)
+    assert (stop.code, stop.needs_acknowledgment) == (CODE, True)
     assert reason in stop.text
-    assert not landing_gate(plan).open
+    assert not landing_gate(plan).is_open
     assert landing_gate(plan).final
     plan = review(cluster, spec, dirs, ACCEPTED)
-    assert plan.go
-    assert landing_gate(plan).open
+    assert plan.can_start
+    assert landing_gate(plan).is_open
 
 
 def test_data_that_follows_the_pod_is_no_stop():
-    assert review(world(replicas=1), ON_CLAIM, ALL_INSIDE).go
-    assert review(world(replicas=1, spare=0), ON_HOST, ALL_INSIDE).go, "it can only come back to the same node"
+    assert review(world(replicas=1), ON_CLAIM, ALL_INSIDE).can_start
+    assert review(world(replicas=1, spare=0), ON_HOST, ALL_INSIDE).can_start, "it can only come back to the same node"
 
 
 def test_unknown_directories_of_the_only_voter_are_a_warning():
     plan = review(world(replicas=1), replace(ON_CLAIM, mounts=(("data", "/zk"),)), DataDirs())
-    assert [f.level for f in plan.every_finding() if f.code == "data-dirs-unknown"] == [Level.WARN]
+    assert [f.level for f in plan.list_findings() if f.code == "data-dirs-unknown"] == [FindingLevel.WARN]
 
 
 def test_with_other_voters_all_of_them_must_be_up():
-    assert landing_gate(review(world(), ON_CLAIM, LOG_OUTSIDE)).open
+    assert landing_gate(review(world(), ON_CLAIM, LOG_OUTSIDE)).is_open
     cluster = world(replicas=5, ordered=False)
     cluster.forget(cluster.named("zk-4"))
     gate = landing_gate(review(cluster, ON_CLAIM, LOG_OUTSIDE))
-    assert not gate.open
-    assert "zk-4" in gate.unblock, "a voter without a pod is not up"
+    assert not gate.is_open
+    assert "zk-4" in gate.remedy, "a voter without a pod is not up"
 
 
 def test_a_standalone_member_of_an_ensemble_is_a_stop():
@@ -92,8 +92,8 @@ def test_a_standalone_member_of_an_ensemble_is_a_stop():
 def test_delete_emptydir_data_still_accepts_an_emptydir_outside_statefulsets():
     cluster = world(replicas=1, scratch=True)
     ensemble = cluster.ensemble()
-    facts = read(cluster, Scope((ensemble,)))
-    (pod,) = facts.members_pods(ensemble)
+    facts = read(cluster, SnapshotScope((ensemble,)))
+    (pod,) = facts.get_member_pods(ensemble)
     deployment = replace(ensemble, controller=OwnerReference("Deployment", "zk", "uid"))
     options = replace(OUTAGE, delete_emptydir_data=True)
     assert is_loss_accepted(facts, deployment, pod, options)
@@ -130,7 +130,7 @@ def single_server(folder, zxid, znodes):
                 now, counts = zxid, MemberDetail(znodes=znodes, ephemerals=0)
             return replace(report, zxid=Zxid(now), detail=counts if detail else None)
 
-    table.desk._members = table.desk._take_up._members = Members(table.world, table.clock)
+    table.desk._members = table.desk._loader._members = Members(table.world, table.clock)
     return table
 
 
@@ -156,9 +156,9 @@ async def test_the_replacement_is_compared_with_what_left(tmp_path, zxid, znodes
 async def test_a_resumed_run_still_detects_the_loss(tmp_path):
     table = single_server(tmp_path, 1 << 32, 5)
     engine = await begun(table, ("node-1",), replace(QUICK, accept_outage=True))
-    await table.clock.until(lambda: any(p.member and p.step is PodStep.LEAVING for p in engine.run.node.pods))
-    await table.finish(table.desk.leave())
+    await table.clock.until(lambda: any(p.member and p.step is PodStep.TERMINATING for p in engine.run.node.pods))
+    await table.finish(table.desk.detach())
     await table.finish(table.clock.sleep(30))
-    (unfinished,) = await table.finish(table.desk.unfinished())
+    (unfinished,) = await table.finish(table.desk.list_unfinished())
     await table.finish(table.desk.resume(unfinished))
     assert "Data loss on zk-0" in (await ended(table)).message

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.unit.core.builders import pod, statefulset
-from zktui.maintenance.gates.recovery import missing_before
+from zktui.maintenance.gates.recovery import unready_ordinals_reason
 
 
 @pytest.mark.parametrize(
@@ -20,6 +20,6 @@ from zktui.maintenance.gates.recovery import missing_before
 )
 def test_which_pods_are_awaited_first(first: int, there: tuple[int, ...], unready: str) -> None:
     owner = statefulset(pod_management="OrderedReady", first_ordinal=first)
-    found = missing_before(owner, tuple(pod(f"zk-{n}") for n in there), pod(f"zk-{first + 2}"))
+    found = unready_ordinals_reason(owner, tuple(pod(f"zk-{n}") for n in there), pod(f"zk-{first + 2}"))
     assert found.partition(" not Ready")[0] == unready
-    assert missing_before(statefulset(pod_management="Parallel"), (), pod("zk-2")) == ""
+    assert unready_ordinals_reason(statefulset(pod_management="Parallel"), (), pod("zk-2")) == ""

@@ -12,13 +12,13 @@ from tests.unit.maintenance.gates.test_evaluate import BLOCKED, LEASE, OK, WAITI
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
 from zktui.core.kube.objects import Lease, Pod
-from zktui.maintenance.gates.rollout_in_progress import update_finding
-from zktui.maintenance.model.run import ActionKind, GateName, Level
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
-from zktui.maintenance.state.lease import Work, signed
+from zktui.maintenance.gates.rollout_in_progress import check_update
+from zktui.maintenance.model.run import ActionKind, FindingLevel, GateName
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.maintenance.state.lease import OperationKind, format_holder
 
 OLD, NEW = "zk-1", "zk-2"
-DRIVER = Lease(NAMESPACE, LEASE.name, "u", "8", signed("bob@desk/7", Work.ROLLOUT, "20260101-1"), 40)
+DRIVER = Lease(NAMESPACE, LEASE.name, "u", "8", format_holder("bob@desk/7", OperationKind.ROLLOUT, "20260101-1"), 40)
 
 
 def updated(case: Case, revisions: Mapping[str, str], **owner: object) -> None:
@@ -29,7 +29,7 @@ def updated(case: Case, revisions: Mapping[str, str], **owner: object) -> None:
     case.owner(**fields)
     before = case.edit
 
-    def edit(facts: Facts) -> Facts:
+    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
         facts = before(facts)
         found = {key: replace(r, value=tuple(map(relabelled, r.value or ()))) for key, r in facts.pods.items()}
         return replace(facts, pods=found)
@@ -47,10 +47,10 @@ def test_an_update_that_somebody_drives_closes_the_gate_between_its_steps_too() 
     case = Case()
     updated(case, HALF, partition=2)
     case.world.leases[NAMESPACE] = DRIVER
-    gate = case.gate(GateName.RETURN)
-    assert gate.standing is WAITING and "bob@desk/7 is rolling out an update" in gate.evidence
-    finding = update_finding(case.facts(), case.world.ensemble(), case.world.ensemble())
-    assert finding is not None and finding.level is Level.WARN
+    gate = case.gate(GateName.RECOVERY)
+    assert gate.status is WAITING and "bob@desk/7 is rolling out an update" in gate.evidence
+    finding = check_update(case.facts(), case.world.ensemble(), case.world.ensemble())
+    assert finding is not None and finding.level is FindingLevel.WARN
     assert "bob@desk/7 is rolling out an update" in finding.text and "waits until it ends" in finding.text
 
 
@@ -58,9 +58,9 @@ def test_a_held_update_that_nobody_drives_is_named_and_members_keep_their_revisi
     case = Case()
     updated(case, HALF, partition=2)
     for name in HALF:
-        assert case.gate(GateName.RETURN, name).standing is OK
-    finding = update_finding(case.facts(), case.world.ensemble(), case.world.ensemble())
-    assert finding is not None and (finding.level, finding.code) == (Level.WARN, "update-held")
+        assert case.gate(GateName.RECOVERY, name).status is OK
+    finding = check_update(case.facts(), case.world.ensemble(), case.world.ensemble())
+    assert finding is not None and (finding.level, finding.code) == (FindingLevel.WARN, "update-held")
     assert "held at partition 2, with zk-0, zk-1 on another revision, and not in progress" in finding.text
 
 
@@ -68,33 +68,33 @@ def test_who_would_come_back_with_another_revision_than_its_own_takes_its_name()
     """Held at once by `zktui rollout pause`: zk-2 is below the partition, and goes back to the old template."""
     case = Case()
     updated(case, HALF, partition=3)
-    gate = case.gate(GateName.RETURN, "zk-2")
-    assert gate.standing is BLOCKED and gate.action is not None
+    gate = case.gate(GateName.RECOVERY, "zk-2")
+    assert gate.status is BLOCKED and gate.action is not None
     assert (gate.action.kind, gate.action.target) == (ActionKind.OVERRIDE, "zk-2")
-    assert case.gate(GateName.RETURN, "zk-0").standing is OK
+    assert case.gate(GateName.RECOVERY, "zk-0").status is OK
 
 
 def test_an_update_that_is_undone_goes_on_though_its_revision_is_no_newer_one() -> None:
     case = Case()
     updated(case, HALF, update_revision=OLD)
-    gate = case.gate(GateName.RETURN)
-    assert gate.standing is WAITING and "a rolling update is in progress (2 of 3 updated)" in gate.evidence
-    finding = update_finding(case.facts(), case.world.ensemble(), case.world.ensemble())
-    assert finding is not None and finding.level is Level.STOP
+    gate = case.gate(GateName.RECOVERY)
+    assert gate.status is WAITING and "a rolling update is in progress (2 of 3 updated)" in gate.evidence
+    finding = check_update(case.facts(), case.world.ensemble(), case.world.ensemble())
+    assert finding is not None and finding.level is FindingLevel.STOP
 
 
 def test_a_partition_counts_from_the_first_ordinal() -> None:
     """With ordinals from 1, partition 1 leaves zk-1 as it is."""
     case = Case()
     updated(case, {"zk-0": NEW, "zk-1": OLD, "zk-2": NEW}, partition=1, first_ordinal=1)
-    assert case.gate(GateName.RETURN, "zk-1").standing is OK
+    assert case.gate(GateName.RECOVERY, "zk-1").status is OK
 
 
 def test_no_update_is_no_finding() -> None:
     case = Case()
     case.world.leases[NAMESPACE] = DRIVER
-    assert update_finding(case.facts(), case.world.ensemble(), case.world.ensemble()) is None
-    assert case.gate(GateName.RETURN).standing is OK
+    assert check_update(case.facts(), case.world.ensemble(), case.world.ensemble()) is None
+    assert case.gate(GateName.RECOVERY).status is OK
 
 
 # -- minReadySeconds --
@@ -126,13 +126,13 @@ def test_a_member_that_is_not_available_yet_is_not_back() -> None:
     case.owner(min_ready_seconds=30, available_replicas=2)
     before = case.edit
 
-    def edit(facts: Facts) -> Facts:
+    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
         facts = before(facts)
         key = case.world.ensemble().key
         pods = tuple(replace(p, ready_since=900.0 if p.name == "zk-2" else 1.0) for p in facts.pods[key].value or ())
-        return replace(facts, pods={key: Reading(facts.at, pods, "")})
+        return replace(facts, pods={key: Observation(facts.at, pods, "")})
 
     case.edit = edit
-    gate = case.gate(GateName.RETURN)
-    assert gate.standing is WAITING and gate.evidence.startswith("zk-2 not available yet: Ready for less than")
-    assert case.gate(GateName.RETURN, "zk-2").standing is OK, "it is the one that goes"
+    gate = case.gate(GateName.RECOVERY)
+    assert gate.status is WAITING and gate.evidence.startswith("zk-2 not available yet: Ready for less than")
+    assert case.gate(GateName.RECOVERY, "zk-2").status is OK, "it is the one that goes"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, StatusCause, Success
-from zktui.maintenance.model.eviction_result import Outcome, judge_reply
+from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
 
 BUDGET = StatusCause("DisruptionBudget", "The disruption budget zk-pdb needs 2 healthy pods and has 2 currently")
 WEBHOOK = 'admission webhook "drain.example.com" denied the request: my operator does it'
@@ -15,40 +15,50 @@ POLICY = "pods \"zk-0\" is forbidden: ValidatingAdmissionPolicy 'keep' with bind
 @pytest.mark.parametrize(
     ("reply", "outcome", "words"),
     [
-        (Success(EvictionReceipt(), 0, 201), Outcome.GRANTED, "201"),
-        (Rejection(404, "NotFound", 'pods "zk-0" not found', 0), Outcome.GONE, "404"),
-        (Rejection(409, "Conflict", "the UID does not match", 0), Outcome.REPLAN, "409"),
-        (Rejection(429, "TooManyRequests", "Cannot evict pod", 0, (BUDGET,)), Outcome.CLOSED, "needs 2 healthy"),
-        (Rejection(429, "TooManyRequests", "slow down", 0, retry_after=7), Outcome.THROTTLED, "slow down"),
-        (Rejection(403, "Forbidden", "no", 0, (BUDGET,)), Outcome.HELD, "needs 2 healthy"),
-        (Rejection(403, "Forbidden", "no", 0, (StatusCause("NamespaceTerminating", "goes"),)), Outcome.HELD, "goes"),
-        (Rejection(403, "Forbidden", WEBHOOK, 0), Outcome.HELD, "denied by drain.example.com"),
-        (Rejection(400, "BadRequest", WEBHOOK, 0), Outcome.HELD, "denied by drain.example.com"),
-        (Rejection(429, "TooManyRequests", WEBHOOK, 0), Outcome.HELD, "denied by drain.example.com"),
-        (Rejection(500, "InternalError", WEBHOOK, 0), Outcome.HELD, "denied by drain.example.com"),
-        (Rejection(403, "Forbidden", POLICY, 0), Outcome.HELD, "denied by keep"),
-        (Rejection(422, "Invalid", POLICY, 0), Outcome.HELD, "denied by keep"),
-        (Rejection(403, "Forbidden", "cannot create", 0), Outcome.FORBIDDEN, "create pods/eviction"),
+        (Success(EvictionReceipt(), 0, 201), EvictionOutcome.GRANTED, "201"),
+        (Rejection(404, "NotFound", 'pods "zk-0" not found', 0), EvictionOutcome.GONE, "404"),
+        (Rejection(409, "Conflict", "the UID does not match", 0), EvictionOutcome.REPLAN, "409"),
+        (
+            Rejection(429, "TooManyRequests", "Cannot evict pod", 0, (BUDGET,)),
+            EvictionOutcome.BLOCKED_BY_PDB,
+            "needs 2 healthy",
+        ),
+        (Rejection(429, "TooManyRequests", "slow down", 0, retry_after=7), EvictionOutcome.THROTTLED, "slow down"),
+        (Rejection(403, "Forbidden", "no", 0, (BUDGET,)), EvictionOutcome.REJECTED, "needs 2 healthy"),
+        (
+            Rejection(403, "Forbidden", "no", 0, (StatusCause("NamespaceTerminating", "goes"),)),
+            EvictionOutcome.REJECTED,
+            "goes",
+        ),
+        (Rejection(403, "Forbidden", WEBHOOK, 0), EvictionOutcome.REJECTED, "denied by drain.example.com"),
+        (Rejection(400, "BadRequest", WEBHOOK, 0), EvictionOutcome.REJECTED, "denied by drain.example.com"),
+        (Rejection(429, "TooManyRequests", WEBHOOK, 0), EvictionOutcome.REJECTED, "denied by drain.example.com"),
+        (Rejection(500, "InternalError", WEBHOOK, 0), EvictionOutcome.REJECTED, "denied by drain.example.com"),
+        (Rejection(403, "Forbidden", POLICY, 0), EvictionOutcome.REJECTED, "denied by keep"),
+        (Rejection(422, "Invalid", POLICY, 0), EvictionOutcome.REJECTED, "denied by keep"),
+        (Rejection(403, "Forbidden", "cannot create", 0), EvictionOutcome.FORBIDDEN, "create pods/eviction"),
         (
             Rejection(500, "InternalError", "This pod has more than one PodDisruptionBudget", 0),
-            Outcome.BROKEN,
+            EvictionOutcome.MULTIPLE_PDBS,
             "more than one",
         ),
-        (Rejection(503, "ServiceUnavailable", "down", 0), Outcome.UNKNOWN, "down"),
-        (NoResponse("connection reset", 0), Outcome.UNKNOWN, "connection reset"),
-        (NoResponse("refused", 0, sent=False), Outcome.NOT_SENT, "refused"),
+        (Rejection(503, "ServiceUnavailable", "down", 0), EvictionOutcome.UNKNOWN, "down"),
+        (NoResponse("connection reset", 0), EvictionOutcome.UNKNOWN, "connection reset"),
+        (NoResponse("refused", 0, sent=False), EvictionOutcome.NOT_SENT, "refused"),
     ],
 )
-def test_each_reply_means_what_the_table_says(reply: Reply[EvictionReceipt], outcome: Outcome, words: str) -> None:
-    judged = judge_reply(reply, 1)
+def test_each_reply_means_what_the_table_says(
+    reply: Reply[EvictionReceipt], outcome: EvictionOutcome, words: str
+) -> None:
+    judged = classify_reply(reply, 1)
     assert judged.outcome is outcome
-    assert words in judged.words
+    assert words in judged.message
 
 
 def test_retry_after_is_honoured_when_throttled() -> None:
-    assert judge_reply(Rejection(429, "TooManyRequests", "slow down", 0, retry_after=7), 1).wait == 7
+    assert classify_reply(Rejection(429, "TooManyRequests", "slow down", 0, retry_after=7), 1).retry_delay == 7
 
 
 def test_a_closed_budget_backs_off_within_bounds() -> None:
-    waits = [judge_reply(Rejection(429, "TooManyRequests", "no", 0, (BUDGET,)), n).wait for n in range(1, 9)]
+    waits = [classify_reply(Rejection(429, "TooManyRequests", "no", 0, (BUDGET,)), n).retry_delay for n in range(1, 9)]
     assert waits == sorted(waits) and waits[0] == 1 and waits[-1] == 10

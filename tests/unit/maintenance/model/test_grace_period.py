@@ -21,18 +21,18 @@ def with_grace(seconds: int | None) -> Options:
 def test_a_node_with_a_member_is_refused_without_any_grace() -> None:
     found = planned(world(), ("node-1",), with_grace(0))
     (stop,) = found.stops
-    assert stop.code == "no-grace" and not found.go
+    assert stop.code == "no-grace" and not found.can_start
     assert "a second server with the same myid could start" in stop.text
 
 
 @pytest.mark.parametrize("seconds", [None, 1, 30])
 def test_any_other_grace_is_the_persons_choice(seconds: int | None) -> None:
-    assert planned(world(), ("node-1",), with_grace(seconds)).go
+    assert planned(world(), ("node-1",), with_grace(seconds)).can_start
 
 
 def test_for_other_pods_it_means_what_it_means_to_kubectl() -> None:
     found = planned(world(), ("node-4",), with_grace(0))
-    assert found.go and [o.pod.name for o in found.nodes[0].others if o.verdict == "evict"] == ["web-4"]
+    assert found.can_start and [o.pod.name for o in found.nodes[0].others if o.action == "evict"] == ["web-4"]
 
 
 async def test_a_run_that_was_begun_with_it_goes_on_and_gives_members_their_own(tmp_path: Path) -> None:

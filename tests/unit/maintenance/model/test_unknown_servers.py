@@ -13,8 +13,8 @@ from tests.unit.maintenance.state.test_lease_payload import spoil, state
 from zktui.core.kube.labels import Labels
 from zktui.core.kube.objects import OwnerReference, Pod, PodKey
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
-from zktui.maintenance.model.unknown_servers import Lineage, lineage_of, related, word_of
-from zktui.maintenance.state.lease_payload import RecordError, from_record, to_record
+from zktui.maintenance.model.unknown_servers import ReplacementTracker, create_tracker, get_confirmation, is_related
+from zktui.maintenance.state.lease_payload import LeaseRecordError, decode_record, encode_record
 
 WRITTEN_BEFORE = (
     '{"v":1,"run":"run-1","who":"ann@laptop/1 (run-1)","started":1800000000.0,"status":"running","at":0,'
@@ -23,21 +23,21 @@ WRITTEN_BEFORE = (
     '"step":"placed","ensemble":0,"successor":"u9","on":"node-4"}]}],"options":{},"sent":["u0"]}'
 )
 """As a Lease has it from a zktui that did not know of such servers."""
-KNOWN = Lineage("rs-1", "zoo1", frozenset({"a", "b"}), answers=True)
+KNOWN = ReplacementTracker("rs-1", "zoo1", frozenset({"a", "b"}), responds=True)
 
 
 def test_a_state_written_before_there_were_lineages_opens() -> None:
-    found = from_record(WRITTEN_BEFORE)
-    assert [(pod.pod.name, pod.lineage) for pod in found.nodes[0].pods] == [("web-1", None), ("zk-0", None)]
+    found = decode_record(WRITTEN_BEFORE)
+    assert [(pod.pod.name, pod.unknown_server) for pod in found.nodes[0].pods] == [("web-1", None), ("zk-0", None)]
 
 
 def test_what_is_known_of_such_a_server_outlives_its_node() -> None:
     base = state()
-    server = PodRun(PodKey("podset", "my-zk-0", "s0"), False, PodStep.GONE, lineage=KNOWN)
+    server = PodRun(PodKey("podset", "my-zk-0", "s0"), False, PodStep.DELETED, unknown_server=KNOWN)
     first, *rest = base.run.nodes
     over = replace(first, step=NodeStep.VERIFIED, pods=(server, *first.pods))
-    text = to_record(base.with_nodes((over, *rest)))
-    found = {pod.pod.name: pod.lineage for pod in from_record(text).nodes[0].pods}
+    text = encode_record(base.with_nodes((over, *rest)))
+    found = {pod.pod.name: pod.unknown_server for pod in decode_record(text).nodes[0].pods}
     assert found["my-zk-0"] == KNOWN and "web-1" not in found
 
     rng = random.Random(7)
@@ -45,8 +45,8 @@ def test_what_is_known_of_such_a_server_outlives_its_node() -> None:
         kept = json.loads(text)
         spoil(kept, rng, [None, True, -1, "x", [], {}])
         try:
-            from_record(json.dumps(kept))
-        except RecordError:
+            decode_record(json.dumps(kept))
+        except LeaseRecordError:
             continue
 
 
@@ -75,9 +75,9 @@ SET = OwnerReference("StrimziPodSet", "my-zk", "set-1")
     ],
 )
 def test_of_one_lineage(gone: Pod, other: Pod, same: bool) -> None:
-    assert related(gone.key, lineage_of(gone), other) is same
+    assert is_related(gone.key, create_tracker(gone), other) is same
 
 
 def test_only_these_findings_take_a_word() -> None:
-    assert word_of("unknown-zookeeper:podset/my-zk-0") == "my-zk-0"
-    assert word_of("no-budget") == word_of("a/b") == ""
+    assert get_confirmation("unknown-zookeeper:podset/my-zk-0") == "my-zk-0"
+    assert get_confirmation("no-budget") == get_confirmation("a/b") == ""

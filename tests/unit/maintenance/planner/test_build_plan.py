@@ -13,18 +13,18 @@ from tests.unit.maintenance.sim.cluster import APART, EPOCH, NAMESPACE, SPEC, Wo
 from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.objects import AffinityTerm, Container, Lease, OwnerReference, PodSpec
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, ServerMode
-from zktui.maintenance.model.run import GateName, Hold, HoldKind, Level, Options, PlanAct, Verdict
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, OwnerKey, Reading
+from zktui.maintenance.model.run import DrainAction, FindingLevel, GateName, Hold, HoldKind, Options, PlanStepKind
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey
 
 
 def test_empty_nodes_first_the_leaders_last_and_members_move_once() -> None:
     found = planned(world(), ALL)
     assert [n.name for n in found.nodes] == ["node-4", "node-2", "node-3", "node-1"]
-    assert (found.go, found.evictions, found.elections) == (True, 3, 1)
-    landings = [m.landing.nodes for n in found.nodes for m in n.members]
+    assert (found.can_start, found.evictions, found.elections) == (True, 3, 1)
+    landings = [m.placement.nodes for n in found.nodes for m in n.members]
     assert landings == [("node-4",), ("node-2",), ("node-3",)]
     assert [m.allowed_before for n in found.nodes for m in n.members] == [1, 1, 1]
-    assert any("node-4 first" in reason for reason in found.reasons)
+    assert any("node-4 first" in reason for reason in found.order_reasons)
 
 
 def test_members_that_may_land_where_they_must_go_again_are_told() -> None:
@@ -32,31 +32,33 @@ def test_members_that_may_land_where_they_must_go_again_are_told() -> None:
     table = world(spare=0)
     careless = replace(DRAIN, cordon_ahead=False)
     found = planned(table, ("node-1", "node-2"), careless, pods(table, lambda p: replace(p, spec=loose)))
-    assert "may-move-twice" in codes(found, Level.WARN), "node-3 is free too, but the scheduler may choose node-1"
+    assert "may-move-twice" in codes(found, FindingLevel.WARN), (
+        "node-3 is free too, but the scheduler may choose node-1"
+    )
     found = planned(table, ("node-1", "node-2", "node-3"), edit=pods(table, lambda p: replace(p, spec=loose)))
-    assert "moves-twice" in codes(found, Level.WARN) and found.evictions > 3
+    assert "moves-twice" in codes(found, FindingLevel.WARN) and found.evictions > 3
 
 
 def test_nowhere_to_land_is_a_warning_that_names_the_way_back() -> None:
     found = planned(world(spare=0), ("node-1",))
     member = found.nodes[0].members[0]
-    assert found.go and member.landing.waits
+    assert found.can_start and member.placement.needs_uncordon
     assert any(f.code == "no-landing" and "until node-1 is uncordoned" in f.text for f in member.findings)
 
 
 def test_room_that_rests_on_an_unread_limit_is_a_warning() -> None:
     table = world(tied=True)
 
-    def edit(facts: Facts) -> Facts:
+    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
         attached = tuple(replace(v, node_affinity=None, driver="x.example") for v in facts.volumes.value or ())
-        denied: Reading[Any] = Reading(0, None, "CSINodes can't be read: forbidden", denied=True)
-        return replace(facts, volumes=Reading(0, attached, ""), attach=denied)
+        denied: Observation[Any] = Observation(0, None, "CSINodes can't be read: forbidden", denied=True)
+        return replace(facts, volumes=Observation(0, attached, ""), attach_limits=denied)
 
     found = planned(table, ("node-1",), edit=edit)
     member = found.nodes[0].members[0]
-    assert found.go and member.landing.nodes == ("node-4",)
+    assert found.can_start and member.placement.nodes == ("node-4",)
     assert any(f.code == "landing-unsure" and "forbidden" in f.text for f in member.findings)
-    (gate,) = (g for g in member.gates if g.name is GateName.LANDING)
+    (gate,) = (g for g in member.gates if g.name is GateName.PLACEMENT)
     assert "forbidden" in gate.evidence
 
 
@@ -65,12 +67,12 @@ def test_two_on_one_node_with_nowhere_to_go_can_not_be_drained() -> None:
     both = {"zk-1": "node-1"}
     moved = pods(table, lambda p: replace(p, node=both.get(p.name, p.node)))
 
-    def edit(facts: Facts) -> Facts:
+    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
         facts = moved(facts)
-        everyone = [p for listed in facts.on_node.values() for p in listed.value or ()]
-        by_node = {n: Reading(0, tuple(p for p in everyone if p.node == n), "") for n in facts.on_node}
+        everyone = [p for listed in facts.pods_by_node.values() for p in listed.value or ()]
+        by_node = {n: Observation(0, tuple(p for p in everyone if p.node == n), "") for n in facts.pods_by_node}
         nodes = tuple(replace(n, unschedulable=n.name == "node-2") for n in facts.nodes.value or ())
-        return replace(facts, on_node=by_node, nodes=Reading(0, nodes, ""))
+        return replace(facts, pods_by_node=by_node, nodes=Observation(0, nodes, ""))
 
     found = planned(table, ("node-1",), edit=edit)
     (stop,) = (f for f in found.stops if f.code == "two-waiting")
@@ -97,7 +99,7 @@ def _mode(name: str, mode: ServerMode) -> Callable[[World], Edit]:
     def build(table: World) -> Edit:
         uid = next(p.uid for p in table.members() if p.name == name)
 
-        def edit(facts: Facts) -> Facts:
+        def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
             return replace(facts, reports={**facts.reports, uid: replace(facts.reports[uid], mode=mode)})
 
         return edit
@@ -108,7 +110,7 @@ def _mode(name: str, mode: ServerMode) -> Callable[[World], Edit]:
 def _config(change: Callable[[EnsembleConfig], EnsembleConfig | None]) -> Callable[[World], Edit]:
     def build(table: World) -> Edit:
         key = table.ensemble().key
-        return lambda facts: replace(facts, configs={key: Reading(0, change(table.config()), "no member tells it")})
+        return lambda facts: replace(facts, configs={key: Observation(0, change(table.config()), "no member tells it")})
 
     return build
 
@@ -116,7 +118,7 @@ def _config(change: Callable[[EnsembleConfig], EnsembleConfig | None]) -> Callab
 def _sets(**fields: Any) -> Callable[[World], Edit]:
     def build(table: World) -> Edit:
         changed = replace(table.statefulset(), **fields)
-        return lambda facts: replace(facts, statefulsets={NAMESPACE: Reading(0, (changed,), "")})
+        return lambda facts: replace(facts, statefulsets={NAMESPACE: Observation(0, (changed,), "")})
 
     return build
 
@@ -124,30 +126,30 @@ def _sets(**fields: Any) -> Callable[[World], Edit]:
 @pytest.mark.parametrize(
     ("code", "level", "build"),
     [
-        ("no-quorum", Level.STOP, _mode("zk-0", ServerMode.LOOKING)),
-        ("quorum-unknown", Level.STOP, _mode("zk-1", ServerMode.LEADER)),
-        ("quorum-unknown", Level.STOP, _config(lambda _: None)),
-        ("outage", Level.STOP, _config(lambda c: replace(c, servers=c.servers[:2]))),
-        ("degraded", Level.WARN, _mode("zk-2", ServerMode.LOOKING)),
-        ("updating", Level.STOP, _sets(updated_replicas=1, update_revision="zk-2")),
-        ("upgrade", Level.WARN, _sets(update_strategy="OnDelete", update_revision="zk-2")),
-        ("two-budgets", Level.STOP, budgets(lambda b: b, lambda b: replace(b, name="other", uid="other"))),
-        ("no-budget", Level.WARN, budgets()),
-        ("budget-closed", Level.STOP, budgets(lambda b: replace(b, desired_healthy=3))),
-        ("always-allow", Level.WARN, budgets(lambda b: replace(b, unhealthy_policy="AlwaysAllow"))),
+        ("no-quorum", FindingLevel.STOP, _mode("zk-0", ServerMode.LOOKING)),
+        ("quorum-unknown", FindingLevel.STOP, _mode("zk-1", ServerMode.LEADER)),
+        ("quorum-unknown", FindingLevel.STOP, _config(lambda _: None)),
+        ("outage", FindingLevel.STOP, _config(lambda c: replace(c, servers=c.servers[:2]))),
+        ("degraded", FindingLevel.WARN, _mode("zk-2", ServerMode.LOOKING)),
+        ("updating", FindingLevel.STOP, _sets(updated_replicas=1, update_revision="zk-2")),
+        ("upgrade", FindingLevel.WARN, _sets(update_strategy="OnDelete", update_revision="zk-2")),
+        ("two-budgets", FindingLevel.STOP, budgets(lambda b: b, lambda b: replace(b, name="other", uid="other"))),
+        ("no-budget", FindingLevel.WARN, budgets()),
+        ("budget-closed", FindingLevel.STOP, budgets(lambda b: replace(b, desired_healthy=3))),
+        ("always-allow", FindingLevel.WARN, budgets(lambda b: replace(b, unhealthy_policy="AlwaysAllow"))),
     ],
 )
-def test_findings_of_the_ensemble(code: str, level: Level, build: Callable[[World], Edit]) -> None:
+def test_findings_of_the_ensemble(code: str, level: FindingLevel, build: Callable[[World], Edit]) -> None:
     table = world()
     found = planned(table, ("node-2",), edit=build(table))
     assert code in codes(found, level)
-    assert found.go is (level is not Level.STOP)
+    assert found.can_start is (level is not FindingLevel.STOP)
 
 
 def test_an_accepted_outage_is_a_warning() -> None:
     table = world()
     edit = _config(lambda c: replace(c, servers=c.servers[:2]))(table)
-    assert planned(table, ("node-2",), replace(DRAIN, accept_outage=True), edit).go
+    assert planned(table, ("node-2",), replace(DRAIN, accept_outage=True), edit).can_start
 
 
 def test_by_weight_only_one_node_is_an_outage() -> None:
@@ -157,16 +159,16 @@ def test_by_weight_only_one_node_is_an_outage() -> None:
         return replace(config, servers=tuple(replace(s, group=1, weight=10 // s.myid**3 or 1) for s in config.servers))
 
     edit = _config(weighed)(table)
-    assert planned(table, ("node-2", "node-3"), edit=edit).go
+    assert planned(table, ("node-2", "node-3"), edit=edit).can_start
     found = planned(table, ALL, edit=edit)
     (stop,) = found.stops
-    assert (stop.code, stop.unblock) == ("outage", "--accept-outage") and "zk-0" in stop.text
-    assert {s.pod: s.standing for s in found.steps if s.member and s.act is PlanAct.EVICT} == {
+    assert (stop.code, stop.remedy) == ("outage", "--accept-outage") and "zk-0" in stop.text
+    assert {s.pod: s.quorum_summary for s in found.steps if s.member and s.kind is PlanStepKind.EVICT} == {
         "zk-0": "2, no quorum",
         "zk-1": "2, quorum, 0 to spare",
         "zk-2": "2, quorum, 0 to spare",
     }
-    assert planned(table, ALL, replace(DRAIN, accept_outage=True), edit).go
+    assert planned(table, ALL, replace(DRAIN, accept_outage=True), edit).can_start
 
 
 def test_anti_affinity_that_does_not_match_its_own_pods_is_told() -> None:
@@ -176,13 +178,13 @@ def test_anti_affinity_that_does_not_match_its_own_pods_is_told() -> None:
     found = planned(
         table, ("node-2",), edit=pods(table, lambda p: replace(p, spec=replace(SPEC, anti_affinity=(wrong,))))
     )
-    assert "anti-affinity" in codes(found, Level.WARN)
+    assert "anti-affinity" in codes(found, FindingLevel.WARN)
 
 
 def test_under_ordered_ready_an_unready_lower_ordinal_is_told() -> None:
     table = world()
     found = planned(table, ("node-3",), edit=pods(table, lambda p: replace(p, ready=p.name != "zk-1")))
-    assert "ordered" in codes(found, Level.WARN)
+    assert "ordered" in codes(found, FindingLevel.WARN)
 
 
 @pytest.mark.parametrize(("size", "told"), [(10_000_000, False), (99_000_000, False), (101_000_000, True)])
@@ -191,11 +193,11 @@ def test_data_too_large_for_init_limit_is_told(size: int, told: bool) -> None:
     table = world()
     uid = next(p.uid for p in table.members() if p.name == "zk-1")
 
-    def edit(facts: Facts) -> Facts:
+    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
         report = replace(facts.reports[uid], detail=MemberDetail(data_bytes=size))
         return replace(facts, reports={**facts.reports, uid: report})
 
-    assert ("init-limit" in codes(planned(table, ("node-2",), edit=edit), Level.WARN)) is told
+    assert ("init-limit" in codes(planned(table, ("node-2",), edit=edit), FindingLevel.WARN)) is told
 
 
 def test_data_on_an_empty_dir_is_told() -> None:
@@ -203,7 +205,7 @@ def test_data_on_an_empty_dir_is_told() -> None:
     spec = replace(SPEC, empty_dirs=("data",), mounts=(("data", "/var/lib/zookeeper"),))
     options = replace(DRAIN, delete_emptydir_data=True)
     found = planned(table, ("node-2",), options, pods(table, lambda p: replace(p, spec=spec)))
-    assert found.go and "emptydir-data" in codes(found, Level.WARN)
+    assert found.can_start and "emptydir-data" in codes(found, FindingLevel.WARN)
     assert "emptydir" in {
         f.code for f in planned(table, ("node-2",), DRAIN, pods(table, lambda p: replace(p, spec=spec))).stops
     }
@@ -216,9 +218,9 @@ def test_a_plan_tells_of_data_on_no_volume_and_needs_no_option_for_it() -> None:
         table, ("node-2",), DRAIN, pods(table, lambda p: replace(p, spec=replace(SPEC, durable_volumes=())))
     )
     (told,) = (f for f in found.nodes[0].members[0].findings if f.code == "emptydir-data")
-    assert found.go
-    assert (told.level, told.text, told.unblock) == (
-        Level.WARN,
+    assert found.can_start
+    assert (told.level, told.text, told.remedy) == (
+        FindingLevel.WARN,
         "its dataDir is on no volume: its data is lost with the pod",
         "it is evicted only while all others serve",
     )
@@ -227,35 +229,35 @@ def test_a_plan_tells_of_data_on_no_volume_and_needs_no_option_for_it() -> None:
 def test_a_held_lease_is_told() -> None:
     table = world()
     table.leases[NAMESPACE] = Lease(NAMESPACE, "zktui-maintenance", holder="bob", duration=30, renewed_at=EPOCH)
-    assert "lease" in codes(planned(table, ("node-2",)), Level.WARN)
+    assert "lease" in codes(planned(table, ("node-2",)), FindingLevel.WARN)
 
 
 def test_only_the_last_node_can_be_left_cordoned() -> None:
     found = planned(world(), ("node-1", "node-4"), replace(DRAIN, hold=Hold(HoldKind.LEAVE)))
-    assert found.go and "hold-leave" in codes(found, Level.INFO)
+    assert found.can_start and "hold-leave" in codes(found, FindingLevel.INFO)
 
 
 def test_a_node_cordoned_by_someone_else_stays_theirs() -> None:
     table = world()
     table.nodes["node-4"].unschedulable = True
     found = planned(table, ("node-4",))
-    assert found.nodes[0].was_cordoned and "was-cordoned" in codes(found, Level.WARN)
+    assert found.nodes[0].was_cordoned and "was-cordoned" in codes(found, FindingLevel.WARN)
 
 
 # -- kubectl drain's filters --
 
 
-def _verdict(table: World, name: str, options: Options = DRAIN, edit: Edit = same) -> tuple[Verdict, set[str]]:
+def _verdict(table: World, name: str, options: Options = DRAIN, edit: Edit = same) -> tuple[DrainAction, set[str]]:
     found = planned(table, ("node-1",), options, edit)
     verdict = next(o for o in found.nodes[0].others if o.pod.name == name)
-    return verdict.verdict, {f.code for f in verdict.findings}
+    return verdict.action, {f.code for f in verdict.findings}
 
 
 def _web(**fields: Any) -> Edit:
-    def edit(facts: Facts) -> Facts:
-        listed = facts.on_node["node-1"]
+    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
+        listed = facts.pods_by_node["node-1"]
         value = tuple(replace(p, **fields) if p.name == "web-1" else p for p in listed.value or ())
-        return replace(facts, on_node={**facts.on_node, "node-1": Reading(listed.at, value, "")})
+        return replace(facts, pods_by_node={**facts.pods_by_node, "node-1": Observation(listed.at, value, "")})
 
     return edit
 
@@ -267,29 +269,39 @@ GONE_BAD: dict[str, Any] = {"owner": None, "spec": DIRTY, "deleting_since": EPOC
 @pytest.mark.parametrize(
     ("fields", "options", "verdict", "code"),
     [
-        ({}, DRAIN, Verdict.EVICT, ""),
-        ({"mirror": True}, DRAIN, Verdict.STAY, "mirror"),
-        ({"owner": None}, DRAIN, Verdict.REFUSE, "unmanaged"),
-        ({"owner": None}, replace(DRAIN, force=True), Verdict.EVICT, "unmanaged"),
-        ({"owner": None, "phase": "Succeeded"}, DRAIN, Verdict.EVICT, "finished"),
-        ({"spec": DIRTY}, DRAIN, Verdict.REFUSE, "emptydir"),
-        ({"spec": DIRTY}, replace(DRAIN, delete_emptydir_data=True), Verdict.EVICT, "emptydir"),
-        ({"spec": DIRTY, "phase": "Failed"}, DRAIN, Verdict.EVICT, "finished"),
-        ({"deleting_since": EPOCH - 100}, replace(DRAIN, skip_wait_for_delete_timeout=60), Verdict.STAY, "terminating"),
-        ({"deleting_since": EPOCH - 100}, DRAIN, Verdict.EVICT, "terminating"),
+        ({}, DRAIN, DrainAction.EVICT, ""),
+        ({"mirror": True}, DRAIN, DrainAction.SKIP, "mirror"),
+        ({"owner": None}, DRAIN, DrainAction.REFUSE, "unmanaged"),
+        ({"owner": None}, replace(DRAIN, force=True), DrainAction.EVICT, "unmanaged"),
+        ({"owner": None, "phase": "Succeeded"}, DRAIN, DrainAction.EVICT, "finished"),
+        ({"spec": DIRTY}, DRAIN, DrainAction.REFUSE, "emptydir"),
+        ({"spec": DIRTY}, replace(DRAIN, delete_emptydir_data=True), DrainAction.EVICT, "emptydir"),
+        ({"spec": DIRTY, "phase": "Failed"}, DRAIN, DrainAction.EVICT, "finished"),
+        (
+            {"deleting_since": EPOCH - 100},
+            replace(DRAIN, skip_wait_for_delete_timeout=60),
+            DrainAction.SKIP,
+            "terminating",
+        ),
+        ({"deleting_since": EPOCH - 100}, DRAIN, DrainAction.EVICT, "terminating"),
         # In whole seconds: 60.9 s past the deletionTimestamp is not more than 60.
-        ({"deleting_since": EPOCH - 60.9}, replace(DRAIN, skip_wait_for_delete_timeout=60), Verdict.EVICT, ""),
-        ({"deleting_since": EPOCH - 61}, replace(DRAIN, skip_wait_for_delete_timeout=60), Verdict.STAY, "terminating"),
+        ({"deleting_since": EPOCH - 60.9}, replace(DRAIN, skip_wait_for_delete_timeout=60), DrainAction.EVICT, ""),
+        (
+            {"deleting_since": EPOCH - 61},
+            replace(DRAIN, skip_wait_for_delete_timeout=60),
+            DrainAction.SKIP,
+            "terminating",
+        ),
         # By the phase alone, also while it terminates.
-        ({**GONE_BAD, "phase": "Failed"}, DRAIN, Verdict.EVICT, "terminating"),
-        ({**GONE_BAD, "phase": "Running"}, DRAIN, Verdict.REFUSE, "unmanaged"),
-        ({"owner": OwnerReference("DaemonSet", "d", "u", "apps.kruise.io/v1alpha1")}, DRAIN, Verdict.EVICT, ""),
-        ({}, replace(DRAIN, pod_selector="app>1"), Verdict.STAY, "not-selected"),
-        ({}, replace(DRAIN, pod_selector="app!=web"), Verdict.STAY, "not-selected"),
-        ({}, replace(DRAIN, pod_selector="app in (web, x), !old"), Verdict.EVICT, ""),
+        ({**GONE_BAD, "phase": "Failed"}, DRAIN, DrainAction.EVICT, "terminating"),
+        ({**GONE_BAD, "phase": "Running"}, DRAIN, DrainAction.REFUSE, "unmanaged"),
+        ({"owner": OwnerReference("DaemonSet", "d", "u", "apps.kruise.io/v1alpha1")}, DRAIN, DrainAction.EVICT, ""),
+        ({}, replace(DRAIN, pod_selector="app>1"), DrainAction.SKIP, "not-selected"),
+        ({}, replace(DRAIN, pod_selector="app!=web"), DrainAction.SKIP, "not-selected"),
+        ({}, replace(DRAIN, pod_selector="app in (web, x), !old"), DrainAction.EVICT, ""),
     ],
 )
-def test_kubectls_filters(fields: dict[str, Any], options: Options, verdict: Verdict, code: str) -> None:
+def test_kubectls_filters(fields: dict[str, Any], options: Options, verdict: DrainAction, code: str) -> None:
     got, found = _verdict(world(), "web-1", options, _web(**fields))
     assert got is verdict
     assert not code or code in found
@@ -306,7 +318,7 @@ def test_another_pod_whose_budget_is_closed_is_told(allowed: int | None, told: b
     table = world(web_budget=allowed)
     found = planned(table, ("node-1",), replace(DRAIN, timeout=60.0))
     (web,) = (o for o in found.nodes[0].others if o.pod.name == "web-1")
-    assert found.go and not found.unacknowledged and web.verdict is Verdict.EVICT
+    assert found.can_start and not found.unacknowledged and web.action is DrainAction.EVICT
     words = [f.text for f in web.findings if f.code == "budget-waits"]
     why = "web-pdb allows 0: needs 4 healthy, has 4: the members of its node wait until it can be evicted"
     assert words == ([why] if told else [])
@@ -319,23 +331,25 @@ def test_a_budget_that_can_never_open_is_to_be_accepted() -> None:
     assert asked.code == "budget-never"
     assert asked.text == ("web-pdb never allows a disruption (needs 4 of 4): web-1 stays, and the run waits for it")
     accepted = planned(table, ("node-1",), replace(DRAIN, acknowledged=frozenset({"budget-never"})))
-    assert accepted.go and not accepted.unacknowledged
+    assert accepted.can_start and not accepted.unacknowledged
 
 
 @pytest.mark.parametrize(
     ("exists", "force", "verdict"),
     [
-        (True, False, Verdict.STAY),
-        (False, False, Verdict.REFUSE),
-        (False, True, Verdict.EVICT),
-        (None, True, Verdict.REFUSE),
+        (True, False, DrainAction.SKIP),
+        (False, False, DrainAction.REFUSE),
+        (False, True, DrainAction.EVICT),
+        (None, True, DrainAction.REFUSE),
     ],
 )
 def test_a_daemonsets_pod_stays_only_while_its_daemonset_exists(
-    exists: bool | None, force: bool, verdict: Verdict
+    exists: bool | None, force: bool, verdict: DrainAction
 ) -> None:
-    def edit(facts: Facts) -> Facts:
-        return replace(facts, owners={OwnerKey(NAMESPACE, "DaemonSet", "daemon-1"): Reading(0, exists, "timed out")})
+    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
+        return replace(
+            facts, owners={OwnerKey(NAMESPACE, "DaemonSet", "daemon-1"): Observation(0, exists, "timed out")}
+        )
 
     got, _ = _verdict(world(), "daemon-1", replace(DRAIN, force=force), edit)
     assert got is verdict

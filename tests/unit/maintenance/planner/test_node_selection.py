@@ -10,11 +10,11 @@ from tests.unit.maintenance.sim.fakes import Bench, bench
 from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Node, Taint
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.errors import NoNodes
+from zktui.maintenance.model.errors import NoNodesError
 
 
 async def nodes_for(table: Bench, selector: str = "", *, ensemble_nodes: bool = False) -> tuple[str, ...]:
-    return await table.finish(table.desk.nodes_for(selector, ensemble_nodes=ensemble_nodes))
+    return await table.finish(table.desk.select_nodes(selector, ensemble_nodes=ensemble_nodes))
 
 
 async def test_nodes_are_found_by_label_in_the_order_of_their_numbers(tmp_path: Path) -> None:
@@ -56,7 +56,7 @@ async def test_both_are_joined(tmp_path: Path) -> None:
     ("selector", "why"), [("a=b=c", "not a label selector"), ("zone=moon", "No node has the labels zone=moon")]
 )
 async def test_none_is_an_error_that_says_why(tmp_path: Path, selector: str, why: str) -> None:
-    with pytest.raises(NoNodes, match=why):
+    with pytest.raises(NoNodesError, match=why):
         await nodes_for(bench(tmp_path), selector)
 
 
@@ -69,7 +69,7 @@ async def test_nodes_that_can_not_be_read_are_not_left_out_unseen(
         return Rejection(403, "Forbidden", "nodes is forbidden", table.clock.now())
 
     monkeypatch.setattr(table.cluster, "list_nodes", refused)
-    with pytest.raises(NoNodes, match=r"Which nodes have to take a member is not known: .*nodes is forbidden"):
+    with pytest.raises(NoNodesError, match=r"Which nodes have to take a member is not known: .*nodes is forbidden"):
         await nodes_for(table, ensemble_nodes=True)
 
 
@@ -77,13 +77,13 @@ async def test_an_ensemble_without_pods_carries_no_node(tmp_path: Path) -> None:
     table = bench(tmp_path)
     for pod in list(table.world.members()):
         table.world.forget(pod)
-    with pytest.raises(NoNodes, match="No node carries a member"):
+    with pytest.raises(NoNodesError, match="No node carries a member"):
         await nodes_for(table, ensemble_nodes=True)
 
 
 async def test_the_nodes_of_one_ensemble_are_found_where_it_is_named(tmp_path: Path) -> None:
     table = bench(tmp_path)
-    named = await table.finish(table.desk.nodes_for(ensemble_nodes=True, ensemble=table.world.ensemble().key))
+    named = await table.finish(table.desk.select_nodes(ensemble_nodes=True, ensemble=table.world.ensemble().key))
     assert named == ("node-1", "node-2", "node-3", "node-4")
-    with pytest.raises(NoNodes, match="No node carries a member"):
-        await table.finish(table.desk.nodes_for(ensemble_nodes=True, ensemble=EnsembleKey("other", "zk", "")))
+    with pytest.raises(NoNodesError, match="No node carries a member"):
+        await table.finish(table.desk.select_nodes(ensemble_nodes=True, ensemble=EnsembleKey("other", "zk", "")))

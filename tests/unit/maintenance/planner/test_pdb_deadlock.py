@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.plans import DRAIN, planned, world
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, DisruptionBudget, OwnerReference, Pod, PodSpec
-from zktui.maintenance.model.run import Level
+from zktui.maintenance.model.run import FindingLevel
 
 CODE = "pdb-deadlock:default/broker"
 LABELS = {"app": "broker"}
@@ -31,12 +31,12 @@ def review(*specs, allowed=1, options=DRAIN, cpus=(8000, 0, 0, 0)):
     budget = DisruptionBudget("default", "broker", "broker", selector=Selector.from_labels(LABELS), **counts)
 
     def add(facts):
-        on_node, budgets = facts.on_node["node-1"], facts.budgets["default"]
+        on_node, budgets = facts.pods_by_node["node-1"], facts.budgets["default"]
         nodes = tuple(replace(node, cpu=cpu) for node, cpu in zip(facts.nodes.value, cpus, strict=True))
         return replace(
             facts,
             nodes=replace(facts.nodes, value=nodes),
-            on_node={**facts.on_node, "node-1": replace(on_node, value=(*on_node.value, *brokers))},
+            pods_by_node={**facts.pods_by_node, "node-1": replace(on_node, value=(*on_node.value, *brokers))},
             budgets={"default": replace(budgets, value=(*budgets.value, budget))},
         )
 
@@ -60,16 +60,16 @@ def test_pods_with_nowhere_to_go_are_counted_in_the_order_of_their_eviction(spec
 
 
 def test_pods_that_move_take_up_room():
-    assert not review(LARGE, LARGE, LARGE, cpus=(9000, 3000, 1000, 1000)).go
-    assert review(LARGE, LARGE, LARGE, cpus=(9000, 3000, 3000, 1000)).go
+    assert not review(LARGE, LARGE, LARGE, cpus=(9000, 3000, 1000, 1000)).can_start
+    assert review(LARGE, LARGE, LARGE, cpus=(9000, 3000, 3000, 1000)).can_start
 
 
 def test_only_its_own_code_accepts_it():
     (stop,) = review(PINNED, PINNED, options=replace(DRAIN, acknowledged=frozenset({"budget-never"}))).stops
     assert "b-0 and b-1 cannot run on another node, and PDB default/broker allows only 1" in stop.text
-    assert review(PINNED, PINNED, options=replace(DRAIN, acknowledged=frozenset({CODE}))).go
+    assert review(PINNED, PINNED, options=replace(DRAIN, acknowledged=frozenset({CODE}))).can_start
 
 
 def test_unknown_storage_is_a_warning():
     plan = review(PodSpec(claims=("unread-0",)), PodSpec(claims=("unread-1",)))
-    assert [finding.level for finding in plan.every_finding() if finding.code == CODE] == [Level.WARN]
+    assert [finding.level for finding in plan.list_findings() if finding.code == CODE] == [FindingLevel.WARN]

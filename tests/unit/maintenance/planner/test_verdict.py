@@ -11,8 +11,8 @@ from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, World
 from tests.unit.maintenance.sim.fakes import Bench
 from zktui.cli.handlers.maintain import go_or_no_go
 from zktui.core.kube.objects import Lease, Taint
-from zktui.maintenance.model.errors import CannotBegin
-from zktui.maintenance.model.run import GateName, Hold, HoldKind, Level, Options, RunStatus
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import FindingLevel, GateName, Hold, HoldKind, Options, RunStatus
 
 KURED = Taint("weave.works/kured-node-reboot", "PreferNoSchedule")
 AUTOSCALER = Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule")
@@ -61,8 +61,8 @@ async def test_go_completes_and_no_go_evicts_no_member(tmp_path, seed):
     plan = await bench.finish(bench.desk.review(nodes, OPTIONS))
     is_go = go_or_no_go(plan) == 0
     try:
-        engine = bench.desk.begin(plan)
-    except CannotBegin:
+        engine = bench.desk.start(plan)
+    except RunStartError:
         assert not is_go
         assert not bench.cluster.calls
         return
@@ -71,17 +71,17 @@ async def test_go_completes_and_no_go_evicts_no_member(tmp_path, seed):
         return [call for call in bench.cluster.calls if call.startswith("evict zk-")]
 
     def is_over():
-        closed = [gate for gate in engine.run.gates if not gate.open and gate.name is not GateName.ALONE]
-        assert not (is_go and (engine.run.status is RunStatus.PAUSED or engine.run.blocked)), engine.run.message
+        closed = [gate for gate in engine.run.gates if not gate.is_open and gate.name is not GateName.ALONE]
+        assert not (is_go and (engine.run.status is RunStatus.PAUSED or engine.run.blocked_gates)), engine.run.message
         assert not (is_go and closed and not evictions()), closed
-        return engine.run.status.ended or (not is_go and bench.clock.now() > 30)
+        return engine.run.status.has_ended or (not is_go and bench.clock.now() > 30)
 
     await bench.clock.until(is_over)
     if is_go:
         assert engine.run.status is RunStatus.DONE, engine.run.message
     else:
         assert not evictions(), plan.findings
-    await bench.finish(bench.desk.leave())
+    await bench.finish(bench.desk.detach())
 
 
 def findings(plan):
@@ -104,7 +104,7 @@ def test_kureds_waiting_taint_is_only_a_note():
     cluster.nodes["node-3"].taints = (KURED,)
     plan = planned(cluster, ("node-2",))
     assert go_or_no_go(plan) == 0
-    assert findings(plan)["kured"].level is Level.INFO
+    assert findings(plan)["kured"].level is FindingLevel.INFO
     cluster.nodes["node-3"].taints = (replace(KURED, effect="NoSchedule"),)
     assert "would pause" in findings(planned(cluster, ("node-2",)))["gate-closed"].text
 
@@ -129,4 +129,4 @@ def test_a_lease_that_is_held_is_a_no_go_until_it_expires(renewed, code):
 def test_the_taint_that_outlasts_an_uncordon_does_not_keep_a_member_away():
     cluster = world()
     cluster.nodes["node-4"].taints = (Taint("node.kubernetes.io/unschedulable", "NoSchedule"),)
-    assert planned(cluster, ("node-2",)).nodes[0].members[0].landing.nodes == ("node-4",)
+    assert planned(cluster, ("node-2",)).nodes[0].members[0].placement.nodes == ("node-4",)

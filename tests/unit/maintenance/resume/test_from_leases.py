@@ -14,31 +14,39 @@ from tests.unit.maintenance.sim.fakes import Bench, bench
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply
 from zktui.core.kube.objects import Container, Lease, PodKey, PodSpec, StatefulSet
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import CannotBegin, NotFree, ReadOnlyError, RunUnderWay, WordMissing
+from zktui.maintenance.model.errors import (
+    ConfirmationMissingError,
+    ReadOnlyError,
+    RunInProgressError,
+    RunStartError,
+    RunStillHeldError,
+)
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     STATE_ANNOTATION,
-    Command,
     CommandKind,
     Hold,
     HoldKind,
     NodeStep,
     Options,
+    RunCommand,
     RunStatus,
-    Unfinished,
+    UnfinishedRun,
 )
-from zktui.maintenance.service import Desk
-from zktui.maintenance.state.effects import Survey
-from zktui.maintenance.state.journal import FileJournal, is_written, journals_of, read
-from zktui.maintenance.state.lease_payload import from_record
+from zktui.maintenance.service import MaintenanceService
+from zktui.maintenance.state.effects import ReadSnapshot
+from zktui.maintenance.state.journal import FileJournal, has_live_writer, list_run_journals, read_journal
+from zktui.maintenance.state.lease_payload import decode_record
 
 QUICK = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 1.0))
 HELD = replace(QUICK, hold=Hold(HoldKind.ASK))
 
 
-def another_desk(table: Bench, folder: Path, holder: str = "ann@laptop/2", *, read_only: bool = False) -> Desk:
+def another_desk(
+    table: Bench, folder: Path, holder: str = "ann@laptop/2", *, read_only: bool = False
+) -> MaintenanceService:
     """The program started again: here, with the same folder, or elsewhere with another one."""
-    return Desk(
+    return MaintenanceService(
         table.cluster,
         table.members,
         table.clock,
@@ -49,7 +57,7 @@ def another_desk(table: Bench, folder: Path, holder: str = "ann@laptop/2", *, re
     )
 
 
-def elsewhere(table: Bench) -> Desk:
+def elsewhere(table: Bench) -> MaintenanceService:
     return another_desk(table, table.folder / "elsewhere", "bob@desk/7")
 
 
@@ -61,7 +69,7 @@ def table_of(folder: Path) -> Bench:
 
 async def begun(table: Bench, options: Options = QUICK, nodes: tuple[str, ...] = ("node-2", "node-3")) -> Engine:
     plan = await table.finish(table.desk.review(nodes, options))
-    return table.desk.begin(plan, "new kernel")
+    return table.desk.start(plan, "new kernel")
 
 
 async def killed(table: Bench, step: NodeStep = NodeStep.DRAIN, options: Options = QUICK, pod: str = "") -> Engine:
@@ -72,8 +80,8 @@ async def killed(table: Bench, step: NodeStep = NodeStep.DRAIN, options: Options
         node = engine.run.node
         if pod:
             return any(e.kind == "evict" and e.pod == pod for e in engine.journal.events)
-        flying = engine._state.busy  # pyright: ignore[reportPrivateUsage]  # what arrives later is another test's
-        return node is not None and node.step is step and isinstance(flying, Survey | None)
+        flying = engine._state.pending_effect  # pyright: ignore[reportPrivateUsage]  # what arrives later is another test's
+        return node is not None and node.step is step and isinstance(flying, ReadSnapshot | None)
 
     await table.clock.until(there)
     await kill(table, engine)
@@ -88,12 +96,12 @@ async def kill(table: Bench, engine: Engine) -> None:
     await asyncio.sleep(0)
 
 
-async def only(table: Bench, desk: Desk) -> Unfinished:
-    (found,) = await table.finish(desk.unfinished())
+async def only(table: Bench, desk: MaintenanceService) -> UnfinishedRun:
+    (found,) = await table.finish(desk.list_unfinished())
     return found
 
 
-async def watched(table: Bench, desk: Desk, seconds: float) -> Unfinished:
+async def watched(table: Bench, desk: MaintenanceService, seconds: float) -> UnfinishedRun:
     """Looked at now and again after a while."""
     await only(table, desk)
     end = table.clock.now() + seconds
@@ -102,14 +110,14 @@ async def watched(table: Bench, desk: Desk, seconds: float) -> Unfinished:
     return await only(table, desk)
 
 
-async def done(table: Bench, desk: Desk) -> None:
+async def done(table: Bench, desk: MaintenanceService) -> None:
     """The run that this desk has taken up comes to its end, and everything is whole."""
     assert desk.task is not None
     run = await table.finish(desk.task)
     assert run.status is RunStatus.DONE, run.message
     assert not [n for n in table.world.nodes.values() if n.unschedulable]
     assert table.world.leases[NAMESPACE].holder == ""
-    assert await table.finish(desk.unfinished()) == ()
+    assert await table.finish(desk.list_unfinished()) == ()
     granted = [key.uid for key in table.world.evicted]
     assert len(granted) == len(set(granted)), "a pod was evicted twice"
 
@@ -134,13 +142,13 @@ async def test_killed_here_it_is_free_at_once(tmp_path: Path) -> None:
     desk = another_desk(table, tmp_path)
     found = await only(table, desk)
     assert (found.run_id, found.namespace, found.status) == (engine.run.id, NAMESPACE, RunStatus.RUNNING)
-    assert (found.free, found.wait, found.word, found.here) == (True, 0.0, "", True)
+    assert (found.free, found.wait, found.confirmation, found.has_local_journal) == (True, 0.0, "", True)
     assert found.holder == f"ann@laptop/1 ({engine.run.id})"
-    assert found.cordoned == ("node-2",) and found.away == ("zk-1",)
+    assert found.cordoned == ("node-2",) and found.members_down == ("zk-1",)
     assert (found.note, found.options) == ("new kernel", QUICK)
     assert [n.step for n in found.nodes] == [NodeStep.DRAIN, NodeStep.PENDING]
     assert "zk-1" in found.next_step
-    assert found.by_hand == (
+    assert found.manual_commands == (
         "kubectl -n default get pods -l app=zk -o wide",
         "kubectl uncordon node-2",
         "kubectl annotate nodes node-2 zktui/run-",
@@ -149,9 +157,9 @@ async def test_killed_here_it_is_free_at_once(tmp_path: Path) -> None:
     )
     await table.finish(desk.resume(found))
     await done(table, desk)
-    first, second = journals_of(tmp_path, engine.run.id)
+    first, second = list_run_journals(tmp_path, engine.run.id)
     assert second.name == f"{engine.run.id}.2.jsonl"
-    assert first.name in read(second)[0].text and "ann@laptop/1" in read(second)[0].text
+    assert first.name in read_journal(second)[0].text and "ann@laptop/1" in read_journal(second)[0].text
 
 
 async def test_elsewhere_only_the_leases_silence_and_a_typed_word_make_it_free(tmp_path: Path) -> None:
@@ -159,9 +167,9 @@ async def test_elsewhere_only_the_leases_silence_and_a_typed_word_make_it_free(t
     engine = await killed(table)
     desk = elsewhere(table)
     found = await only(table, desk)
-    assert (found.free, found.word, found.here) == (False, engine.run.id, False)
+    assert (found.free, found.confirmation, found.has_local_journal) == (False, engine.run.id, False)
     assert found.wait == pytest.approx(40.0, abs=0.1)  # pyright: ignore[reportUnknownMemberType]  # as it is typed
-    with pytest.raises(NotFree) as refused:
+    with pytest.raises(RunStillHeldError) as refused:
         await table.finish(desk.resume(found, engine.run.id))
     assert refused.value.wait is not None and 0 < refused.value.wait <= 40
     found = await watched(table, desk, 39.0)
@@ -169,11 +177,11 @@ async def test_elsewhere_only_the_leases_silence_and_a_typed_word_make_it_free(t
     found = await watched(table, desk, 3.0)
     assert found.free and found.wait == 0
     for typed in ("", "yes", engine.run.id[:-1]):
-        with pytest.raises(WordMissing, match="type its id"):
+        with pytest.raises(ConfirmationMissingError, match="type its id"):
             await table.finish(desk.resume(found, typed))
     await table.finish(desk.resume(found, engine.run.id))
     await done(table, desk)
-    assert "bob@desk/7" in from_record(table.world.leases[NAMESPACE].annotations[STATE_ANNOTATION]).who
+    assert "bob@desk/7" in decode_record(table.world.leases[NAMESPACE].annotations[STATE_ANNOTATION]).holder
 
 
 @pytest.mark.parametrize("offset", [-600.0, 600.0], ids=["behind", "ahead"])
@@ -194,20 +202,20 @@ async def test_a_living_run_is_not_free_however_long_it_is_watched(tmp_path: Pat
     table = table_of(tmp_path)
     engine = await begun(table, HELD)
     await table.clock.until(lambda: engine.run.nodes[0].step is NodeStep.HOLD)
-    assert await table.finish(table.desk.unfinished()) == (), "what is under way in this program is not unfinished"
+    assert await table.finish(table.desk.list_unfinished()) == (), "what is under way in this program is not unfinished"
     here, there = another_desk(table, tmp_path), elsewhere(table)
     found = await only(table, here)
     assert (found.free, found.wait) == (False, None)
-    with pytest.raises(NotFree, match="alive on this machine"):
+    with pytest.raises(RunStillHeldError, match="alive on this machine"):
         await table.finish(here.resume(found))
     for _ in range(6):
         assert not (await watched(table, there, 15.0)).free
-    engine.command(Command(CommandKind.ABORT))
+    engine.command(RunCommand(CommandKind.ABORT))
     assert table.desk.task is not None
     await table.finish(table.desk.task)
     # It ended and left its node cordoned: that is unfinished, and anybody's.
     found = await only(table, there)
-    assert (found.status, found.free, found.word, found.holder) == (RunStatus.ABORTED, True, "", "")
+    assert (found.status, found.free, found.confirmation, found.holder) == (RunStatus.ABORTED, True, "", "")
     await table.finish(there.resume(found, hold=Hold(HoldKind.SECONDS, 0.0)))
     await done(table, there)
 
@@ -220,11 +228,11 @@ async def test_it_was_renewed_while_somebody_thought_it_over(tmp_path: Path) -> 
     assert found.free
     lease = table.world.leases[NAMESPACE]
     table.world.put_lease(replace(lease, renewed_at=table.clock.timestamp()), create=False)
-    with pytest.raises(NotFree):
+    with pytest.raises(RunStillHeldError):
         await table.finish(desk.resume(found, engine.run.id))
     lease = table.world.leases[NAMESPACE]
     table.world.put_lease(replace(lease, holder="eve@other/3"), create=False)
-    with pytest.raises(NotFree, match="eve@other"):
+    with pytest.raises(RunStillHeldError, match="eve@other"):
         await table.finish(desk.resume(found, engine.run.id))
 
 
@@ -245,11 +253,11 @@ async def test_a_run_that_cannot_be_read_now_is_not_said_to_be_gone(
     for take in (desk.resume, desk.abandon):
         with monkeypatch.context() as patch:
             patch.setattr(table.cluster, "get_lease", nothing)
-            with pytest.raises(CannotBegin, match="is not known: the lease default/zktui-maintenance: ") as refused:
+            with pytest.raises(RunStartError, match="is not known: the lease default/zktui-maintenance: ") as refused:
                 await table.finish(take(found))
             assert "Try again" in refused.value.hint
     del table.world.leases[NAMESPACE], table.world.nodes["node-2"], table.world.nodes["node-3"]
-    with pytest.raises(CannotBegin, match="not there any more"):
+    with pytest.raises(RunStartError, match="not there any more"):
         await table.finish(desk.resume(found))
 
 
@@ -281,7 +289,7 @@ async def test_a_corrupted_state_is_had_from_the_journal_where_that_is(tmp_path:
     spoil(table, '{"v":1,"run":')
     desk = another_desk(table, tmp_path)
     found = await only(table, desk)
-    assert found.refused == "" and found.free and [n.name for n in found.nodes] == ["node-2", "node-3"]
+    assert found.blocking_reason == "" and found.free and [n.name for n in found.nodes] == ["node-2", "node-3"]
     await table.finish(desk.resume(found))
     await done(table, desk)
 
@@ -292,16 +300,16 @@ async def test_a_corrupted_state_elsewhere_can_only_be_ended(tmp_path: Path) -> 
     spoil(table, "nonsense")
     desk = elsewhere(table)
     found = await watched(table, desk, 41.0)
-    assert "is corrupted" in found.refused and found.cordoned == ("node-2",), "by the mark on the node"
-    assert "kubectl uncordon node-2" in found.by_hand
-    with pytest.raises(CannotBegin, match="is corrupted"):
+    assert "is corrupted" in found.blocking_reason and found.cordoned == ("node-2",), "by the mark on the node"
+    assert "kubectl uncordon node-2" in found.manual_commands
+    with pytest.raises(RunStartError, match="is corrupted"):
         await table.finish(desk.resume(found, engine.run.id))
     await table.finish(desk.abandon(found, engine.run.id))
     assert desk.task is not None
     run = await table.finish(desk.task)
     assert run.status is RunStatus.ABORTED and "Still cordoned: node-2." in run.message
     assert table.world.nodes["node-2"].unschedulable, "it is named, and not undone"
-    kept = from_record(table.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
+    kept = decode_record(table.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
     assert (kept.run_id, kept.status) == (engine.run.id, RunStatus.ABORTED)
 
 
@@ -313,11 +321,11 @@ async def test_a_newer_programs_state_is_left_to_it(tmp_path: Path) -> None:
     before = table.world.leases[NAMESPACE]
     for desk in (another_desk(table, tmp_path), elsewhere(table)):
         found = await watched(table, desk, 41.0)
-        assert "newer zktui" in found.refused
-        assert "kubectl uncordon node-2" in found.by_hand
+        assert "newer zktui" in found.blocking_reason
+        assert "kubectl uncordon node-2" in found.manual_commands
         for take in (desk.resume, desk.abandon):
-            with pytest.raises(CannotBegin, match="newer zktui"):
-                await table.finish(take(found, found.word))
+            with pytest.raises(RunStartError, match="newer zktui"):
+                await table.finish(take(found, found.confirmation))
     assert table.world.leases[NAMESPACE] == before
 
 
@@ -325,11 +333,11 @@ async def test_a_deleted_lease_is_no_end_where_the_journal_is(tmp_path: Path) ->
     table = table_of(tmp_path)
     await killed(table)
     table.world.leases.clear()
-    assert await table.finish(elsewhere(table).unfinished()) == ()
+    assert await table.finish(elsewhere(table).list_unfinished()) == ()
     desk = another_desk(table, tmp_path)
     found = await only(table, desk)
-    assert (found.holder, found.free, found.word) == ("", True, "")
-    assert "delete lease" not in " ".join(found.by_hand)
+    assert (found.holder, found.free, found.confirmation) == ("", True, "")
+    assert "delete lease" not in " ".join(found.manual_commands)
     await table.finish(desk.resume(found))
     await done(table, desk)
 
@@ -345,10 +353,10 @@ async def test_ended_instead_it_names_what_is_left_until_somebody_undoes_it(tmp_
     assert run.status is RunStatus.ABORTED and run.cordoned == ("node-2",)
     assert table.cluster.calls == calls, "nothing was changed but the lease"
     found = await only(table, desk)
-    assert (found.status, found.cordoned, found.free, found.word) == (RunStatus.ABORTED, ("node-2",), True, "")
+    assert (found.status, found.cordoned, found.free, found.confirmation) == (RunStatus.ABORTED, ("node-2",), True, "")
     node = table.world.nodes["node-2"]
     node.unschedulable, node.version = False, node.version + 1
-    assert await table.finish(desk.unfinished()) == (), "what somebody has undone by hand is over"
+    assert await table.finish(desk.list_unfinished()) == (), "what somebody has undone by hand is over"
 
 
 async def test_ended_while_a_member_serves_but_not_for_long_it_says_so(tmp_path: Path) -> None:
@@ -388,7 +396,7 @@ async def test_a_right_that_is_missing_now_is_told_before_the_lease_is_taken(tmp
     before = table.world.leases[NAMESPACE]
     table.cluster.denied = frozenset({"patch nodes"})
     desk = another_desk(table, tmp_path)
-    with pytest.raises(CannotBegin, match="not permitted: patch nodes"):
+    with pytest.raises(RunStartError, match="not permitted: patch nodes"):
         await table.finish(desk.resume(await only(table, desk)))
     assert table.world.leases[NAMESPACE] == before
 
@@ -399,7 +407,7 @@ async def test_its_ensemble_is_gone(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     desk = another_desk(table, tmp_path)
     found = await only(table, desk)
     monkeypatch.setattr(table.world, "statefulset", lambda: StatefulSet(NAMESPACE, "other", "another-uid"))
-    with pytest.raises(CannotBegin, match="was deleted or recreated"):
+    with pytest.raises(RunStartError, match="was deleted or recreated"):
         await table.finish(desk.resume(found))
     monkeypatch.undo()
     await table.finish(desk.resume(found))
@@ -416,7 +424,7 @@ async def test_its_ensemble_is_taken_for_none_without_the_file_that_says_so(
     server = Container("main", "registry.corp/coordination:7")
     strange = replace(table.world.statefulset(), template=PodSpec((server,)))
     monkeypatch.setattr(table.world, "statefulset", lambda: strange)
-    with pytest.raises(CannotBegin, match="exists, and nothing here says that it runs ZooKeeper") as refused:
+    with pytest.raises(RunStartError, match="exists, and nothing here says that it runs ZooKeeper") as refused:
         await table.finish(desk.resume(found))
     assert "config.toml" in refused.value.hint
 
@@ -426,12 +434,12 @@ async def test_no_other_run_begins_where_one_is_unfinished(tmp_path: Path) -> No
     table = table_of(tmp_path)
     desk = elsewhere(table)
     early = await table.finish(desk.review(("node-4",), QUICK))
-    assert early.go
+    assert early.can_start
     engine = await killed(table)
     late = await table.finish(desk.review(("node-4",), QUICK))
-    assert [(s.code, s.unblock) for s in late.stops] == [("unfinished", "zktui where")]
+    assert [(s.code, s.remedy) for s in late.stops] == [("unfinished", "zktui where")]
     assert engine.run.id in late.stops[0].text
-    desk.begin(early)
+    desk.start(early)
     assert desk.task is not None
     run = await table.finish(desk.task)
     assert run.status is RunStatus.FAILED
@@ -446,7 +454,7 @@ async def test_a_lease_without_a_state_is_taken_once_it_has_expired(tmp_path: Pa
     table = table_of(tmp_path)
     held = Lease(NAMESPACE, "zktui-maintenance", holder="old@host", duration=30, renewed_at=table.clock.timestamp())
     table.world.put_lease(held, create=True)
-    assert await table.finish(table.desk.unfinished()) == ()
+    assert await table.finish(table.desk.list_unfinished()) == ()
     await begun(table)
     await done(table, table.desk)
 
@@ -461,7 +469,7 @@ async def test_left_unattended_it_is_unfinished_and_free(tmp_path: Path) -> None
         await table.finish(table.desk.task)
     await asyncio.sleep(0)
     found = await only(table, table.desk)
-    assert found.free and found.word == ""
+    assert found.free and found.confirmation == ""
     await table.finish(table.desk.resume(found, hold=Hold(HoldKind.SECONDS, 0.0)))
     await done(table, table.desk)
 
@@ -482,7 +490,7 @@ async def test_one_run_at_a_time_also_when_one_is_taken_up(tmp_path: Path) -> No
     desk = another_desk(table, tmp_path)
     found = await only(table, desk)
     await table.finish(desk.resume(found))
-    with pytest.raises(RunUnderWay):
+    with pytest.raises(RunInProgressError):
         await table.finish(desk.resume(found))
     await done(table, desk)
 
@@ -501,10 +509,10 @@ async def test_a_node_that_is_gone_is_nothing_to_do(tmp_path: Path) -> None:
 async def test_the_journals_lock_tells_whether_its_process_lives(tmp_path: Path) -> None:
     path = tmp_path / "runs" / "r.jsonl"
     journal = FileJournal(path)
-    assert is_written(path)
+    assert has_live_writer(path)
     journal.close()
-    assert not is_written(path)
-    assert is_written(tmp_path / "nowhere"), "what can't be told is not free"
+    assert not has_live_writer(path)
+    assert has_live_writer(tmp_path / "nowhere"), "what can't be told is not free"
 
 
 async def test_a_run_of_another_namespace_is_found_by_its_journal(tmp_path: Path) -> None:
@@ -517,7 +525,7 @@ async def test_a_run_of_another_namespace_is_found_by_its_journal(tmp_path: Path
     assert (await only(table, desk)).cordoned == ("node-2",)
     other = elsewhere(table)
     other._view = lambda: replace(view, ensembles=())  # pyright: ignore[reportPrivateUsage]
-    assert await table.finish(other.unfinished()) == ()
+    assert await table.finish(other.list_unfinished()) == ()
 
 
 async def test_whatever_can_not_be_read_raises_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -529,7 +537,7 @@ async def test_whatever_can_not_be_read_raises_nothing(tmp_path: Path, monkeypat
         return Rejection(403, "Forbidden", "leases is forbidden", table.clock.now())
 
     monkeypatch.setattr(table.cluster, "get_lease", refused)
-    assert await table.finish(desk.unfinished()) == ()
+    assert await table.finish(desk.list_unfinished()) == ()
     monkeypatch.undo()
 
     async def unread() -> Reply[tuple[object, ...]]:
@@ -537,9 +545,9 @@ async def test_whatever_can_not_be_read_raises_nothing(tmp_path: Path, monkeypat
 
     monkeypatch.setattr(table.cluster, "list_nodes", unread)
     assert (await only(table, desk)).cordoned == ("node-2",), "as recorded, where the nodes can't be read"
-    (path,) = journals_of(tmp_path, (await only(table, desk)).run_id)
+    (path,) = list_run_journals(tmp_path, (await only(table, desk)).run_id)
     path.write_bytes(b"\xff\xfe not a journal\n")
-    assert not (await only(table, desk)).here
+    assert not (await only(table, desk)).has_local_journal
 
 
 @pytest.mark.parametrize("acted", [True, False])
@@ -566,7 +574,7 @@ async def test_lost_answers_on_the_lease_lose_nothing(tmp_path: Path, acted: boo
     said: list[tuple[str, str] | None] = []
 
     def look(pod: PodKey) -> Reply[EvictionReceipt] | None:
-        kept = from_record(table.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
+        kept = decode_record(table.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
         said.append(kept.intent)
         assert kept.intent == ("evict", pod.uid)
         return None

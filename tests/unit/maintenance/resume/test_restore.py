@@ -11,9 +11,9 @@ from tests.unit.maintenance.schedules.runner import Faults
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.killed_runs import QUICK, Relay, played, relay
 from zktui.maintenance.model.run import STATE_ANNOTATION, Hold, HoldKind, NodeStep, PodStep, RunStatus
-from zktui.maintenance.resume.restore import IN_DOUBT
+from zktui.maintenance.resume.restore import IN_DOUBT_TIMEOUT
 from zktui.maintenance.state.effects import CordonNode, EvictPod
-from zktui.maintenance.state.lease_payload import from_record
+from zktui.maintenance.state.lease_payload import decode_record
 
 
 @functools.cache
@@ -45,7 +45,7 @@ def test_the_runs_that_are_killed_pass_through_every_state() -> None:
     seen = {step for made in (unharmed(), cramped()) for _, step, _ in made.steps}
     assert seen >= set(NodeStep) - {NodeStep.LEFT_CORDONED, NodeStep.SKIPPED, NodeStep.STOPPED, NodeStep.VERIFIED}
     members = set[PodStep]().union(*(steps for _, _, steps in unharmed().steps))
-    assert members >= {PodStep.PENDING, PodStep.EVICT, PodStep.LEAVING, PodStep.PLACED, PodStep.REJOINED}
+    assert members >= {PodStep.PENDING, PodStep.EVICT, PodStep.TERMINATING, PodStep.SCHEDULED, PodStep.REJOINED}
     assert len(changes()) == 8, "two cordons, two uncordons, four evictions"
 
 
@@ -87,13 +87,13 @@ def test_while_an_eviction_is_in_doubt_no_other_pod_goes() -> None:
     made = played(relay(member, wire="lost", here=False))
     made.all_is_well()
     heir = made.operators[-1]
-    sent = [(event.wall, event) for event in heir.journal if event.kind == "evict"]
+    sent = [(event.timestamp, event) for event in heir.journal if event.kind == "evict"]
     assert sent, "it was evicted after all, once"
     killed_at = float(next(line for line in made.log if "is killed" in line).split()[0])
     first = float(
         next(line for line in made.log[made.log.index(_line(made, "taken up")) :] if " evict " in line).split()[0]
     )
-    assert first - killed_at >= IN_DOUBT, "not before the API server must have given up on the first try"
+    assert first - killed_at >= IN_DOUBT_TIMEOUT, "not before the API server must have given up on the first try"
 
 
 def _line(made: Relay, text: str) -> str:
@@ -105,7 +105,7 @@ def test_with_the_journal_what_was_never_announced_needs_no_waiting() -> None:
     announced = next(at for at, _, steps in unharmed().steps if PodStep.EVICT in steps)
     made = played(relay(announced - 1, here=True))
     made.all_is_well()
-    assert made.now < unharmed().now + IN_DOUBT
+    assert made.now < unharmed().now + IN_DOUBT_TIMEOUT
 
 
 @pytest.mark.parametrize("here", [True, False], ids=["here", "elsewhere"])
@@ -197,7 +197,7 @@ def test_ended_instead_of_resumed_names_what_it_leaves_and_changes_nothing() -> 
         assert set(heir.state.run.cordoned) == left
         assert all(name in heir.state.run.message for name in left)
         lease = made.world.leases[NAMESPACE]
-        assert lease.holder == "" and from_record(lease.annotations[STATE_ANNOTATION]).status is RunStatus.ABORTED
+        assert lease.holder == "" and decode_record(lease.annotations[STATE_ANNOTATION]).status is RunStatus.ABORTED
 
 
 def test_someone_uncordoned_it_meanwhile_and_cordoned_it_again() -> None:
@@ -227,7 +227,7 @@ def test_every_change_stands_in_the_lease_before_it_is_sent() -> None:
     def posted(operator: object, change: object) -> None:
         post(operator, change)  # pyright: ignore[reportArgumentType]  # as it is called
         if isinstance(change, EvictPod | CordonNode):
-            record = from_record(made.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
+            record = decode_record(made.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
             assert record.intent is not None
             said.append(record.intent)
             whom = change.pod.uid if isinstance(change, EvictPod) else change.node.name

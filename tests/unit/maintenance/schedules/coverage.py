@@ -11,17 +11,17 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from zktui.core.interfaces import Rejection, Reply, Success
-from zktui.maintenance.model.eviction_result import Outcome, judge_reply
-from zktui.maintenance.model.run import CommandKind, GateName, NodeStep, PodStep, RunStatus, Standing
-from zktui.maintenance.state.effects import CordonNode, EvictPod, Input, Replied, Told
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
+from zktui.maintenance.model.run import CommandKind, GateName, GateStatus, NodeStep, PodStep, RunStatus
+from zktui.maintenance.state.effects import CommandInput, CordonNode, EvictPod, Input, ReplyInput
+from zktui.maintenance.state.run_state import MachineState
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.operators import Operator
 
 Reached = tuple[str, ...]
 WORKING = (
-    NodeStep.CLAIM,
+    NodeStep.ACQUIRE,
     NodeStep.CORDON,
     NodeStep.DRAIN,
     NodeStep.DRAINED,
@@ -37,29 +37,29 @@ class Tally:
     seen: Counter[Reached] = field(default_factory=Counter[Reached])
     ends: Counter[RunStatus] = field(default_factory=Counter[RunStatus])
 
-    def step(self, op: Operator, before: State, event: Input) -> None:
+    def step(self, op: Operator, before: MachineState, event: Input) -> None:
         """After each step of a machine."""
         node = before.run.node
         at = node.step.value if node is not None else "over"
         self.seen["input", at, _name(event)] += 1
-        if isinstance(event, Replied):
+        if isinstance(event, ReplyInput):
             self._reply(event)
         run = op.state.run
         if run is not before.run:
             self._steps(before, op.state)
-        if run.status.ended and not before.run.status.ended:
+        if run.status.has_ended and not before.run.status.has_ended:
             self.ends[run.status] += 1
 
-    def _reply(self, replied: Replied) -> None:
+    def _reply(self, replied: ReplyInput) -> None:
         change, reply = replied.change, replied.reply
         if isinstance(change, EvictPod):
-            self.seen["evicted", judge_reply(reply, 1).outcome.value] += 1  # pyright: ignore[reportArgumentType]  # as its change is
+            self.seen["evicted", classify_reply(reply, 1).outcome.value] += 1  # pyright: ignore[reportArgumentType]  # as its change is
         elif isinstance(change, CordonNode):
             verb = "cordoned" if change.unschedulable else "uncordoned"
             told = str(reply.code) if isinstance(reply, Rejection) else _told(reply)
             self.seen[verb, told] += 1
 
-    def _steps(self, before: State, after: State) -> None:
+    def _steps(self, before: MachineState, after: MachineState) -> None:
         old = {n.name: n for n in before.run.nodes}
         for node in after.run.nodes:
             was = old.get(node.name)
@@ -73,7 +73,7 @@ class Tally:
                 if earlier is not None and earlier.step is not pod.step:
                     self.seen["pod", earlier.step.value, pod.step.value] += 1
                 for gate in pod.gates if earlier is None or earlier.gates is not pod.gates else ():
-                    self.seen["gate", gate.name.value, gate.standing.value] += 1
+                    self.seen["gate", gate.name.value, gate.status.value] += 1
                     if gate.overridden:
                         self.seen["overridden", gate.name.value] += 1
 
@@ -88,9 +88,9 @@ class Tally:
 
 def _name(event: Input) -> str:
     match event:
-        case Told(command):
+        case CommandInput(command):
             return command.kind.value
-        case Replied(change, reply):
+        case ReplyInput(change, reply):
             return f"{type(change).__name__} {_told(reply)}"
         case _:
             return type(event).__name__.lower()
@@ -108,26 +108,26 @@ def required() -> Iterable[Reached]:
         yield "input", step.value, "surveyed"
         yield "input", step.value, "unrecorded"
         yield from (("input", step.value, f"UpdateLease {told}") for told in ("done", "refused", "unanswered"))
-    for outcome in Outcome:
+    for outcome in EvictionOutcome:
         yield "evicted", outcome.value
     for told in ("done", "unanswered", "403", "404", "409", "429", "500"):
         yield "cordoned", told
         yield "uncordoned", told
     for gate in GateName:
-        yield from (("gate", gate.value, standing.value) for standing in Standing)
+        yield from (("gate", gate.value, standing.value) for standing in GateStatus)
         yield "overridden", gate.value
     yield from _transitions()
 
 
 def _transitions() -> Iterable[Reached]:
     for old, new in (
-        (NodeStep.PENDING, NodeStep.CLAIM),
-        (NodeStep.CLAIM, NodeStep.CORDON),
-        (NodeStep.CLAIM, NodeStep.DRAIN),
-        (NodeStep.CLAIM, NodeStep.SKIPPED),
-        (NodeStep.CORDON, NodeStep.CLAIM),
+        (NodeStep.PENDING, NodeStep.ACQUIRE),
+        (NodeStep.ACQUIRE, NodeStep.CORDON),
+        (NodeStep.ACQUIRE, NodeStep.DRAIN),
+        (NodeStep.ACQUIRE, NodeStep.SKIPPED),
+        (NodeStep.CORDON, NodeStep.ACQUIRE),
         (NodeStep.CORDON, NodeStep.DRAIN),
-        (NodeStep.DRAIN, NodeStep.CLAIM),
+        (NodeStep.DRAIN, NodeStep.ACQUIRE),
         (NodeStep.DRAIN, NodeStep.DRAINED),
         (NodeStep.DRAINED, NodeStep.HOLD),
         (NodeStep.DRAINED, NodeStep.LEFT_CORDONED),
@@ -140,20 +140,20 @@ def _transitions() -> Iterable[Reached]:
         yield "node", old.value, new.value
     for was, now in (
         (PodStep.PENDING, PodStep.GATE),
-        (PodStep.PENDING, PodStep.LEAVING),
+        (PodStep.PENDING, PodStep.TERMINATING),
         (PodStep.PENDING, PodStep.SKIPPED),
         (PodStep.GATE, PodStep.EVICT),
-        (PodStep.GATE, PodStep.GONE),
-        (PodStep.GATE, PodStep.LEAVING),
+        (PodStep.GATE, PodStep.DELETED),
+        (PodStep.GATE, PodStep.TERMINATING),
         (PodStep.EVICT, PodStep.GATE),
-        (PodStep.EVICT, PodStep.LEAVING),
-        (PodStep.EVICT, PodStep.GONE),
-        (PodStep.LEAVING, PodStep.GONE),
-        (PodStep.LEAVING, PodStep.SKIPPED),
-        (PodStep.GONE, PodStep.PLACED),
-        (PodStep.GONE, PodStep.WAITS),
-        (PodStep.WAITS, PodStep.PLACED),
-        (PodStep.PLACED, PodStep.REJOINED),
-        (PodStep.PLACED, PodStep.GONE),
+        (PodStep.EVICT, PodStep.TERMINATING),
+        (PodStep.EVICT, PodStep.DELETED),
+        (PodStep.TERMINATING, PodStep.DELETED),
+        (PodStep.TERMINATING, PodStep.SKIPPED),
+        (PodStep.DELETED, PodStep.SCHEDULED),
+        (PodStep.DELETED, PodStep.UNSCHEDULABLE),
+        (PodStep.UNSCHEDULABLE, PodStep.SCHEDULED),
+        (PodStep.SCHEDULED, PodStep.REJOINED),
+        (PodStep.SCHEDULED, PodStep.DELETED),
     ):
         yield "pod", was.value, now.value

@@ -11,7 +11,7 @@ from tests.unit.maintenance.schedules.runner import QUICK, Schedule
 from tests.unit.maintenance.sim.cluster import World
 from zktui.maintenance.engine.state_machine import step
 from zktui.maintenance.model.run import CommandKind, GateName, NodeStep, Options, PodStep
-from zktui.maintenance.state.effects import EvictPod, Input, Surveyed
+from zktui.maintenance.state.effects import EvictPod, Input, SnapshotInput
 
 
 @dataclass
@@ -72,7 +72,7 @@ class NoRoom(Directed):
     def deliver(self, operator: Operator, event: Input) -> None:
         super().deliver(operator, event)
         pods = [pod for node in operator.state.run.nodes for pod in node.pods if pod.member]
-        if not self.struck and any(pod.step is PodStep.LEAVING for pod in pods):
+        if not self.struck and any(pod.step is PodStep.TERMINATING for pod in pods):
             self.struck = True
             others = [node for node in self.world.nodes.values() if node.name != "node-1"]
             for node in others:
@@ -98,7 +98,7 @@ class TakenAway(Directed):
         if found is not None and self.struck and not operator.over:
             typed = (found.uid, GateName.ALONE) in operator.state.overrides
             if not typed:
-                operator.tell(CommandKind.OVERRIDE, gate=GateName.ALONE, typed=found.name)
+                operator.tell(CommandKind.OVERRIDE, gate=GateName.ALONE, confirmation=found.name)
 
 
 @dataclass
@@ -122,7 +122,7 @@ class StandsStill(Directed):
 
     def _goes(self, operator: Operator, event: Input) -> str:
         """UID of the member whose eviction this input would have sent now; empty for none."""
-        if not isinstance(event, Surveyed) or operator.over:
+        if not isinstance(event, SnapshotInput) or operator.over:
             return ""
         _, effects = step(operator.state, event, operator.clock)
         uids = {effect.pod.uid for effect in effects if isinstance(effect, EvictPod)}

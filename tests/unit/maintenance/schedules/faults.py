@@ -271,7 +271,7 @@ def uncordon(play: Schedule) -> None:
     op, node = _operator(play), _node(play)
     if op is not None and node is not None:
         typed = play.rng.choice((node.name, node.name, "", "node-99"))
-        op.tell(CommandKind.UNCORDON, node=play.rng.choice((node.name, node.name, "")), typed=typed)
+        op.tell(CommandKind.UNCORDON, node=play.rng.choice((node.name, node.name, "")), confirmation=typed)
 
 
 def resume(play: Schedule) -> None:
@@ -288,10 +288,12 @@ def act(play: Schedule) -> None:
             play.at(play.now + play.rng.uniform(0.5, 2), lambda: act(play))
         return
     action = play.rng.choice(offers)
-    typed = play.rng.choice((action.typed, action.typed, "yes"))
-    before = op.state.asked
-    op.tell(CommandKind.ACT, action=action, typed=typed)
-    assert typed == action.typed or op.state.asked == before, f"{typed!r} was enough for: {action.text}"
+    typed = play.rng.choice((action.confirmation, action.confirmation, "yes"))
+    before = op.state.requested_action
+    op.tell(CommandKind.REMEDIATE, action=action, confirmation=typed)
+    assert typed == action.confirmation or op.state.requested_action == before, (
+        f"{typed!r} was enough for: {action.text}"
+    )
 
 
 def override(play: Schedule) -> None:
@@ -308,7 +310,7 @@ def _override(play: Schedule, wanted: GateName) -> None:
         return
     typed = play.rng.choice((found.name, found.name, found.name, "yes", f"{found.name} ", ""))
     before = op.state.overrides
-    op.tell(CommandKind.OVERRIDE, gate=wanted, typed=typed)
+    op.tell(CommandKind.OVERRIDE, gate=wanted, confirmation=typed)
     assert typed == found.name or op.state.overrides == before, f"{typed!r} opened the gate {wanted} of {found.name}"
 
 
@@ -334,7 +336,7 @@ def _hit(play: Schedule, op: Operator, kind: str) -> None:
         case "override":
             _type_anything(play, op)
         case "act":
-            op.tell(CommandKind.ACT, action=play.rng.choice([*op.offers(), NO_OFFER]), typed="yes")
+            op.tell(CommandKind.REMEDIATE, action=play.rng.choice([*op.offers(), NO_OFFER]), confirmation="yes")
         case "note":
             op.tell(CommandKind.NOTE, text="fans replaced")
         case "uncordon":
@@ -354,7 +356,7 @@ def _type_anything(play: Schedule, op: Operator) -> None:
     """A word for a gate that is in the way; where there is none, for any gate."""
     gate = play.rng.choice(list(GateName))
     found = op.before_gate(gate)
-    op.tell(CommandKind.OVERRIDE, gate=gate, typed=found.name if found else f"zk-{play.rng.randrange(3)}")
+    op.tell(CommandKind.OVERRIDE, gate=gate, confirmation=found.name if found else f"zk-{play.rng.randrange(3)}")
 
 
 def attend(play: Schedule, op: Operator) -> None:

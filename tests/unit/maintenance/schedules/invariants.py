@@ -18,32 +18,32 @@ from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, parse_ordinal
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     STATE_ANNOTATION,
-    Command,
     CommandKind,
     GateName,
     HoldKind,
     NodeStep,
+    RunCommand,
     RunStatus,
 )
 from zktui.maintenance.state.effects import (
-    Begin,
+    AppendEvent,
     Change,
+    CommandInput,
     CordonNode,
     CreateLease,
     EvictPod,
     Input,
-    Record,
-    Replied,
-    Survey,
-    Surveyed,
-    Told,
-    Unrecorded,
+    JournalFailureInput,
+    ReadSnapshot,
+    ReplyInput,
+    SnapshotInput,
+    StartInput,
     UpdateLease,
 )
-from zktui.maintenance.state.lease import RENEWED_LATELY
-from zktui.maintenance.state.lease_payload import Record as Kept
-from zktui.maintenance.state.lease_payload import from_record
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.state.lease import MAX_RENEWAL_AGE
+from zktui.maintenance.state.lease_payload import LeaseRecord as Kept
+from zktui.maintenance.state.lease_payload import decode_record
+from zktui.maintenance.state.run_state import MachineState
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.operators import Operator
@@ -93,7 +93,7 @@ class Judge:
     """(run, node) with a cordon or uncordon that was left without a certain answer: it may arrive later than others."""
     died: list[Operator] = field(default_factory=list["Operator"])
     """Those whose process was killed: what they have sent may still arrive."""
-    on_step: Callable[[Operator, State, Input], None] = lambda op, before, event: None
+    on_step: Callable[[Operator, MachineState, Input], None] = lambda op, before, event: None
 
     def __post_init__(self) -> None:
         self.crews = CrewJudge(self.world, WINDOW)
@@ -107,23 +107,25 @@ class Judge:
 
     # -- inputs --
 
-    def stepped(self, op: Operator, before: State, event: Input) -> None:
+    def stepped(self, op: Operator, before: MachineState, event: Input) -> None:
         """After each step of the machine."""
         match event:
-            case Told(command):
+            case CommandInput(command):
                 self._commanded(op, before, command)
-            case Surveyed():
+            case SnapshotInput():
                 self._read(op, event)
-            case Replied() | Begin() | Unrecorded() | _:
+            case ReplyInput() | StartInput() | JournalFailureInput() | _:
                 pass
         run = op.state.run
-        flying = op.state.busy is not None and not isinstance(op.state.busy, Survey | CreateLease | UpdateLease)
-        assert bool(run.in_flight) == flying, f"in flight is {run.in_flight!r}, under way is {op.state.busy}"
+        flying = op.state.pending_effect is not None and not isinstance(
+            op.state.pending_effect, ReadSnapshot | CreateLease | UpdateLease
+        )
+        assert bool(run.in_flight) == flying, f"in flight is {run.in_flight!r}, under way is {op.state.pending_effect}"
         self.on_step(op, before, event)
 
-    def _commanded(self, op: Operator, before: State, command: Command) -> None:
+    def _commanded(self, op: Operator, before: MachineState, command: RunCommand) -> None:
         run, told = op.state.run, self.told(op)
-        going = before.closing is None and not before.run.status.ended
+        going = before.closing is None and not before.run.status.has_ended
         match command.kind:
             case CommandKind.PAUSE:
                 told.paused = told.paused or going
@@ -133,25 +135,25 @@ class Judge:
                 told.paused = False
             case CommandKind.ABORT:
                 told.aborted = told.aborted or going
-                assert run.aborting or op.state.closing or run.status.ended, "an abort was not acknowledged at once"
+                assert run.aborting or op.state.closing or run.status.has_ended, "an abort was not acknowledged at once"
             case CommandKind.OVERRIDE if command.gate is not None:
-                told.words.add((command.typed, command.gate))
-            case CommandKind.UNCORDON if command.node and command.typed == command.node:
+                told.words.add((command.confirmation, command.gate))
+            case CommandKind.UNCORDON if command.node and command.confirmation == command.node:
                 told.nodes.add(command.node)
             case _:
                 pass
 
-    def _read(self, op: Operator, event: Surveyed) -> None:
-        facts = event.facts
+    def _read(self, op: Operator, event: SnapshotInput) -> None:
+        facts = event.snapshot
         for key, since in list(self.unread.items()):
-            listed = [*facts.pods.values(), *facts.on_node.values()]
+            listed = [*facts.pods.values(), *facts.pods_by_node.values()]
             if key[0] == op.run_id and any(r.value is not None and r.at >= since + op.base for r in listed):
                 del self.unread[key]
         if op.state.closing is not None:
             return  # its last words are said: it only looks whether a lease is still to be released
         planned = {node.name: node.uid for node in op.state.run.nodes}
         readings = {**{n.name: (facts.nodes.at, n) for n in facts.nodes.value or ()}}
-        for name, reading in facts.node.items():
+        for name, reading in facts.target_nodes.items():
             if reading.absent:
                 self.seen[op.run_id, name] = (reading.at - op.base, False)
             elif reading.value is not None:
@@ -179,12 +181,14 @@ class Judge:
         state = op.state
         if op.over:
             return
-        assert state.busy is not None or op.awake is not None, f"nothing follows: {state.run.message}"
-        assert isinstance(state.busy, Survey) or state.busy is op.sent, "a change is under way that was not sent"
+        assert state.pending_effect is not None or op.awake is not None, f"nothing follows: {state.run.message}"
+        assert isinstance(state.pending_effect, ReadSnapshot) or state.pending_effect is op.sent, (
+            "a change is under way that was not sent"
+        )
 
     # -- changes --
 
-    def before(self, op: Operator, change: Change, record: Record | None) -> None:
+    def before(self, op: Operator, change: Change, record: AppendEvent | None) -> None:
         """What may never be sent."""
         assert op.sent is None, f"{change} while {op.sent} is not answered"
         assert record is not None, f"{change} was not in the journal before"
@@ -211,12 +215,12 @@ class Judge:
         assert op.state.closing is None, f"{change} while it ends"
         for namespace in op.state.namespaces:
             lease = self.world.leases.get(namespace)
-            robbed = self.now - self.robbed.get(namespace, -99) <= RENEWED_LATELY + WINDOW
+            robbed = self.now - self.robbed.get(namespace, -99) <= MAX_RENEWAL_AGE + WINDOW
             mine = lease is not None and lease.holder == op.holder
             assert mine or robbed, f"{change} without the lease of {namespace}"
-        home = self.world.leases.get(op.state.home)
+        home = self.world.leases.get(op.state.primary_namespace)
         if home is not None and home.holder == op.holder and isinstance(change, EvictPod | CordonNode):
-            doing = from_record(home.annotations[STATE_ANNOTATION]).intent
+            doing = decode_record(home.annotations[STATE_ANNOTATION]).intent
             whom = change.pod.uid if isinstance(change, EvictPod) else change.node.name
             assert doing is not None and doing[1] == whom, f"the lease says {doing} before {change}"
 
@@ -240,7 +244,7 @@ class Judge:
         assert not late, f"{name} evicted again, and what was sent before the death may still arrive"
         pod = self.world.pods.get(uid)
         known = {m.pod.uid for n in op.plan.nodes for m in n.members}
-        known |= {o.pod.uid for n in op.plan.nodes for o in n.others if o.verdict == "evict"}
+        known |= {o.pod.uid for n in op.plan.nodes for o in n.others if o.action == "evict"}
         named = any(event.uid == uid or name in event.text for event in op.journal[:-1])
         assert uid in known or named, f"{name} was neither planned nor told before"
         if pod is None:
@@ -301,7 +305,7 @@ class Judge:
 
     def _comes_back(self, op: Operator, pod: SimPod) -> None:
         world = self.world.of(pod)
-        if self._typed(op, pod, GateName.RETURN) or self.now - world.revised_at <= WINDOW:
+        if self._typed(op, pod, GateName.RECOVERY) or self.now - world.revised_at <= WINDOW:
             return
         all_there = len(world.members()) == world.wanted
         assert not (all_there and world.statefulset().is_updating), f"{pod.name} goes in a rolling update"
@@ -347,7 +351,7 @@ class Judge:
     def ended(self, op: Operator) -> None:
         """What is said at the end is true, and nothing is left unsaid."""
         run = op.state.run
-        assert run.status.ended and not run.in_flight
+        assert run.status.has_ended and not run.in_flight
         left = self.left_by(op.run_id)
         named = left if "where this run continues" in run.message else set(run.cordoned)
         assert left <= named, f"{left} stays cordoned, {run.cordoned} is named"

@@ -14,28 +14,28 @@ from tests.unit.maintenance.sim.snapshots import SILENCE, Look, Question
 from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.engine.state_machine import begin, step
-from zktui.maintenance.model.run import Action, ActionKind, Command, CommandKind, Event, GateName, Plan
+from zktui.maintenance.engine.state_machine import create_state, step
+from zktui.maintenance.model.run import Action, ActionKind, CommandKind, GateName, JournalEvent, Plan, RunCommand
 from zktui.maintenance.state.effects import (
     AnnotateNode,
-    Begin,
+    AppendEvent,
     Change,
+    CommandInput,
     CordonNode,
     CreateLease,
     Effect,
     EvictPod,
     Input,
-    Record,
-    Replied,
-    Survey,
-    Surveyed,
-    Told,
-    Unrecorded,
+    JournalFailureInput,
+    ReadSnapshot,
+    ReplyInput,
+    SetTimer,
+    SnapshotInput,
+    StartInput,
+    TimerInput,
     UpdateLease,
-    Wake,
-    Woken,
 )
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.state.run_state import MachineState
 
 
 class Play(Protocol):
@@ -72,8 +72,8 @@ class Operator:
         self.plan = plan
         self.holder = f"ann@laptop ({run_id})"
         self.base, self.skew = base, skew
-        self.state: State = begin(run_id, plan, ensembles, self.holder)
-        self.journal: list[Event] = []
+        self.state: MachineState = create_state(run_id, plan, ensembles, self.holder)
+        self.journal: list[JournalEvent] = []
         self.stopped_until = float("-inf")
         """Its process stands still (SIGSTOP, a laptop's lid) until then."""
         self.disk_full = False
@@ -109,15 +109,15 @@ class Operator:
 
     @property
     def over(self) -> bool:
-        return self.dead or self.state.run.status.ended
+        return self.dead or self.state.run.status.has_ended
 
     # -- inputs --
 
     def start(self) -> None:
-        self.play.deliver(self, Begin())
+        self.play.deliver(self, StartInput())
 
     def tell(self, kind: CommandKind, **fields: Any) -> None:
-        self.play.deliver(self, Told(Command(kind, **fields)))
+        self.play.deliver(self, CommandInput(RunCommand(kind, **fields)))
 
     def later(self, when: float, act: Callable[[], None]) -> None:
         """Something that reaches its process: never while that stands still, and never once it is dead."""
@@ -139,12 +139,12 @@ class Operator:
         if self.play.rng.random() < 0.01:
             assert step(before, event, self.clock) == (self.state, effects), "the machine is not pure"
         self.play.judge.stepped(self, before, event)
-        record: Record | None = None
+        record: AppendEvent | None = None
         for effect in effects:
-            if isinstance(effect, Record):
+            if isinstance(effect, AppendEvent):
                 if not self._append(effect.event):
                     self.release_failed = True
-                    self.take(Unrecorded("The disk is full."))
+                    self.take(JournalFailureInput("The disk is full."))
                     return
                 record = effect
             else:
@@ -152,21 +152,21 @@ class Operator:
                 record = None
         self.play.judge.goes_on(self)
 
-    def _append(self, event: Event) -> bool:
+    def _append(self, event: JournalEvent) -> bool:
         self.play.note(f"{self.run_id} {event.kind:9} {event.text}")
         if self.disk_full or self.play.rng.random() < self.play.faults.journal:
             return False
         self.journal.append(event)
         return True
 
-    def _carry_out(self, effect: Effect, record: Record | None) -> None:
+    def _carry_out(self, effect: Effect, record: AppendEvent | None) -> None:
         match effect:
-            case Record():
+            case AppendEvent():
                 pass
-            case Wake(at):
+            case SetTimer(at):
                 token = self.awake = object()
                 self.later(at - self.base, lambda: self._wake(token))
-            case Survey():
+            case ReadSnapshot():
                 self._survey(Look(self.play.world, effect.scope, self.base, self.wall))
             case _:
                 self.play.judge.before(self, effect, record)
@@ -175,7 +175,7 @@ class Operator:
     def _wake(self, token: object) -> None:
         if self.awake is token:
             self.awake = None
-            self.play.deliver(self, Woken())
+            self.play.deliver(self, TimerInput())
 
     # -- reading --
 
@@ -186,7 +186,7 @@ class Operator:
     def _next_round(self, look: Look, rounds: Any) -> None:
         questions = next(rounds, None)
         if questions is None:
-            self.play.deliver(self, Surveyed(look.facts))
+            self.play.deliver(self, SnapshotInput(look.facts))
         else:
             self._round(look, questions, lambda: self._next_round(look, rounds))
 
@@ -291,7 +291,7 @@ class Operator:
         if barred or (isinstance(change, UpdateLease) and not change.lease.holder and not isinstance(reply, Success)):
             self.release_failed = True
         self.play.judge.answered(self, change, reply)
-        self.play.deliver(self, Replied(change, reply))
+        self.play.deliver(self, ReplyInput(change, reply))
 
     def refusal(self, change: Change) -> Rejection:
         rng = self.play.rng
@@ -357,7 +357,7 @@ class Operator:
     def offers(self) -> list[Action]:
         """What the gates and the findings of this run offer to do, uncordons and overrides aside."""
         gates = [gate.action for node in self.state.run.nodes for pod in node.pods for gate in pod.gates]
-        findings = [finding.action for finding in self.plan.every_finding()]
+        findings = [finding.action for finding in self.plan.list_findings()]
         mends = (ActionKind.CREATE_BUDGET, ActionKind.OUT_OF_SERVICE, ActionKind.DISCARD_MEMBER)
         return [action for action in (*gates, *findings) if action is not None and action.kind in mends]
 
@@ -365,7 +365,7 @@ class Operator:
         """The ZooKeeper server that waits before this gate."""
         node = self.state.run.node
         for pod in node.pods if node is not None else ():
-            server = pod.member or pod.lineage is not None
-            if server and any(gate.name is name and not gate.open for gate in pod.gates):
+            server = pod.member or pod.unknown_server is not None
+            if server and any(gate.name is name and not gate.is_open for gate in pod.gates):
                 return pod.pod
         return None

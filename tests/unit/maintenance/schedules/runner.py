@@ -22,11 +22,11 @@ from tests.unit.maintenance.sim.snapshots import read
 from tests.unit.maintenance.sim.unknown_servers import SHARE, settle, trouble
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, Options, Plan
-from zktui.maintenance.model.unknown_servers import CODE
-from zktui.maintenance.planner.build_plan import plan
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.model.unknown_servers import UNKNOWN_SERVER_CODE
+from zktui.maintenance.planner.build_plan import build_plan
+from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Input
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.state.run_state import MachineState
 
 __all__ = ["HOLDER", "Faults", "Schedule", "read"]
 
@@ -128,11 +128,11 @@ class Schedule:
         return self.operators[0]
 
     @property
-    def state(self) -> State:
+    def state(self) -> MachineState:
         return self.first.state
 
     @state.setter
-    def state(self, state: State) -> None:
+    def state(self, state: MachineState) -> None:
         self.first.state = state
 
     @property
@@ -204,11 +204,11 @@ class Schedule:
         if options.hold.kind is HoldKind.LEAVE:
             count = min(1, count)
         made = self.review(self.pick(count), options)
-        if not made.go and not self.accepts:
+        if not made.can_start and not self.accepts:
             carrying = {pod.node for crew in self.world.crews for pod in crew.pods}
             others = [name for name in sorted(self.world.nodes) if name not in carrying]
             made = self.review(others[:count], options) if others else made
-        if not made.go:
+        if not made.can_start:
             self.refused = made.stops[0].text
             return None
         mine = [e for e in self.ensembles if e.key in made.ensembles]
@@ -218,13 +218,13 @@ class Schedule:
 
     def review(self, names: list[str], options: Options) -> Plan:
         """With all accepted that the operator accepts."""
-        scope = Scope(self.ensembles, tuple(self.world.nodes), decide=True, select=True)
+        scope = SnapshotScope(self.ensembles, tuple(self.world.nodes), for_gates=True, for_drain_filters=True)
         facts = read(self.world, scope)
-        made = plan(facts, names, options, EPOCH, self.ensembles)
+        made = build_plan(facts, names, options, EPOCH, self.ensembles)
         codes = (finding.code for finding in made.unacknowledged)
-        accepted = frozenset(code for code in codes if self.accepts or not code.startswith(CODE))
+        accepted = frozenset(code for code in codes if self.accepts or not code.startswith(UNKNOWN_SERVER_CODE))
         if accepted:
-            made = plan(facts, names, replace(options, acknowledged=accepted), EPOCH, self.ensembles)
+            made = build_plan(facts, names, replace(options, acknowledged=accepted), EPOCH, self.ensembles)
         self.judge.crews.reviewed(made, names)
         return made
 
@@ -288,7 +288,7 @@ class Schedule:
         if operator.over:
             return
         operator.take(event)
-        if operator.state.run.status.ended:
+        if operator.state.run.status.has_ended:
             self.judge.ended(operator)
         elif self.varied:
             attend(self, operator)

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 
 from tests.unit.maintenance.schedules.operators import Operator
 from tests.unit.maintenance.sim.snapshots import Look
-from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, Event
-from zktui.maintenance.planner.build_plan import plan
-from zktui.maintenance.resume.restore import Circumstances, names_left, restore, unplanned
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.scope import Scope
-from zktui.maintenance.state.journal import Fate, fate_of, last_holder
+from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, JournalEvent
+from zktui.maintenance.planner.build_plan import build_plan
+from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.journal import EvictionStatus, find_last_holder, get_eviction_status
 from zktui.maintenance.state.lease import LEASE_SECONDS
-from zktui.maintenance.state.lease_payload import Record, from_record
+from zktui.maintenance.state.lease_payload import LeaseRecord, decode_record
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.runner import Schedule
@@ -37,11 +37,11 @@ def kill(play: Schedule, dead: Operator) -> None:
 
 def take_up(play: Schedule, dead: Operator, *, here: bool, ending: bool) -> None:
     play.awaited -= 1
-    lease = play.world.leases.get(dead.state.home)
+    lease = play.world.leases.get(dead.state.primary_namespace)
     kept = lease.annotations.get(STATE_ANNOTATION) if lease is not None else None
     mine = lease is not None and lease.annotations.get(RUN_ANNOTATION) == dead.run_id
-    record = from_record(kept) if kept is not None and mine else None
-    if lease is None or record is None or lease.holder not in ("", dead.holder) or record.status.ended:
+    record = decode_record(kept) if kept is not None and mine else None
+    if lease is None or record is None or lease.holder not in ("", dead.holder) or record.status.has_ended:
         play.judge.orphaned(dead, record)
         return
     rng = play.rng
@@ -50,7 +50,7 @@ def take_up(play: Schedule, dead: Operator, *, here: bool, ending: bool) -> None
     heir = Operator(play, record.run_id, dead.plan, ensembles, base=base, skew=skew)
     heir.machine = dead.machine if here else dead.machine + 1
     heir.holder = f"ann@machine-{heir.machine} ({record.run_id}.{record.part + 1})"
-    heir.state = restore(record, _circumstances(play, record, heir, here=here, ending=ending))
+    heir.state = restore_state(record, _circumstances(play, record, heir, here=here, ending=ending))
     heir.plan = heir.state.run.plan
     play.operators.append(heir)
     play.judge.taken_up(heir)
@@ -58,26 +58,26 @@ def take_up(play: Schedule, dead: Operator, *, here: bool, ending: bool) -> None
     heir.start()
 
 
-def _circumstances(play: Schedule, record: Record, heir: Operator, *, here: bool, ending: bool) -> Circumstances:
-    names = tuple(name for name in names_left(record) if name in play.world.nodes)
-    facts = looked_at(play, Scope(play.ensembles, names, decide=True, select=True), heir)
+def _circumstances(play: Schedule, record: LeaseRecord, heir: Operator, *, here: bool, ending: bool) -> ResumeInput:
+    names = tuple(name for name in list_remaining_nodes(record) if name in play.world.nodes)
+    facts = looked_at(play, SnapshotScope(play.ensembles, names, for_gates=True, for_drain_filters=True), heir)
     leases = play.world.leases.items()
     ours = {n: held.resource_version for n, held in leases if held.annotations.get(RUN_ANNOTATION) == record.run_id}
-    fresh = plan(facts, names, record.options, facts.wall, heir.state.ensembles)
-    return Circumstances(
+    fresh = build_plan(facts, names, record.options, facts.timestamp, heir.state.ensembles)
+    return ResumeInput(
         heir.state.ensembles,
         facts,
-        unplanned(record.options, facts.wall) if ending else fresh,
+        build_empty_plan(record.options, facts.timestamp) if ending else fresh,
         heir.holder,
         heir.clock,
-        fate=_fate(play, record, heir),
-        takes=ours,
-        winding_up=ending,
+        eviction_status=_fate(play, record, heir),
+        takeover_versions=ours,
+        abandoning=ending,
         same_clock=here,
     )
 
 
-def looked_at(play: Schedule, scope: Scope, heir: Operator) -> Facts:
+def looked_at(play: Schedule, scope: SnapshotScope, heir: Operator) -> ClusterSnapshot:
     """What a survey on the heir's machine would have found had it been done in no time."""
     look = Look(play.world, scope, heir.base, heir.wall)
     for questions in look.rounds():
@@ -86,10 +86,10 @@ def looked_at(play: Schedule, scope: Scope, heir: Operator) -> Facts:
     return look.facts
 
 
-def _fate(play: Schedule, record: Record, heir: Operator) -> Callable[[str], Fate]:
+def _fate(play: Schedule, record: LeaseRecord, heir: Operator) -> Callable[[str], EvictionStatus]:
     """From the journals of this machine, where they are those of who wrote the lease last."""
     there = [op for op in play.operators if op.machine == heir.machine and op.run_id == record.run_id]
-    written: list[Event] = [event for op in there for event in op.journal]
-    if last_holder(written) == record.who:
-        return partial(fate_of, written)
-    return lambda uid: Fate.UNKNOWN
+    written: list[JournalEvent] = [event for op in there for event in op.journal]
+    if find_last_holder(written) == record.holder:
+        return partial(get_eviction_status, written)
+    return lambda uid: EvictionStatus.UNKNOWN

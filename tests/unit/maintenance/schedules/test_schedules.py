@@ -21,9 +21,9 @@ from tests.unit.maintenance.schedules.runner import Faults, Schedule
 from zktui.core.zookeeper import types
 from zktui.maintenance.engine import commands, cordon, finish, lease_renewal, node_steps, observe, state_machine
 from zktui.maintenance.gates import evaluate as gates
-from zktui.maintenance.model.run import Gate, GateName, RunStatus, Standing
+from zktui.maintenance.model.run import Gate, GateName, GateStatus, RunStatus
 from zktui.maintenance.snapshot import cluster_snapshot as facts
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 
 SEED = os.environ.get("SEED", "")
 FACTOR = float(os.environ.get("SCHEDULES", "1"))
@@ -142,8 +142,8 @@ def test_every_step_is_met_by_every_input_and_every_gate_and_reply_is_seen(
 
 
 def _open(name: GateName) -> Callable[..., Gate]:
-    def gate(facts: Facts, *_: Any, **__: Any) -> Gate:
-        return Gate(name, Standing.OK, "broken for this test", facts.at)
+    def gate(facts: ClusterSnapshot, *_: Any, **__: Any) -> Gate:
+        return Gate(name, GateStatus.OK, "broken for this test", facts.at)
 
     return gate
 
@@ -160,7 +160,7 @@ def _broken_rules() -> dict[str, list[tuple[Any, str, Any]]]:
     return {
         "quorum": [(gates, "quorum_gate", _open(GateName.QUORUM))],
         "settled": [(gates, "settled_gate", _open(GateName.SETTLED))],
-        "return": [(gates, "return_gate", _open(GateName.RETURN))],
+        "return": [(gates, "return_gate", _open(GateName.RECOVERY))],
         "old evidence": [(module, "EVIDENCE_MAX_AGE", 1e9) for module in (facts, types)],
         "lease": [(lease_renewal, "ready", _says(True))],
         "abort": [(commands, "_abort", _says(None))],

@@ -33,7 +33,7 @@ class CrewJudge:
             for pod in crew.pods:
                 known = pod.node in names and pod.deleting is None
                 accepted = code_of(crew, pod.name) in plan.options.acknowledged
-                assert not known or accepted or not plan.go, f"go, and nobody has accepted that {pod.name} goes"
+                assert not known or accepted or not plan.can_start, f"go, and nobody has accepted that {pod.name} goes"
 
     def evicted(self, run_id: str, pod: SimPod) -> None:
         self.gone.setdefault(run_id, []).append(pod)

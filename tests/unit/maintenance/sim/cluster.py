@@ -34,7 +34,7 @@ from zktui.core.kube.objects import (
     VolumeClaim,
 )
 from zktui.core.zookeeper.types import Ensemble, MemberReport, Zxid
-from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod, Mend, TaintNode
+from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod, Remediation, TaintNode
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.sim.unknown_servers import Crew
@@ -214,7 +214,7 @@ class World(Controllers):
                 mine.annotations[key] = value
         return Success(self.node(mine), self.now)
 
-    def mend(self, change: Mend) -> Reply[object]:
+    def mend(self, change: Remediation) -> Reply[object]:
         """What an operator has zktui do about a dead end."""
         match change:
             case TaintNode(node, taint, present, annotations):

@@ -13,8 +13,8 @@ from zktui.core.interfaces import EvictionReceipt, Reply, Success
 from zktui.core.kube.labels import Labels
 from zktui.core.kube.objects import Container, OwnerReference, Pod, PodKey, PodSpec
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
-from zktui.maintenance.model.unknown_servers import code_of
-from zktui.maintenance.service import Desk
+from zktui.maintenance.model.unknown_servers import format_unknown_server_code
+from zktui.maintenance.service import MaintenanceService
 
 SPACE = "podset"
 SPEC = PodSpec(containers=(Container("main", "acme/kafka:3", ("start-zookeeper",)),))
@@ -128,11 +128,11 @@ def beside(folder: Path) -> tuple[Bench, Fleet]:
     return table, fleet
 
 
-def another_desk(table: Bench) -> Desk:
+def another_desk(table: Bench) -> MaintenanceService:
     ports = (table.cluster, table.members, table.clock, table.view)
-    return Desk(*ports, state_folder=table.folder, holder="ann@laptop", read_only=False)
+    return MaintenanceService(*ports, state_folder=table.folder, holder="ann@laptop", read_only=False)
 
 
 def words(fleet: Fleet) -> frozenset[str]:
     """What accepts each of them by name."""
-    return frozenset(code_of(pod) for pod in fleet.seen())
+    return frozenset(format_unknown_server_code(pod) for pod in fleet.seen())

@@ -27,7 +27,7 @@ from zktui.core.kube.objects import (
 )
 from zktui.core.zookeeper.quorum import assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions, ServerMode
-from zktui.maintenance.service import Desk
+from zktui.maintenance.service import MaintenanceService
 
 T = TypeVar("T")
 
@@ -238,7 +238,7 @@ class Bench:
         self.clock = VirtualClock(self.world)
         self.cluster = FakeCluster(self.world, self.clock)
         self.members = FakeMembers(self.world, self.clock)
-        self.desk = Desk(
+        self.desk = MaintenanceService(
             self.cluster,
             self.members,
             self.clock,

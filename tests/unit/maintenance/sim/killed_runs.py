@@ -16,20 +16,20 @@ from tests.unit.maintenance.schedules.runner import HOLDER, Faults, Schedule
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, World
 from tests.unit.maintenance.sim.snapshots import Look, read
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.engine.state_machine import begin
-from zktui.maintenance.model.run import STATE_ANNOTATION, Event, Hold, HoldKind, NodeStep, Options, PodStep
-from zktui.maintenance.planner.build_plan import plan
-from zktui.maintenance.resume.restore import Circumstances, names_left, restore, unplanned
-from zktui.maintenance.snapshot.cluster_snapshot import Facts
-from zktui.maintenance.snapshot.scope import Scope
-from zktui.maintenance.state.effects import Begin, Change, CordonNode, EvictPod, Input
-from zktui.maintenance.state.journal import Fate, fate_of, last_holder
-from zktui.maintenance.state.lease_payload import Record, from_record
+from zktui.maintenance.engine.state_machine import create_state
+from zktui.maintenance.model.run import STATE_ANNOTATION, Hold, HoldKind, JournalEvent, NodeStep, Options, PodStep
+from zktui.maintenance.planner.build_plan import build_plan
+from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.effects import Change, CordonNode, EvictPod, Input, StartInput
+from zktui.maintenance.state.journal import EvictionStatus, find_last_holder, get_eviction_status
+from zktui.maintenance.state.lease_payload import LeaseRecord, decode_record
 
 QUICK = Options(ignore_daemonsets=True, hold=Hold(HoldKind.SECONDS, 1.0), dwell=2.0)
 
 
-def looked_at(world: World, scope: Scope, base: float, wall: float) -> Facts:
+def looked_at(world: World, scope: SnapshotScope, base: float, wall: float) -> ClusterSnapshot:
     """What a survey on a machine with these clocks would have found had it been done in no time."""
     look = Look(world, scope, base, wall)
     for questions in look.rounds():
@@ -38,8 +38,8 @@ def looked_at(world: World, scope: Scope, base: float, wall: float) -> Facts:
     return look.facts
 
 
-def nobody_knows(uid: str) -> Fate:
-    return Fate.UNKNOWN
+def nobody_knows(uid: str) -> EvictionStatus:
+    return EvictionStatus.UNKNOWN
 
 
 class RelayJudge(Judge):
@@ -110,11 +110,11 @@ class Relay(Schedule):
         if self.company:
             World(self.rng, 3, beside=self.world, name="keeper", namespace="other", scatter=True)
         self.judge: Judge = RelayJudge(self.world)
-        scope = Scope(self.ensembles, tuple(self.world.nodes), decide=True, select=True)
-        made = plan(read(self.world, scope), self.names, self.options, EPOCH, self.ensembles)
-        assert made.go and not made.unacknowledged, (made.stops, made.unacknowledged)
+        scope = SnapshotScope(self.ensembles, tuple(self.world.nodes), for_gates=True, for_drain_filters=True)
+        made = build_plan(read(self.world, scope), self.names, self.options, EPOCH, self.ensembles)
+        assert made.can_start and not made.unacknowledged, (made.stops, made.unacknowledged)
         first = Runner(self, "run-1", made, self.ensembles)
-        first.state = begin("run-1", made, self.ensembles, HOLDER)
+        first.state = create_state("run-1", made, self.ensembles, HOLDER)
         first.holder = HOLDER
         self.operators.append(first)
 
@@ -152,7 +152,7 @@ class Relay(Schedule):
         node = operator.state.run.node
         members = frozenset(p.step for p in node.pods if p.member) if node is not None else frozenset[PodStep]()
         self.steps.append((self.inputs, node.step if node is not None else None, members))
-        if self.inputs == self.kill_at and not operator.state.run.status.ended:
+        if self.inputs == self.kill_at and not operator.state.run.status.has_ended:
             self.kill(operator)
 
     def _die_again(self, heir: Operator) -> None:
@@ -196,39 +196,39 @@ class Relay(Schedule):
             # Killed before it had so much as a lease: nothing was changed, and there is nothing to take up.
             assert not any(n.unschedulable for n in self.world.nodes.values()) and not self.world.evicted
             return
-        record = from_record(lease.annotations[STATE_ANNOTATION])
+        record = decode_record(lease.annotations[STATE_ANNOTATION])
         rng = random.Random(self.seed + self.kill_at + number)
         base, skew = (0.0, 0.0) if self.here else (rng.uniform(-1e5, 1e5), rng.uniform(-600, 600))
         heir = Runner(self, record.run_id, self.first.plan, self.ensembles, base=base, skew=skew)
         heir.holder = f"bob@desk ({record.run_id}.{record.part + 1 + number})"
-        heir.state = restore(record, self._circumstances(record, heir))
+        heir.state = restore_state(record, self._circumstances(record, heir))
         heir.plan = heir.state.run.plan
         self.operators.append(heir)
         self.note(f"-- taken up by {heir.holder}")
-        self.deliver(heir, Begin())
+        self.deliver(heir, StartInput())
 
-    def _circumstances(self, record: Record, heir: Operator) -> Circumstances:
-        names = tuple(name for name in names_left(record) if name in self.world.nodes)
-        scope = Scope(self.ensembles, names, decide=True, select=True)
+    def _circumstances(self, record: LeaseRecord, heir: Operator) -> ResumeInput:
+        names = tuple(name for name in list_remaining_nodes(record) if name in self.world.nodes)
+        scope = SnapshotScope(self.ensembles, names, for_gates=True, for_drain_filters=True)
         facts = looked_at(self.world, scope, heir.base, heir.wall)
-        made = plan(facts, names, record.options, facts.wall, self.ensembles)
-        return Circumstances(
+        made = build_plan(facts, names, record.options, facts.timestamp, self.ensembles)
+        return ResumeInput(
             self.ensembles,
             facts,
-            unplanned(record.options, facts.wall) if self.ending else made,
+            build_empty_plan(record.options, facts.timestamp) if self.ending else made,
             heir.holder,
             heir.clock,
-            fate=self._fate(record),
-            takes={name: lease.resource_version for name, lease in self.world.leases.items()},
-            winding_up=self.ending,
+            eviction_status=self._fate(record),
+            takeover_versions={name: lease.resource_version for name, lease in self.world.leases.items()},
+            abandoning=self.ending,
             same_clock=self.here,
         )
 
-    def _fate(self, record: Record) -> Any:
+    def _fate(self, record: LeaseRecord) -> Any:
         """From the journals of this machine, where they are those of who wrote the lease last."""
-        written: list[Event] = [event for op in self.operators for event in op.journal]
-        if self.here and last_holder(written) == record.who:
-            return partial(fate_of, written)
+        written: list[JournalEvent] = [event for op in self.operators for event in op.journal]
+        if self.here and find_last_holder(written) == record.holder:
+            return partial(get_eviction_status, written)
         return nobody_knows
 
     # -- the end --

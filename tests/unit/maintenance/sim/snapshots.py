@@ -16,9 +16,9 @@ from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EnsembleKey, MemberReport, ServerMode
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, OwnerKey, Reading, reading_of
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey, to_observation
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.snapshot.scope import SnapshotScope
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ class Question:
 
     name: str
     ask: Callable[[], Reply[Any]]
-    keep: Callable[[Reading[Any]], None]
+    keep: Callable[[Observation[Any]], None]
     silent: Callable[[], bool] = lambda: False
 
 
@@ -36,7 +36,7 @@ class Look:
     """One survey under way, by one operator: `base` is how far its monotonic clock is ahead of the world's."""
 
     world: World
-    scope: Scope
+    scope: SnapshotScope
     base: float = 0.0
     wall: float | None = None
     asked_at: float = field(init=False)
@@ -48,16 +48,16 @@ class Look:
         self.wall = self.world.wall if self.wall is None else self.wall
 
     @property
-    def facts(self) -> Facts:
+    def facts(self) -> ClusterSnapshot:
         """All that was brought home so far."""
-        return Facts(self.begun_at, self.wall or 0.0, **self.found)
+        return ClusterSnapshot(self.begun_at, self.wall or 0.0, **self.found)
 
     def rounds(self) -> Iterator[list[Question]]:
         """Each round is made from what the ones before have brought; the caller answers it before it takes the next."""
         yield [self._pods(e.key) for e in self.scope.ensembles]
         self._begin_round()
         pods = self._to_ask()
-        first = [pod for pod in pods if pod.is_terminating or pod.uid in self.scope.leaders | self.scope.proven]
+        first = [pod for pod in pods if pod.is_terminating or pod.uid in self.scope.leaders | self.scope.caught_up]
         yield [*self._objects(), *self._polls(first), *self._configs(), *self._syncs(pods)]
         self._begin_round()
         yield [*self._polls([pod for pod in pods if pod not in first]), *self._more()]
@@ -70,14 +70,14 @@ class Look:
         reply = fault if fault is not None else question.ask()
         # Evidence is as old as its question, by the asker's clock.
         if isinstance(reply, Success):
-            question.keep(Reading(self.asked_at, reply.value, ""))
+            question.keep(Observation(self.asked_at, reply.value, ""))
         else:
-            question.keep(reading_of(replace(reply, at=self.asked_at), question.name))
+            question.keep(to_observation(replace(reply, at=self.asked_at), question.name))
 
-    def _put(self, name: str, key: Any) -> Callable[[Reading[Any]], None]:
+    def _put(self, name: str, key: Any) -> Callable[[Observation[Any]], None]:
         return lambda reading: self.found.setdefault(name, {}).__setitem__(key, reading)
 
-    def _set(self, name: str) -> Callable[[Reading[Any]], None]:
+    def _set(self, name: str) -> Callable[[Observation[Any]], None]:
         return lambda reading: self.found.__setitem__(name, reading)
 
     def _of(self, key: EnsembleKey) -> World:
@@ -114,7 +114,7 @@ class Look:
             yield self._budgets(namespace)
         if held := self.scope.node_lease:
             yield Question("node lease", lambda: self.world.node_lease(held), self._set("node_lease"))
-        if not self.scope.decide:
+        if not self.scope.for_gates:
             return
         yield Question(
             "nodes", lambda: self._yes(tuple(self.world.node(n) for n in self.world.nodes.values())), self._set("nodes")
@@ -127,10 +127,10 @@ class Look:
 
     def _more(self) -> Iterator[Question]:
         facts = self.facts
-        if self.scope.decide:
-            yield from (self._pods_on(name) for name in self.world.nodes if name not in facts.on_node)
-        if self.scope.select:
-            there = [p for n in self.scope.nodes for p in facts.on_node[n].value or ()]
+        if self.scope.for_gates:
+            yield from (self._pods_on(name) for name in self.world.nodes if name not in facts.pods_by_node)
+        if self.scope.for_drain_filters:
+            there = [p for n in self.scope.nodes for p in facts.pods_by_node[n].value or ()]
             for pod in there:
                 if pod.owner is not None and pod.owner.kind == "DaemonSet":
                     key = OwnerKey(pod.namespace, "DaemonSet", pod.owner.name)
@@ -177,7 +177,7 @@ class Look:
         running: list[Pod] = []
         facts = self.facts
         for ensemble in self.scope.ensembles:
-            for pod in facts.members_pods(ensemble):
+            for pod in facts.get_member_pods(ensemble):
                 if pod.phase == "Running":
                     running.append(pod)
                 else:
@@ -191,10 +191,12 @@ class Look:
     def _polls(self, pods: list[Pod]) -> Iterator[Question]:
         for pod in pods:
 
-            def keep(reading: Reading[Any], pod: Pod = pod) -> None:
+            def keep(reading: Observation[Any], pod: Pod = pod) -> None:
                 told: MemberReport | None = reading.value
-                waited = SILENCE if reading.why.endswith("timed out") else 0.0
-                silence = MemberReport(pod.key, reading.at, ServerMode.UNREACHABLE, error=reading.why, duration=waited)
+                waited = SILENCE if reading.reason.endswith("timed out") else 0.0
+                silence = MemberReport(
+                    pod.key, reading.at, ServerMode.UNREACHABLE, error=reading.reason, duration=waited
+                )
                 self._report(pod, replace(told, at=reading.at) if told is not None else silence)
 
             yield Question("poll", lambda p=pod: self._poll(p), keep, lambda p=pod: self._waits(p))
@@ -216,12 +218,12 @@ class Look:
         return Success(report, 0.0)
 
     def _configs(self) -> Iterator[Question]:
-        if not self.scope.decide or not self.scope.counts:
+        if not self.scope.for_gates or not self.scope.configs:
             return
         facts = self.facts
         for ensemble in (e for e in self.scope.ensembles if e.name):
             mine = self._of(ensemble.key)
-            pods = [p for p in facts.members_pods(ensemble) if p.phase == "Running" and not p.is_terminating]
+            pods = [p for p in facts.get_member_pods(ensemble) if p.phase == "Running" and not p.is_terminating]
 
             def ask(world: World = mine, pods: list[Pod] = pods) -> Reply[Any]:
                 up = [p for p in map(self._sim, pods) if p is not None and p.up(world.now)]
@@ -232,9 +234,9 @@ class Look:
 
     def _syncs(self, pods: list[Pod]) -> Iterator[Question]:
         for pod in pods:
-            if pod.uid in self.scope.sync:
+            if pod.uid in self.scope.sync_uids:
 
-                def keep(reading: Reading[Any], uid: str = pod.uid) -> None:
+                def keep(reading: Observation[Any], uid: str = pod.uid) -> None:
                     if reading.value:
                         self.found["synced"] = self.found.get("synced", frozenset[str]()) | {uid}
 
@@ -247,7 +249,7 @@ class Look:
         return Success(True, 0.0) if through else NoResponse("timed out", 0.0)
 
 
-def read(world: World, scope: Scope, broken: frozenset[str] = frozenset()) -> Facts:
+def read(world: World, scope: SnapshotScope, broken: frozenset[str] = frozenset()) -> ClusterSnapshot:
     """What a survey would have found had it been done in no time; `broken` names the questions that fail."""
     look = Look(world, scope)
     for questions in look.rounds():

@@ -17,7 +17,7 @@ from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.kube.overrides import Override, OverrideValue
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
 from zktui.maintenance.snapshot.affected_ensembles import find_ensembles
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 
 
 @dataclass
@@ -45,8 +45,11 @@ class Told:
 
 async def found(servers: Told, node: str, *shown: Ensemble, sets: Sequence[StatefulSet] = ()) -> list[str]:
     here = tuple(each for each in servers.pods_ if each.node == node)
-    facts = Facts(
-        1.0, 1.0, on_node={node: Reading(1.0, here, "")}, statefulsets={"default": Reading(1.0, tuple(sets), "")}
+    facts = ClusterSnapshot(
+        1.0,
+        1.0,
+        pods_by_node={node: Observation(1.0, here, "")},
+        statefulsets={"default": Observation(1.0, tuple(sets), "")},
     )
     cluster, members = cast(KubeClient, servers), cast(MemberClient, servers)
     return [each.name for each in await find_ensembles(cluster, members, shown, facts)]
@@ -85,11 +88,11 @@ async def test_the_rest_of_its_ensemble_may_be_another_statefulset_with_no_pod_o
     line = told(*(f"{name}.zk" for name in names[:3]))
     servers = Told(pods, dict.fromkeys(names[:3], line) | {"other-0": told("other-0.zk")})
     sets = [statefulset(name, uid=name) for name in ("main", "spare", "other")]
-    facts = Facts(
+    facts = ClusterSnapshot(
         1.0,
         1.0,
-        on_node={"n": Reading(1.0, (pods[2],), "")},
-        statefulsets={"default": Reading(1.0, tuple(sets), "")},
+        pods_by_node={"n": Observation(1.0, (pods[2],), "")},
+        statefulsets={"default": Observation(1.0, tuple(sets), "")},
     )
     (whole,) = await find_ensembles(cast(KubeClient, servers), cast(MemberClient, servers), (), facts)
     assert [crew.name for crew in whole.parts] == ["main", "spare"]
@@ -114,7 +117,7 @@ async def test_crews_are_asked_each_by_itself_and_tell_together() -> None:
 
 async def find_ensembles_of(pods: Sequence[Pod]) -> tuple[Ensemble, ...]:
     servers = Told(pods, {each.name: LINES for each in pods})
-    facts = Facts(1.0, 1.0, on_node={"n1": Reading(1.0, tuple(pods), "")})
+    facts = ClusterSnapshot(1.0, 1.0, pods_by_node={"n1": Observation(1.0, tuple(pods), "")})
     return await find_ensembles(cast(KubeClient, servers), cast(MemberClient, servers), (), facts)
 
 

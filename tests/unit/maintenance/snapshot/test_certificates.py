@@ -20,11 +20,11 @@ from tests.unit.maintenance.sim.fakes import bench
 from zktui.core.interfaces import ExecResult, Rejection, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
 from zktui.core.log_buffer import LogLine
-from zktui.maintenance.model.errors import CannotBegin, PlanStopped
-from zktui.maintenance.model.run import Finding, Level, Options
-from zktui.maintenance.service import Desk
+from zktui.maintenance.model.errors import PlanBlockedError, RunStartError
+from zktui.maintenance.model.run import Finding, FindingLevel, Options
+from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.snapshot import certificates
-from zktui.maintenance.snapshot.certificates import EXPIRED, EXPIRING, UNKNOWN, check_certificates
+from zktui.maintenance.snapshot.certificates import EXPIRED_CODE, EXPIRING_CODE, UNKNOWN_CODE, check_certificates
 from zktui.maintenance.snapshot.x509 import parse_certificate
 
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="openssl is not on the PATH")
@@ -99,7 +99,9 @@ async def check(executor, *pods: Pod, logs: FakeLogs | None = None) -> tuple[Fin
 
 async def assert_expired(shell: Shell, *pods: Pod) -> Finding:
     (finding,) = await check(shell, *pods)
-    assert (finding.level, finding.code, finding.acknowledge) == (Level.STOP, EXPIRED, True), finding
+    assert (finding.level, finding.code, finding.needs_acknowledgment) == (FindingLevel.STOP, EXPIRED_CODE, True), (
+        finding
+    )
     assert YESTERDAY in finding.text
     return finding
 
@@ -172,7 +174,7 @@ async def test_less_than_seven_days_is_a_warning(shell: Shell) -> None:
     assert await check(shell) == ()
     shell.configure(SOON.pem + SOON.key_pem)
     (finding,) = await check(shell)
-    assert (finding.level, finding.code, finding.acknowledge) == (Level.WARN, EXPIRING, False)
+    assert (finding.level, finding.code, finding.needs_acknowledgment) == (FindingLevel.WARN, EXPIRING_CODE, False)
     assert "2023-11-20" in finding.text
 
 
@@ -184,14 +186,14 @@ async def test_a_valid_file_that_is_newer_than_the_server(shell: Shell, after, r
     if ready_after is not None:
         pod = replace(build_pod(readiness="TCP port 2181"), ready=True, ready_since=STARTED + ready_after)
     findings = await check(shell, pod)
-    assert [(f.code, "newer than the running server" in f.text) for f in findings] == [(UNKNOWN, True)] * warns
+    assert [(f.code, "newer than the running server" in f.text) for f in findings] == [(UNKNOWN_CODE, True)] * warns
 
 
 @pytest.mark.parametrize("store", [JKS, VALID.to_pkcs12("other"), OLD.pem.replace("MII", "MIJ", 1)], ids=range(3))
 async def test_an_unreadable_store_is_a_warning(shell: Shell, store: str | bytes) -> None:
     shell.configure(store, f"ssl.quorum.keyStore.password={PASSWORD}")
     (finding,) = await check(shell)
-    assert (finding.level, finding.code) == (Level.WARN, UNKNOWN)
+    assert (finding.level, finding.code) == (FindingLevel.WARN, UNKNOWN_CODE)
 
 
 async def test_a_missing_tool_is_named(shell: Shell) -> None:
@@ -200,7 +202,7 @@ async def test_a_missing_tool_is_named(shell: Shell) -> None:
     for tool in ("sh", "cat", "tr", "grep", "sed", "tail", "ls", "stat"):
         (shell.folder / tool).symlink_to(shutil.which(tool) or tool)
     (finding,) = await check(shell)
-    assert finding.code == UNKNOWN and "the container has no openssl" in finding.text
+    assert finding.code == UNKNOWN_CODE and "the container has no openssl" in finding.text
 
 
 @pytest.mark.parametrize("last", ["sslQuorum=false", "#sslQuorum=true", "sslQuorumReloadCertFiles=true"])
@@ -221,8 +223,8 @@ async def test_a_hung_member_does_not_hide_the_others(shell: Shell, monkeypatch:
     shell.configure(OLD.pem)
     shell.hung = {"zk-0"}
     expired, unknown = await check(shell, build_pod(), build_pod("zk-1"))
-    assert expired.code == EXPIRED and "(zk-1)" in expired.text
-    assert unknown.code == UNKNOWN and "did not answer in time (zk-0)" in unknown.text
+    assert expired.code == EXPIRED_CODE and "(zk-1)" in expired.text
+    assert unknown.code == UNKNOWN_CODE and "did not answer in time (zk-0)" in unknown.text
 
 
 @pytest.mark.parametrize(
@@ -241,37 +243,37 @@ async def test_without_exec_only_a_sign_of_quorum_tls_gives_a_warning(container,
     pod, logs = build_pod(**container), FakeLogs()
     logs.past[pod.uid] = [LogLine(pod.name, pod.uid, "1", line) for line in ("Starting", logged)]
     findings = await check(Forbidden(), pod, logs=logs)
-    assert [(f.level, "no permission for pods/exec" in f.text) for f in findings] == [(Level.WARN, True)] * warns
+    assert [(f.level, "no permission for pods/exec" in f.text) for f in findings] == [(FindingLevel.WARN, True)] * warns
 
 
 async def test_only_its_own_code_lets_a_review_pass(shell: Shell, tmp_path: Path) -> None:
     shell.configure(OLD.pem)
     table = bench(tmp_path)
     ports = (table.cluster, table.members, table.clock, table.view)
-    desk = Desk(*ports, state_folder=tmp_path, holder="ann", read_only=False, executor=shell)
+    desk = MaintenanceService(*ports, state_folder=tmp_path, holder="ann", read_only=False, executor=shell)
     options = Options(ignore_daemonsets=True, accept_outage=True, force=True)
     plan = await table.finish(desk.review(["node-1"], options))
-    assert [stop.code for stop in plan.stops] == [EXPIRED]
+    assert [stop.code for stop in plan.stops] == [EXPIRED_CODE]
     assert "zk-0, zk-1 and zk-2" in plan.stops[0].text
-    with pytest.raises(PlanStopped):
-        desk.begin(plan)
-    plan = await table.finish(desk.review(["node-1"], replace(options, acknowledged=frozenset({EXPIRED}))))
-    assert plan.go and not plan.unacknowledged
-    assert [finding.level for finding in plan.findings if finding.code == EXPIRED] == [Level.WARN]
-    assert (await table.finish(desk.review(["node-4"], options))).go, "no member runs there"
+    with pytest.raises(PlanBlockedError):
+        desk.start(plan)
+    plan = await table.finish(desk.review(["node-1"], replace(options, acknowledged=frozenset({EXPIRED_CODE}))))
+    assert plan.can_start and not plan.unacknowledged
+    assert [finding.level for finding in plan.findings if finding.code == EXPIRED_CODE] == [FindingLevel.WARN]
+    assert (await table.finish(desk.review(["node-4"], options))).can_start, "no member runs there"
 
 
 async def test_a_run_does_not_resume_once_the_certificate_has_expired(shell: Shell, tmp_path: Path) -> None:
     shell.configure(OLD.pem)
     table = bench(tmp_path)
     options = Options(ignore_daemonsets=True)
-    engine = table.desk.begin(await table.finish(table.desk.review(["node-4", "node-1"], options)))
+    engine = table.desk.start(await table.finish(table.desk.review(["node-4", "node-1"], options)))
     await table.clock.until(lambda: bool(engine.run.cordoned))
-    await table.finish(table.desk.leave())
+    await table.finish(table.desk.detach())
     desk = table.desk
     desk._executor = shell
-    (run,) = await table.finish(desk.unfinished())
-    with pytest.raises(CannotBegin, match="expired"):
+    (run,) = await table.finish(desk.list_unfinished())
+    with pytest.raises(RunStartError, match="expired"):
         await table.finish(desk.resume(run))
 
 

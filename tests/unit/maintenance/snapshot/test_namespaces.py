@@ -14,12 +14,12 @@ from zktui.core.interfaces import KubeClient, MemberClient, NoResponse, Reply, S
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.maintenance.model.run import Options
-from zktui.maintenance.planner.preflight import ensemble_findings
+from zktui.maintenance.planner.preflight import check_ensemble
 from zktui.maintenance.snapshot.affected_ensembles import find_ensembles
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
-from zktui.maintenance.snapshot.collect import pods_of
-from zktui.maintenance.snapshot.recreation import successors
-from zktui.maintenance.state.stored_ensemble import crews_from_json, crews_to_json, list_namespaces
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.maintenance.snapshot.collect import read_ensemble_pods
+from zktui.maintenance.snapshot.recreation import find_successors
+from zktui.maintenance.state.stored_ensemble import ensemble_from_json, list_namespaces, owner_groups_to_json
 
 
 class Namespaces:
@@ -39,16 +39,16 @@ class Namespaces:
 
     async def find(self) -> tuple[Ensemble, ...]:
         shown = [joined.ensemble for joined in self.parts.values()]
-        return await find_ensembles(cast(KubeClient, self), cast(MemberClient, self), shown, Facts(NOW, NOW))
+        return await find_ensembles(cast(KubeClient, self), cast(MemberClient, self), shown, ClusterSnapshot(NOW, NOW))
 
 
 async def test_the_parts_are_one_ensemble_with_all_pods() -> None:
     cluster = Namespaces(part("two", 3), part("one", 1, 2))
     (ensemble,) = await cluster.find()
     assert (ensemble.namespace, [crew.namespace for crew in ensemble.parts]) == ("one", ["one", "two"])
-    pods = list((await pods_of(cast(KubeClient, cluster), ensemble)).value or ())
+    pods = list((await read_ensemble_pods(cast(KubeClient, cluster), ensemble)).value or ())
     assert [pod.uid for pod in pods] == ["one-0", "one-1", "two-0"]
-    assert successors(pods[0].key, None, pods) == [], "two/zk-0 does not replace one/zk-0"
+    assert find_successors(pods[0].key, None, pods) == [], "two/zk-0 does not replace one/zk-0"
 
 
 async def test_a_part_that_does_not_answer_still_belongs() -> None:
@@ -75,20 +75,20 @@ async def test_equal_names_or_a_copied_manifest_do_not_join_namespaces() -> None
 
 async def test_the_record_keeps_every_namespace() -> None:
     (ensemble,) = await Namespaces(part("one", 1, 2), part("two", 3)).find()
-    stored = crews_to_json(ensemble)
+    stored = owner_groups_to_json(ensemble)
     assert list_namespaces([ensemble.key], [stored]) == {"one", "two"}
-    assert crews_from_json(ensemble.key, stored, {crew.key.uid: crew for crew in ensemble.parts}) == ensemble
+    assert ensemble_from_json(ensemble.key, stored, {crew.key.uid: crew for crew in ensemble.parts}) == ensemble
 
 
 def test_a_leader_in_a_namespace_that_is_not_read_is_unknown_not_lost() -> None:
     one = part("one", 1, 2)
     key = one.ensemble.key
-    facts = Facts(
+    facts = ClusterSnapshot(
         NOW,
         NOW,
-        pods={key: Reading(NOW, one.pods, "")},
-        configs={key: Reading(NOW, one.config, "")},
+        pods={key: Observation(NOW, one.pods, "")},
+        configs={key: Observation(NOW, one.config, "")},
         reports=reports(one, leader="two-0"),
     )
-    finding = next(ensemble_findings(facts, one.ensemble, Options()))
+    finding = next(check_ensemble(facts, one.ensemble, Options()))
     assert finding.code == "quorum-unknown" and "--all-namespaces" in finding.text

@@ -24,9 +24,9 @@ from zktui.core.kube.objects import (
     Toleration,
     VolumeClaim,
 )
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
-from zktui.maintenance.snapshot.placement import landing, openings
-from zktui.maintenance.snapshot.scheduling_state import terrain_of
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.maintenance.snapshot.placement import find_placement, find_uncordon_candidates
+from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
 
 ZK = {"app": "zk"}
 SELECTOR = Selector.from_labels(ZK)
@@ -54,20 +54,22 @@ def pod(name: str, on: str, spec: PodSpec | None = None, labels: dict[str, str] 
     )
 
 
-def facts(nodes: list[Node], pods: list[Pod]) -> Facts:
-    return Facts(
+def facts(nodes: list[Node], pods: list[Pod]) -> ClusterSnapshot:
+    return ClusterSnapshot(
         0,
         0,
-        nodes=Reading(0, tuple(nodes), ""),
-        on_node={n.name: Reading(0, tuple(p for p in pods if p.node == n.name), "") for n in nodes},
-        claims={"default": Reading(0, (VolumeClaim("default", "data-zk-0", "c", volume="pv-0"),), "")},
-        volumes=Reading(0, (PersistentVolume("pv-0", "v", ((Requirement(HOSTNAME_TOPOLOGY, "In", ("a",)),),)),), ""),
+        nodes=Observation(0, tuple(nodes), ""),
+        pods_by_node={n.name: Observation(0, tuple(p for p in pods if p.node == n.name), "") for n in nodes},
+        claims={"default": Observation(0, (VolumeClaim("default", "data-zk-0", "c", volume="pv-0"),), "")},
+        volumes=Observation(
+            0, (PersistentVolume("pv-0", "v", ((Requirement(HOSTNAME_TOPOLOGY, "In", ("a",)),),)),), ""
+        ),
     )
 
 
 def fits(spec: PodSpec, nodes: list[Node], *others: Pod) -> tuple[str, ...]:
     me = pod("zk-0", "a", spec)
-    return landing(me, terrain_of(facts(nodes, [me, *others]), drained="a")).nodes
+    return find_placement(me, build_scheduling_state(facts(nodes, [me, *others]), drained="a")).nodes
 
 
 @pytest.mark.parametrize(
@@ -131,31 +133,33 @@ def test_a_cordoned_node_is_still_a_domain_to_spread_over() -> None:
 def test_room_that_was_not_looked_at_is_no_room() -> None:
     me = pod("zk-0", "a")
     seen = facts([node("a"), node("b")], [me])
-    seen = replace(seen, on_node={"a": seen.on_node["a"]})
-    found = landing(me, terrain_of(seen, drained="a"))
-    assert found.waits and ("b", "its pods were not looked at") in found.why
+    seen = replace(seen, pods_by_node={"a": seen.pods_by_node["a"]})
+    found = find_placement(me, build_scheduling_state(seen, drained="a"))
+    assert found.needs_uncordon and ("b", "its pods were not looked at") in found.rejections
 
 
 def test_a_full_node_is_named_with_its_figures() -> None:
     me = pod("zk-0", "a", PodSpec(cpu=600))
-    found = landing(me, terrain_of(facts([node("a"), node("b")], [me, pod("w", "b", PodSpec(cpu=500))]), drained="a"))
-    assert ("b", "CPU: 600m asked, 500m free") in found.why
+    found = find_placement(
+        me, build_scheduling_state(facts([node("a"), node("b")], [me, pod("w", "b", PodSpec(cpu=500))]), drained="a")
+    )
+    assert ("b", "CPU: 600m asked, 500m free") in found.rejections
     crowd = [pod(f"w{n}", "b") for n in range(3)]
-    found = landing(pod("zk-0", "a"), terrain_of(facts([node("a"), node("b")], crowd), drained="a"))
-    assert ("b", "it has its 3 pods") in found.why
+    found = find_placement(pod("zk-0", "a"), build_scheduling_state(facts([node("a"), node("b")], crowd), drained="a"))
+    assert ("b", "it has its 3 pods") in found.rejections
 
 
 def test_a_volume_tied_to_the_drained_node_is_told_as_such() -> None:
     me = pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
-    found = landing(me, terrain_of(facts([node("a"), node("b")], [me]), drained="a"))
-    assert found.tied and found.waits
+    found = find_placement(me, build_scheduling_state(facts([node("a"), node("b")], [me]), drained="a"))
+    assert found.pinned and found.needs_uncordon
 
 
 def test_openings_are_the_cordons_whose_end_would_help() -> None:
     waiting = replace(pod("zk-0", "", PodSpec(anti_affinity=(HOST,))), phase="Pending")
     taken = pod("zk-1", "c")
     nodes = [node("a", unschedulable=True), node("b", ready=False, unschedulable=True), node("c", unschedulable=True)]
-    assert openings(waiting, facts(nodes, [taken])) == ("a",)
+    assert find_uncordon_candidates(waiting, facts(nodes, [taken])) == ("a",)
 
 
 @pytest.mark.parametrize(
@@ -203,39 +207,43 @@ def test_a_volume_is_mounted_where_its_zone_labels_say(labels: dict[str, str], p
     me = pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
     seen = replace(
         facts([node("a"), node("b", labels=labels)], [me]),
-        volumes=Reading(0, (PersistentVolume("pv-0", "v", topology=(place,)),)),
+        volumes=Observation(0, (PersistentVolume("pv-0", "v", topology=(place,)),)),
     )
-    assert (landing(me, terrain_of(seen, drained="a")).nodes == ("b",)) is ok
+    assert (find_placement(me, build_scheduling_state(seen, drained="a")).nodes == ("b",)) is ok
 
 
 DRIVER = "ebs.csi.aws.com"
 
 
-def attaching(limit: Reading[tuple[AttachLimits, ...]]) -> tuple[Pod, Facts]:
+def attaching(limit: Observation[tuple[AttachLimits, ...]]) -> tuple[Pod, ClusterSnapshot]:
     """A member with one volume, and a node that has two by pods of a namespace whose claims were not read."""
     me = pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
     others = [replace(pod(f"w{n}", "b", PodSpec(claims=(f"c{n}",))), namespace="web") for n in range(2)]
     volumes = [PersistentVolume(f"pv-w{n}", f"v{n}", driver=DRIVER, claim=("web", f"c{n}")) for n in range(2)]
     seen = facts([node("a"), node("b")], [me, *others])
-    return me, replace(seen, volumes=Reading(0, (PersistentVolume("pv-0", "v", driver=DRIVER), *volumes)), attach=limit)
+    return me, replace(
+        seen, volumes=Observation(0, (PersistentVolume("pv-0", "v", driver=DRIVER), *volumes)), attach_limits=limit
+    )
 
 
 @pytest.mark.parametrize(
     ("drivers", "ok"), [({DRIVER: 2}, False), ({DRIVER: 3}, True), ({"other.example": 0}, True), ({}, True)]
 )
 def test_a_node_takes_as_many_volumes_as_its_driver_says(drivers: dict[str, int], ok: bool) -> None:
-    me, seen = attaching(Reading(0, (AttachLimits("b", drivers),)))
-    found = landing(me, terrain_of(seen, drained="a"))
+    me, seen = attaching(Observation(0, (AttachLimits("b", drivers),)))
+    found = find_placement(me, build_scheduling_state(seen, drained="a"))
     assert (found.nodes == ("b",)) is ok
-    assert ok or ("b", f"volumes: 2 of 2 are attached by {DRIVER}") in found.why
-    assert not found.unsure
+    assert ok or ("b", f"volumes: 2 of 2 are attached by {DRIVER}") in found.rejections
+    assert not found.caveat
 
 
 def test_limits_that_may_not_be_read_are_said() -> None:
-    me, seen = attaching(Reading(0, None, "CSINodes can't be read: forbidden", denied=True))
-    assert "CSINodes can't be read: forbidden" in landing(me, terrain_of(seen, drained="a")).unsure
-    me, seen = attaching(Reading(0, None, "CSINodes does not exist", absent=True))
-    assert not landing(me, terrain_of(seen, drained="a")).unsure, "a server without CSINodes limits nothing"
+    me, seen = attaching(Observation(0, None, "CSINodes can't be read: forbidden", denied=True))
+    assert "CSINodes can't be read: forbidden" in find_placement(me, build_scheduling_state(seen, drained="a")).caveat
+    me, seen = attaching(Observation(0, None, "CSINodes does not exist", absent=True))
+    assert not find_placement(me, build_scheduling_state(seen, drained="a")).caveat, (
+        "a server without CSINodes limits nothing"
+    )
 
 
 WEB, FAST = {"app": "web"}, {"app": "web", "tier": "fast"}
@@ -309,12 +317,14 @@ def test_pods_that_a_rule_is_about_have_to_be_read(spec: PodSpec) -> None:
     """Node c's pods are unknown: one of them may be what keeps the pod from b, which is in the same zone."""
     me = pod("zk-0", "a", spec)
     whole = facts([node("a"), node("b"), node("c")], [me])
-    seen = replace(whole, on_node={name: whole.on_node[name] for name in "ab"})
-    assert landing(me, terrain_of(seen, drained="a")).nodes == ()
-    denied = replace(seen, labelled={("default", SELECTOR): Reading(0, None, "pods can't be read: forbidden")})
-    assert ("b", "pods can't be read: forbidden") in landing(me, terrain_of(denied, drained="a")).why
-    listed = replace(seen, labelled={("default", SELECTOR): Reading(0, (me,), "")})
-    assert landing(me, terrain_of(listed, drained="a")).nodes == ("b",)
+    seen = replace(whole, pods_by_node={name: whole.pods_by_node[name] for name in "ab"})
+    assert find_placement(me, build_scheduling_state(seen, drained="a")).nodes == ()
+    denied = replace(seen, pods_by_query={("default", SELECTOR): Observation(0, None, "pods can't be read: forbidden")})
+    assert ("b", "pods can't be read: forbidden") in find_placement(
+        me, build_scheduling_state(denied, drained="a")
+    ).rejections
+    listed = replace(seen, pods_by_query={("default", SELECTOR): Observation(0, (me,), "")})
+    assert find_placement(me, build_scheduling_state(listed, drained="a")).nodes == ("b",)
 
 
 KEYS = (HOSTNAME_TOPOLOGY, ZONE, "rack")
@@ -387,7 +397,7 @@ def test_company_is_judged_as_defined(seed: int) -> None:
         )
         spec = PodSpec(anti_affinity=terms(1), affinity=terms(2), spread=spread)
         me = pod("zk-0", "a", spec, labels())
-        found = landing(me, terrain_of(facts(nodes, [me, *others]), drained="a")).nodes
+        found = find_placement(me, build_scheduling_state(facts(nodes, [me, *others]), drained="a")).nodes
         by_name = {n.name: n for n in nodes}
         for one in nodes[1:]:
             expected = by_definition(me, one, others, by_name)

@@ -12,8 +12,8 @@ from tests.unit.maintenance.sim.fakes import Bench, FakeMembers
 from zktui.cli.handlers.maintain import go_or_no_go
 from zktui.core.zookeeper.types import DataDirs, MemberReport, ServerMode
 from zktui.maintenance.model.run import RunStatus
-from zktui.maintenance.snapshot.collect import survey
-from zktui.maintenance.snapshot.scope import Scope
+from zktui.maintenance.snapshot.collect import read_snapshot
+from zktui.maintenance.snapshot.scope import SnapshotScope
 
 
 class WaitingMembers(FakeMembers):
@@ -57,7 +57,7 @@ async def test_its_node_can_be_drained(tmp_path, voters, fault):
     bench, pod = await break_follower(tmp_path, voters, fault)
     plan = await bench.finish(bench.desk.review((pod.node,), QUICK))
     assert go_or_no_go(plan) == 0
-    bench.desk.begin(plan)
+    bench.desk.start(plan)
     run = await bench.finish(bench.desk.task, 120)
     assert run.status is RunStatus.DONE, run.message
     assert f"evict {pod.name}" in bench.cluster.calls
@@ -68,9 +68,9 @@ async def test_a_member_that_is_down_does_not_wait_for_others_that_started_recen
     for other in bench.world.members():
         other.run_at = 1.0
     plan = await bench.finish(bench.desk.review((pod.node,), replace(QUICK, dwell=30.0)))
-    bench.desk.begin(plan)
+    bench.desk.start(plan)
     await bench.clock.until(lambda: f"evict {pod.name}" in bench.cluster.calls, 20)
-    await bench.finish(bench.desk.leave())
+    await bench.finish(bench.desk.detach())
 
 
 async def test_its_data_directories_are_taken_from_a_pod_of_the_same_template(tmp_path):
@@ -81,18 +81,18 @@ async def test_its_data_directories_are_taken_from_a_pod_of_the_same_template(tm
         return DataDirs("/zk", "/txn")
 
     bench.members.read_data_dirs = data_dirs
-    scope = Scope((bench.world.ensemble(),), (pod.node,), decide=True)
-    facts = await bench.finish(survey(bench.cluster, bench.members, bench.clock, scope))
+    scope = SnapshotScope((bench.world.ensemble(),), (pod.node,), for_gates=True)
+    facts = await bench.finish(read_snapshot(bench.cluster, bench.members, bench.clock, scope))
     assert facts.data_dirs == {pod.uid: DataDirs("/zk", "/txn")}
 
 
 async def test_the_survey_keeps_its_report_and_renews_everything_else(tmp_path):
     bench, pod = await break_follower(tmp_path, 3, "partitioned")
     ensemble = bench.world.ensemble()
-    scope = Scope((ensemble,), (pod.node,), decide=True)
-    facts = await bench.finish(survey(bench.cluster, bench.members, bench.clock, scope))
+    scope = SnapshotScope((ensemble,), (pod.node,), for_gates=True)
+    facts = await bench.finish(read_snapshot(bench.cluster, bench.members, bench.clock, scope))
     now = bench.clock.now()
     assert facts.reports[pod.uid].error == "the port-forward timed out"
     assert sum(report.is_serving(now) for report in facts.reports.values()) == 2
-    readings = (facts.budgets_in("default"), facts.pods[ensemble.key], facts.configs[ensemble.key], facts.nodes)
-    assert all(reading.fresh(now) for reading in readings)
+    readings = (facts.get_budgets("default"), facts.pods[ensemble.key], facts.configs[ensemble.key], facts.nodes)
+    assert all(reading.is_fresh(now) for reading in readings)

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from zktui.cli.commands.maintain import request_of
 from zktui.cli.parser import parser
 from zktui.maintenance.model.run import Hold, HoldKind, Options
-from zktui.maintenance.state.journal_header import options_data, typed
+from zktui.maintenance.state.journal_header import format_option_flags, options_to_json
 
 
 def some(dice: random.Random) -> Options:
@@ -39,7 +39,7 @@ def some(dice: random.Random) -> Options:
 @pytest.mark.parametrize("seed", range(40))
 def test_options_can_be_typed_again_as_the_report_names_them(seed: int) -> None:
     options = some(random.Random(seed))
-    line = " ".join(typed(options_data(options)))
+    line = " ".join(format_option_flags(options_to_json(options)))
     request = request_of(parser(only=["maintain"]).parse_args(["maintain", "node-1", *shlex.split(line)]))
     assert (request.options, request.hold or Hold()) == (
         replace(options, hold=Hold()),

@@ -14,6 +14,7 @@ from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import PodKey, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import (
+    DrainAction,
     GateName,
     Hold,
     HoldKind,
@@ -22,15 +23,20 @@ from zktui.maintenance.model.run import (
     NodeStep,
     Options,
     Plan,
+    PodDrainVerdict,
     PodRun,
     PodStep,
-    PodVerdict,
     Run,
     RunStatus,
-    Verdict,
 )
-from zktui.maintenance.state.lease_payload import LIMIT, RecordError, from_record, to_record, too_large
-from zktui.maintenance.state.run_state import State
+from zktui.maintenance.state.lease_payload import (
+    MAX_RECORD_BYTES,
+    LeaseRecordError,
+    decode_record,
+    encode_record,
+    find_plan_size_error,
+)
+from zktui.maintenance.state.run_state import MachineState
 
 ENSEMBLE = Ensemble(StatefulSet("default", "zk", "sts", selector=Selector.from_labels({"app": "zk"})), "zk")
 ODD = Options(
@@ -49,12 +55,12 @@ ODD = Options(
 )
 
 
-def state(options: Options = ODD) -> State:
+def state(options: Options = ODD) -> MachineState:
     zk = PodKey("default", "zk-0", "u0")
     pods = (
-        PodRun(PodKey("web", "web-1", "w1"), False, PodStep.GONE),
-        PodRun(PodKey("kube", "daemon-1", "d1"), False, PodStep.STAYS),
-        PodRun(zk, True, PodStep.PLACED, ENSEMBLE.key, successor=PodKey(*zk[:2], "u9"), successor_node="node-4"),
+        PodRun(PodKey("web", "web-1", "w1"), False, PodStep.DELETED),
+        PodRun(PodKey("kube", "daemon-1", "d1"), False, PodStep.IGNORED),
+        PodRun(zk, True, PodStep.SCHEDULED, ENSEMBLE.key, successor=PodKey(*zk[:2], "u9"), successor_node="node-4"),
         PodRun(PodKey("default", "zk-1", "u1"), True, PodStep.GATE, ENSEMBLE.key),
     )
     nodes = (
@@ -62,7 +68,7 @@ def state(options: Options = ODD) -> State:
         NodeRun("node-2", "n2"),
     )
     run = Run("run-1", Plan((ENSEMBLE.key,), (), options, (), 0.0, 0, 0), RunStatus.RUNNING, nodes, note="neuer Kernel")
-    return State(
+    return MachineState(
         run,
         (ENSEMBLE,),
         "ann@laptop/1 (run-1)",
@@ -70,14 +76,14 @@ def state(options: Options = ODD) -> State:
         overrides=frozenset({("u1", GateName.BUDGET)}),
         intent=("evict", "u1"),
         skipping="node-1",
-        started_wall=1_800_000_000.0,
+        start_timestamp=1_800_000_000.0,
         part=3,
     )
 
 
 def test_read_back_it_is_the_same() -> None:
-    found = from_record(to_record(state()))
-    assert (found.run_id, found.who, found.status) == ("run-1", "ann@laptop/1 (run-1)", RunStatus.RUNNING)
+    found = decode_record(encode_record(state()))
+    assert (found.run_id, found.holder, found.status) == ("run-1", "ann@laptop/1 (run-1)", RunStatus.RUNNING)
     assert found.options == ODD
     assert found.ensembles == (ENSEMBLE.key,)
     assert [(n.name, n.uid, n.step, n.cordoned_by_us) for n in found.nodes] == [
@@ -85,11 +91,11 @@ def test_read_back_it_is_the_same() -> None:
         ("node-2", "n2", NodeStep.PENDING, False),
     ]
     web, zk0, zk1 = found.nodes[0].pods
-    assert (web.pod, web.member, web.step) == (PodKey("web", "web-1", "w1"), False, PodStep.GONE)
-    assert (zk0.member, zk0.ensemble, zk0.step) == (True, ENSEMBLE.key, PodStep.PLACED)
+    assert (web.pod, web.member, web.step) == (PodKey("web", "web-1", "w1"), False, PodStep.DELETED)
+    assert (zk0.member, zk0.ensemble, zk0.step) == (True, ENSEMBLE.key, PodStep.SCHEDULED)
     assert (zk0.successor, zk0.successor_node) == (PodKey("default", "zk-0", "u9"), "node-4")
     assert zk1.step is PodStep.PENDING, "gates are judged anew"
-    assert found.sent == {"u0", "u1"}, "of pods that nothing rests on any more no UID is kept"
+    assert found.evicted == {"u0", "u1"}, "of pods that nothing rests on any more no UID is kept"
     assert found.overrides == {("u1", GateName.BUDGET)}
     assert (found.intent, found.skipping, found.note, found.part) == (("evict", "u1"), "node-1", "neuer Kernel", 3)
     assert found.started == 1_800_000_000.0
@@ -103,25 +109,25 @@ def test_every_option_survives() -> None:
         kind = int if default is None else type(default)
         other = next(value for value in others if type(value) is kind and value != default)
         changed = replace(Options(), **{field.name: other})
-        assert from_record(to_record(state(changed))).options == changed, field.name
+        assert decode_record(encode_record(state(changed))).options == changed, field.name
 
 
 def test_a_newer_version_is_refused_in_words() -> None:
-    kept = json.loads(to_record(state()))
-    with pytest.raises(RecordError, match="written by a newer zktui"):
-        from_record(json.dumps({**kept, "v": 2, "nodes": "another shape"}))
+    kept = json.loads(encode_record(state()))
+    with pytest.raises(LeaseRecordError, match="written by a newer zktui"):
+        decode_record(json.dumps({**kept, "v": 2, "nodes": "another shape"}))
 
 
 def test_an_option_that_is_not_known_is_no_detail() -> None:
-    kept = json.loads(to_record(state()))
+    kept = json.loads(encode_record(state()))
     kept["options"]["faster"] = True
-    with pytest.raises(RecordError, match="'faster', which this zktui does not know"):
-        from_record(json.dumps(kept))
+    with pytest.raises(LeaseRecordError, match="'faster', which this zktui does not know"):
+        decode_record(json.dumps(kept))
 
 
 def test_whatever_is_corrupted_is_told_and_never_believed() -> None:
     """Cut anywhere, with any byte changed, or with any value in the place of another: an error of its own, or sound."""
-    text, rng = to_record(state()), random.Random(5)
+    text, rng = encode_record(state()), random.Random(5)
     broken = [text[:at] for at in range(len(text))]
     for _ in range(600):
         at = rng.randrange(len(text))
@@ -135,8 +141,8 @@ def test_whatever_is_corrupted_is_told_and_never_believed() -> None:
     told = 0
     for each in broken:
         try:
-            found = from_record(each)
-        except RecordError as error:
+            found = decode_record(each)
+        except LeaseRecordError as error:
             told += 1
             assert str(error).startswith("The state of the run "), error
             assert "\n" not in str(error) and len(str(error)) < 250
@@ -171,7 +177,8 @@ def nodes(count: int, pods: int) -> Plan:
             False,
             (),
             tuple(
-                PodVerdict(PodKey("namespace", f"a-pod-of-some-length-{p}", uid), Verdict.EVICT) for p in range(pods)
+                PodDrainVerdict(PodKey("namespace", f"a-pod-of-some-length-{p}", uid), DrainAction.EVICT)
+                for p in range(pods)
             ),
         )
         for n in range(count)
@@ -182,13 +189,13 @@ def nodes(count: int, pods: int) -> Plan:
 def test_a_plan_that_can_not_be_kept_is_refused_before_it_begins() -> None:
     """Kubernetes takes 256 KiB of annotations; of one node at a time all pods are kept, of any number of nodes."""
 
-    def planned(count: int, pods: int) -> State:
+    def planned(count: int, pods: int) -> MachineState:
         made = nodes(count, pods)
-        return State(Run("r", made, nodes=tuple(NodeRun(n.name, n.uid) for n in made.nodes)), (ENSEMBLE,), "ann")
+        return MachineState(Run("r", made, nodes=tuple(NodeRun(n.name, n.uid) for n in made.nodes)), (ENSEMBLE,), "ann")
 
-    assert too_large(planned(4, 110)) == ""
-    assert too_large(planned(300, 250)) == ""
-    assert "has room for 200 kB" in too_large(planned(2000, 10))
+    assert find_plan_size_error(planned(4, 110)) == ""
+    assert find_plan_size_error(planned(300, 250)) == ""
+    assert "has room for 200 kB" in find_plan_size_error(planned(2000, 10))
 
 
 def test_it_stays_small_through_a_whole_run() -> None:
@@ -197,10 +204,10 @@ def test_it_stays_small_through_a_whole_run() -> None:
     class Weighing(Relay):
         def deliver(self, operator: Any, event: Any) -> None:
             super().deliver(operator, event)
-            sizes.append(len(to_record(operator.state).encode()))
+            sizes.append(len(encode_record(operator.state).encode()))
 
     played(Weighing(11, options=QUICK, horizon=500)).all_is_well()
-    assert max(sizes) < 2000 < LIMIT
+    assert max(sizes) < 2000 < MAX_RECORD_BYTES
 
 
 def test_two_records_are_compared_without_what_changes_by_itself() -> None:
@@ -209,12 +216,12 @@ def test_two_records_are_compared_without_what_changes_by_itself() -> None:
         one, run=replace(one.run, message="something else", nodes=tuple(replace(n, since=3.0) for n in one.run.nodes))
     )
     assert (
-        to_record(one, lasting=True)
-        == to_record(two, lasting=True)
-        != to_record(replace(one, intent=None), lasting=True)
+        encode_record(one, comparable=True)
+        == encode_record(two, comparable=True)
+        != encode_record(replace(one, intent=None), comparable=True)
     )
 
 
 def test_a_run_that_is_over_says_so() -> None:
     """The record that is written with the release of the lease has the end that the run is coming to."""
-    assert from_record(to_record(replace(state(), closing=RunStatus.FAILED))).status is RunStatus.FAILED
+    assert decode_record(encode_record(replace(state(), closing=RunStatus.FAILED))).status is RunStatus.FAILED

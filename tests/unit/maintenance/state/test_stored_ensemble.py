@@ -12,15 +12,15 @@ from tests.unit.maintenance.state.test_lease_payload import state
 from zktui.core.discovery.membership import OwnerGroup, merge_owner_groups
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.state.lease_payload import from_record, to_record
-from zktui.maintenance.state.stored_ensemble import crews_from_json, crews_to_json
+from zktui.maintenance.state.lease_payload import decode_record, encode_record
+from zktui.maintenance.state.stored_ensemble import ensemble_from_json, owner_groups_to_json
 
 LINES = told("zoo1", "zoo2", "zoo3")
 
 
 def again(ensemble: Ensemble, *sets: Ensemble) -> Ensemble | None:
-    found = json.loads(json.dumps(crews_to_json(ensemble)))
-    return crews_from_json(ensemble.key, found, {each.key.uid: each for each in sets})
+    found = json.loads(json.dumps(owner_groups_to_json(ensemble)))
+    return ensemble_from_json(ensemble.key, found, {each.key.uid: each for each in sets})
 
 
 def test_three_deployments_are_found_without_a_pod() -> None:
@@ -50,13 +50,13 @@ def test_statefulsets_are_taken_as_they_are_now() -> None:
 
 
 def test_a_record_has_nothing_of_it_where_each_ensemble_is_one_statefulset() -> None:
-    assert "crews" not in json.loads(to_record(state()))
-    assert from_record(to_record(state())).crews == ()
+    assert "crews" not in json.loads(encode_record(state()))
+    assert decode_record(encode_record(state())).owner_groups == ()
 
 
 def test_a_record_keeps_it_for_those_that_are_more() -> None:
     (zoo,) = (joined.ensemble for joined in merge_owner_groups(crews(ZOOS, LINES, LINES, LINES)))
     with_both = replace(state(), ensembles=(*state().ensembles, zoo))
-    plain, kept = from_record(to_record(with_both)).crews
+    plain, kept = decode_record(encode_record(with_both)).owner_groups
     assert plain == []
-    assert crews_from_json(zoo.key, kept, {}) is not None
+    assert ensemble_from_json(zoo.key, kept, {}) is not None

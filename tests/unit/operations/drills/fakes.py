@@ -17,7 +17,7 @@ from zktui.core.kube.objects import Lease, OwnerReference, Pod, PodKey, Stateful
 from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.types import Ensemble, Zxid
 from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
-from zktui.maintenance.model.run import Event
+from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.model import DrillPorts
 from zktui.operations.drills.service import Drills
 
@@ -226,7 +226,7 @@ class DrillBench:
         self.rounds = FakeRounds(self.clock)
         ports = DrillPorts(self.cluster, self.members, self.objects, self.executor, self.rounds, self.clock)
         self.drills = Drills(ports, state_folder=folder, holder="ann@laptop/1", place=PLACE, read_only=read_only)
-        self.events: list[Event] = []
+        self.events: list[JournalEvent] = []
 
     @property
     def leader(self) -> str:

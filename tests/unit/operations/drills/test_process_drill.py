@@ -13,8 +13,8 @@ from zktui.core.discovery.membership import combine_ensembles
 from zktui.core.interfaces import ExecResult, Rejection, Success
 from zktui.core.kube.objects import Lease, OwnerReference, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.errors import CannotBegin, ReadOnlyError, WordMissing
-from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, GateName, Standing
+from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
+from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, GateName, GateStatus
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.operations.drills.restart_watch import STEP
 
@@ -66,8 +66,8 @@ async def test_an_ensemble_of_several_owners_is_no_statefulset_that_is_gone(tmp_
     found = await bench.finish(
         bench.drills.review_process(combine_ensembles((deployed, one), "registry"), bench.follower)
     )
-    gate = next(gate for gate in found.gates if gate.name is GateName.RETURN)
-    assert (gate.standing, found.process is not None) == (Standing.OK, True), gate.evidence
+    gate = next(gate for gate in found.gates if gate.name is GateName.RECOVERY)
+    assert (gate.status, found.process is not None) == (GateStatus.OK, True), gate.evidence
 
 
 async def test_the_leader_is_ended_and_another_is_elected(tmp_path: Path) -> None:
@@ -115,13 +115,13 @@ async def test_a_member_whose_loss_would_take_quorum_is_left_alone(tmp_path: Pat
     bench.world.advance(bench.clock.now())
     found = await reviewed(bench, bench.leader)
     quorum = next(g for g in found.gates if g.name is GateName.QUORUM)
-    assert quorum.standing is not Standing.OK
-    with pytest.raises(CannotBegin):
+    assert quorum.status is not GateStatus.OK
+    with pytest.raises(RunStartError):
         await bench.finish(bench.drills.process(found, bench.leader, bench.events.append))
     assert not [c for c in bench.executor.ran if "kill" in c]
     # A member that does not serve costs nothing, whoever else is there.
     broken = await reviewed(bench, away.name)
-    assert next(g for g in broken.gates if g.name is GateName.QUORUM).standing is Standing.OK
+    assert next(g for g in broken.gates if g.name is GateName.QUORUM).status is GateStatus.OK
 
 
 async def test_gates_are_asked_again_right_before(tmp_path: Path) -> None:
@@ -134,7 +134,7 @@ async def test_gates_are_asked_again_right_before(tmp_path: Path) -> None:
     other = next(p for p in bench.world.members() if p.name != member)
     bench.world.crash(other, math.inf)
     bench.world.advance(bench.clock.now())
-    with pytest.raises(CannotBegin, match="quorum"):
+    with pytest.raises(RunStartError, match="quorum"):
         await bench.finish(bench.drills.process(found, member, bench.events.append))
     assert not [c for c in bench.executor.ran if "kill" in c]
     assert bench.kinds[-1] == "refused"
@@ -162,7 +162,7 @@ async def test_without_one_server_to_end_nothing_is_ended(tmp_path: Path, listin
     found = await reviewed(bench, bench.follower)
     assert not found.go
     assert why in found.refusals[0]
-    with pytest.raises(CannotBegin, match="ZooKeeper servers"):
+    with pytest.raises(RunStartError, match="ZooKeeper servers"):
         await bench.finish(bench.drills.process(found, found.word, bench.events.append))
 
 
@@ -176,7 +176,7 @@ async def test_without_one_server_to_end_nothing_is_ended(tmp_path: Path, listin
 async def test_a_kill_that_does_not_work_is_told(tmp_path: Path, reply: Any) -> None:
     bench = DrillBench(tmp_path)
     bench.executor.on_kill = lambda: reply
-    with pytest.raises(CannotBegin, match="kill did not work"):
+    with pytest.raises(RunStartError, match="kill did not work"):
         await drilled(bench, bench.follower)
     assert bench.world.leases["default"].holder == ""
 
@@ -203,7 +203,7 @@ async def test_another_that_holds_the_lease_comes_first(tmp_path: Path) -> None:
     bench.world.leases.clear()
     found = await reviewed(bench, bench.follower)
     bench.world.leases["default"] = replace(held, annotations={RUN_ANNOTATION: ""})
-    with pytest.raises(CannotBegin, match="bob@desk"):
+    with pytest.raises(RunStartError, match="bob@desk"):
         await bench.finish(bench.drills.process(found, found.word, bench.events.append))
     assert not [c for c in bench.executor.ran if "kill" in c]
 
@@ -217,7 +217,7 @@ async def test_the_lease_of_a_drill_that_died_is_taken_once_nobody_renews_it(tmp
     outcome = await bench.finish(bench.drills.process(found, found.word, bench.events.append))
     assert outcome.well
     killed = next(e for e in bench.events if e.kind == "kill")
-    assert killed.wall - bench.world.wall < 0
+    assert killed.timestamp - bench.world.wall < 0
     assert bench.clock.now() - began > 40
 
 
@@ -247,7 +247,7 @@ async def test_a_lease_lost_after_the_end_of_its_server_leaves_nobody_unfollowed
 async def test_the_word_and_read_only(tmp_path: Path) -> None:
     bench = DrillBench(tmp_path)
     found = await reviewed(bench, bench.follower)
-    with pytest.raises(WordMissing):
+    with pytest.raises(ConfirmationMissingError):
         await bench.drills.process(found, "zk", bench.events.append)
     looker = DrillBench(tmp_path, read_only=True)
     with pytest.raises(ReadOnlyError):

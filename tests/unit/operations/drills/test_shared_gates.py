@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from tests.unit.operations.drills.fakes import DrillBench
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
-from zktui.maintenance.model.errors import CannotBegin, Unacknowledged
-from zktui.maintenance.model.run import Finding, GateName, Level
+from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
+from zktui.maintenance.model.run import Finding, FindingLevel, GateName
 from zktui.operations.drills import monitoring
 
 
@@ -48,7 +48,7 @@ async def test_a_standalone_member_is_killed_only_with_its_data_loss_code(tmp_pa
     bench = DrillBench(tmp_path)
     member = bench.follower
     make_standalone(bench, member, lambda _: not was_killed(bench))
-    with pytest.raises(Unacknowledged, match="holds separate data"):
+    with pytest.raises(UnacknowledgedFindingError, match="holds separate data"):
         await drill_process(bench, member)
     assert not was_killed(bench)
     assert (await drill_process(bench, member, f"data-loss:default/{member}")).well
@@ -74,7 +74,7 @@ async def test_accept_outage_does_not_accept_the_loss_of_a_standalone_members_da
     bench = DrillBench(tmp_path)
     member, original = bench.follower, {pod.uid for pod in bench.world.members()}
     make_standalone(bench, member, lambda pod: pod.uid in original)
-    with pytest.raises(Unacknowledged, match="holds separate data"):
+    with pytest.raises(UnacknowledgedFindingError, match="holds separate data"):
         await drill_storage(bench)
     assert bench.objects.changes == []
     assert (await drill_storage(bench, f"data-loss:default/{member}")).well
@@ -83,20 +83,28 @@ async def test_accept_outage_does_not_accept_the_loss_of_a_standalone_members_da
 async def test_the_storage_drill_is_refused_during_a_foreign_disruption(tmp_path: Path) -> None:
     bench = DrillBench(tmp_path)
     bench.world.deleted_by_us.add(bench.world.leader)
-    with pytest.raises(CannotBegin, match="disrupted by someone else"):
+    with pytest.raises(RunStartError, match="disrupted by someone else"):
         await drill_storage(bench)
     assert bench.objects.changes == []
 
 
 async def test_an_expired_certificate_stops_both_drills(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def report_expiry(*_: object) -> tuple[Finding, ...]:
-        return (Finding(Level.STOP, "the certificate expired", "renew it", "expired-certificate", acknowledge=True),)
+        return (
+            Finding(
+                FindingLevel.STOP,
+                "the certificate expired",
+                "renew it",
+                "expired-certificate",
+                needs_acknowledgment=True,
+            ),
+        )
 
     monkeypatch.setattr(monitoring, "check_certificates", report_expiry)
     bench = DrillBench(tmp_path)
-    with pytest.raises(Unacknowledged, match="expired"):
+    with pytest.raises(UnacknowledgedFindingError, match="expired"):
         await drill_process(bench, bench.follower)
-    with pytest.raises(Unacknowledged, match="expired"):
+    with pytest.raises(UnacknowledgedFindingError, match="expired"):
         await drill_storage(bench)
     assert (was_killed(bench), bench.objects.changes) == (False, [])
     assert (await drill_process(bench, bench.follower, "expired-certificate")).well

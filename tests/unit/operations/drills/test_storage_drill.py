@@ -14,7 +14,7 @@ import pytest
 from tests.unit.operations.drills.fakes import FIRST, PLACE, DrillBench
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.model.errors import CannotBegin, ReadOnlyError, WordMissing
+from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.maintenance.model.run import LEASE_NAME
 from zktui.operations.drills.storage_recovery import BY_HAND, MANIFEST, OVER, Undo, elsewhere, manifest_of, unfinished
 
@@ -147,7 +147,7 @@ async def test_what_forbids_it(tmp_path: Path, spec: Any, metadata: Any, why: st
     found = await reviewed(bench)
     assert not found.go
     assert why in found.refusals[0]
-    with pytest.raises(CannotBegin):
+    with pytest.raises(RunStartError):
         await bench.finish(bench.drills.storage(found, "zk", bench.events.append))
     assert bench.objects.changes == []
 
@@ -159,7 +159,7 @@ async def test_an_ensemble_that_is_not_whole(tmp_path: Path) -> None:
     bench.world.advance(bench.clock.now())
     assert "it is not whole: zk-1" in (await reviewed(bench)).refusals
     # It fell silent after the review.
-    with pytest.raises(CannotBegin, match="not whole"):
+    with pytest.raises(RunStartError, match="not whole"):
         await bench.finish(bench.drills.storage(found, "zk", bench.events.append))
     assert bench.objects.changes == []
     assert bench.drills.unfinished() == ()
@@ -192,7 +192,7 @@ async def test_an_update_that_is_held_would_be_let_go_by_it(tmp_path: Path) -> N
 async def test_nothing_is_deleted_that_could_not_be_found_again(tmp_path: Path) -> None:
     bench = DrillBench(tmp_path)
     bench.rounds.refuse = "not permitted by its ACL"
-    with pytest.raises(CannotBegin, match="Nothing can be written to be found again: not permitted by its ACL"):
+    with pytest.raises(RunStartError, match="Nothing can be written to be found again: not permitted by its ACL"):
         await drilled(bench)
     assert bench.objects.changes == []
     assert bench.drills.unfinished() == ()
@@ -201,7 +201,7 @@ async def test_nothing_is_deleted_that_could_not_be_found_again(tmp_path: Path) 
 async def test_a_deletion_that_is_refused(tmp_path: Path) -> None:
     bench = DrillBench(tmp_path)
     bench.objects.on_delete = lambda: Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0)
-    with pytest.raises(CannotBegin, match="It was not deleted: statefulsets is forbidden"):
+    with pytest.raises(RunStartError, match="It was not deleted: statefulsets is forbidden"):
         await drilled(bench)
     assert bench.cluster.owner == FIRST
     assert bench.rounds.znodes == {}
@@ -273,7 +273,7 @@ async def test_a_program_that_died_in_the_middle(tmp_path: Path, at: str) -> Non
     assert (left.namespace, left.name, left.uid) == ("default", "zk", FIRST)
     # Another one is not begun before.
     if bench.cluster.owner == FIRST:
-        with pytest.raises(CannotBegin, match="was interrupted"):
+        with pytest.raises(RunStartError, match="was interrupted"):
             await bench.finish(bench.drills.storage(await reviewed(bench), "zk", bench.events.append))
     outcome = await bench.finish(bench.drills.finish(left, bench.events.append))
     assert outcome.well
@@ -331,7 +331,7 @@ async def test_another_clusters_drill_is_none_of_ours(tmp_path: Path) -> None:
 async def test_the_word_and_read_only(tmp_path: Path) -> None:
     bench = DrillBench(tmp_path)
     found = await reviewed(bench)
-    with pytest.raises(WordMissing):
+    with pytest.raises(ConfirmationMissingError):
         await bench.drills.storage(found, "yes", bench.events.append)
     with pytest.raises(ReadOnlyError):
         await DrillBench(tmp_path, read_only=True).drills.storage(found, "zk", bench.events.append)

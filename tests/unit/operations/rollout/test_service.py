@@ -11,7 +11,7 @@ from tests.unit.core.builders import statefulset
 from tests.unit.operations.rollout.simulator import World
 from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.core.kube.unstructured import Document, get_text
-from zktui.maintenance.model.errors import CannotBegin, ReadOnlyError, WordMissing
+from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.operations.rollout.deploy import another_size
 from zktui.operations.rollout.manifest import Wanted
 from zktui.operations.rollout.partition import HELD_ANNOTATION
@@ -48,7 +48,7 @@ async def test_a_member_that_is_away_takes_the_typed_name() -> None:
     workloads = desk(world)
     reviewed = await workloads.review(world.ensemble(), Update(Verb.RESTART))
     assert (reviewed.word, reviewed.final) == ("zk", None)
-    with pytest.raises(WordMissing):
+    with pytest.raises(ConfirmationMissingError):
         await workloads.carry_out(reviewed, "", lambda _: None)
     assert world.patches == []
 
@@ -68,7 +68,7 @@ async def test_what_there_is_nothing_to_do_for_has_no_word(update: Update, code:
     workloads = desk(world)
     reviewed = await workloads.review(world.ensemble(), update)
     assert (codes(reviewed), reviewed.final is not None) == ([code], True)
-    with pytest.raises(CannotBegin):
+    with pytest.raises(RunStartError):
         await workloads.carry_out(reviewed, reviewed.word, lambda _: None)
     assert world.patches == []
 
@@ -178,7 +178,7 @@ async def test_somebody_else_at_work_keeps_it_from_beginning() -> None:
     workloads = with_api(world, api := Api(world))
     planned = await workloads.review_deployment(WANTED)
     world.on_lease = Rejection(403, "Forbidden", "no leases", 0.0)
-    with pytest.raises(CannotBegin, match=r"Nothing was applied\.$"):
+    with pytest.raises(RunStartError, match=r"Nothing was applied\.$"):
         await workloads.deploy(planned, "", lambda _: None, lambda _: None)
     assert (api.applied, world.patches) == ([], [])
 

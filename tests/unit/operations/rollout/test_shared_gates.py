@@ -14,8 +14,8 @@ from zktui.cli.handlers.rollout_common import ended, exit_code
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Container, Node, PodSpec, Taint
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.maintenance.model.errors import CannotBegin, Unacknowledged
-from zktui.maintenance.model.run import Finding, Level
+from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
+from zktui.maintenance.model.run import Finding, FindingLevel
 from zktui.operations.rollout import findings
 from zktui.operations.rollout.member_order import quorum_words
 from zktui.operations.rollout.partition import HELD_ANNOTATION
@@ -150,7 +150,7 @@ def test_an_update_to_a_reused_revision_is_a_rollback() -> None:
 async def test_a_standalone_member_is_restarted_only_with_its_data_loss_code(strategy: str) -> None:
     world = World(strategy)
     world.servers["zk-0"].standalone = True
-    with pytest.raises(Unacknowledged, match="zk-0 runs in standalone mode"):
+    with pytest.raises(UnacknowledgedFindingError, match="zk-0 runs in standalone mode"):
         await restart(world, "data-loss:default/zk-1")
     assert world.patches == []
     end = await restart(world, DATA_LOSS)
@@ -168,7 +168,7 @@ async def test_a_data_loss_that_the_review_did_not_see_stops_the_rollout() -> No
 async def test_override_accepts_the_outage_of_a_single_server_but_not_the_loss_of_its_data() -> None:
     assert (await restart(World(replicas=1))).replaced == ("zk-0",)
     world = World(replicas=1, spec=NO_VOLUME)
-    with pytest.raises(Unacknowledged, match="zk-0 would lose its data"):
+    with pytest.raises(UnacknowledgedFindingError, match="zk-0 would lose its data"):
         await restart(world)
     assert (await restart(world, DATA_LOSS)).replaced == ("zk-0",)
 
@@ -183,14 +183,22 @@ async def test_a_single_server_that_returns_with_a_lower_zxid_is_a_data_loss(cod
 
 async def test_an_expired_certificate_needs_its_own_code(monkeypatch: pytest.MonkeyPatch) -> None:
     async def report_expiry(*_: object) -> tuple[Finding, ...]:
-        return (Finding(Level.STOP, "the certificate expired", "renew it", "expired-certificate", acknowledge=True),)
+        return (
+            Finding(
+                FindingLevel.STOP,
+                "the certificate expired",
+                "renew it",
+                "expired-certificate",
+                needs_acknowledgment=True,
+            ),
+        )
 
     monkeypatch.setattr(findings, "check_certificates", report_expiry)
     world = World()
     executor: Any = object()
     workloads = Workloads(replace(world.ports(), executor=executor), read_only=False)
     reviewed = await workloads.review(world.ensemble(), Update(Verb.RESTART))
-    with pytest.raises(Unacknowledged, match="expired"):
+    with pytest.raises(UnacknowledgedFindingError, match="expired"):
         await workloads.carry_out(reviewed, reviewed.word, lambda _: None)
     assert world.patches == []
     waivers = Waivers(acknowledged=frozenset({"expired-certificate"}))
@@ -203,7 +211,7 @@ async def test_override_does_not_pass_a_review_that_could_not_list_the_pods(monk
 
     world = World()
     monkeypatch.setattr(type(world.ports().cluster), "list_pods", time_out)
-    with pytest.raises(CannotBegin, match="pods can't be read"):
+    with pytest.raises(RunStartError, match="pods can't be read"):
         await restart(world)
     assert world.patches == []
 

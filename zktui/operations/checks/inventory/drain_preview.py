@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Pod
-from zktui.maintenance.model.run import GateName, Options, Plan, Standing
+from zktui.maintenance.model.run import GateName, GateStatus, Options, Plan
 
 OPTIONS = Options(ignore_daemonsets=True)
 """As the tutorial drains, but without the two of its options that lose something."""
@@ -64,4 +64,4 @@ def _may_pass(plan: Plan) -> bool:
     if any(finding.code in ("no-quorum", "quorum-unknown", "degraded") for finding in plan.findings):
         return True
     gates = (gate for node in plan.nodes for member in node.members for gate in member.gates)
-    return any(gate.standing is Standing.WAITING and gate.name is not GateName.ALONE for gate in gates)
+    return any(gate.status is GateStatus.WAITING and gate.name is not GateName.ALONE for gate in gates)

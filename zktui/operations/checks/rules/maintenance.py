@@ -11,8 +11,18 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from zktui.core import command_hints
-from zktui.maintenance.model.plan import GATE_CLOSED
-from zktui.maintenance.model.run import Finding, Gate, GateName, Level, Needs, NodePlan, Plan, PlannedMember, Standing
+from zktui.maintenance.model.plan import GATE_CLOSED_CODE
+from zktui.maintenance.model.run import (
+    Finding,
+    FindingLevel,
+    Gate,
+    GateName,
+    GateStatus,
+    NodePlan,
+    Plan,
+    PlannedMember,
+    RemedyKind,
+)
 from zktui.operations.checks.inventory.drain_preview import Foresight
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, Evidence, Result
@@ -45,7 +55,7 @@ def _start(seen: Foresight) -> Check:
     """What speaks against the ensemble as a whole, and what the first member's gates would wait for."""
     plan = seen.whole
     # The closed gate is listed below, with the member that it holds back.
-    against = [f for f in plan.findings if _weight(f) is not Result.PASS and f.code != GATE_CLOSED]
+    against = [f for f in plan.findings if _weight(f) is not Result.PASS and f.code != GATE_CLOSED_CODE]
     found = [_evidence("", finding) for finding in against]
     if plan.closed_gate is not None:  # A voter that is down only prevents a start if its own node cannot go first.
         found = [
@@ -95,7 +105,7 @@ def _order(seen: Foresight, namespace: str, *, could_start: bool) -> Check:
     if first is None:
         found.insert(0, Evidence("", _worst(found), "no node can be drained now"))
     else:
-        why = "".join(f"; {reason}" for reason in seen.whole.reasons)
+        why = "".join(f"; {reason}" for reason in seen.whole.order_reasons)
         begin = command_hints.format_zktui("maintain", first.name, namespace=namespace)
         words = f"{first.name} first: {begin}{why}"
         if could_start:
@@ -135,39 +145,39 @@ def _closed(alone: Plan) -> tuple[tuple[PlannedMember, Gate], ...]:
     """
     member = next((m for n in alone.nodes for m in n.members), None)
     gates = member.gates if member is not None else ()
-    return tuple((member, gate) for gate in gates if member and not gate.open and gate.name is not GateName.ALONE)
+    return tuple((member, gate) for gate in gates if member and not gate.is_open and gate.name is not GateName.ALONE)
 
 
 def _weight(finding: Finding) -> Result:
-    if finding.level is Level.INFO:
+    if finding.level is FindingLevel.INFO:
         return Result.PASS
-    if finding.level is Level.WARN:
+    if finding.level is FindingLevel.WARN:
         return Result.WARN
-    if finding.code.endswith("-unknown") or finding.needs is Needs.RIGHT:
+    if finding.code.endswith("-unknown") or finding.remedy_kind is RemedyKind.PERMISSION:
         return Result.UNKNOWN
     # An option lets the run go, and somebody else's rights would: neither is a fault of the ensemble's.
-    return Result.WARN if finding.needs.by_choice or finding.code == "permission" else Result.FAIL
+    return Result.WARN if finding.remedy_kind.is_user_choice or finding.code == "permission" else Result.FAIL
 
 
 def _evidence(member: str, finding: Finding, place: str = "") -> Evidence:
-    unblock = f" → {finding.unblock}" if finding.unblock else ""
+    unblock = f" → {finding.remedy}" if finding.remedy else ""
     return Evidence(member, _weight(finding), f"{place}{finding.text}{unblock}")
 
 
 def _gate(member: PlannedMember, gate: Gate) -> Evidence:
-    result = Result.WARN if gate.needs.by_choice or gate.standing is Standing.WAITING else Result.FAIL
-    result = Result.UNKNOWN if gate.needs is Needs.RIGHT else result
-    unblock = f" → {gate.unblock}" if gate.unblock else ""
+    result = Result.WARN if gate.remedy_kind.is_user_choice or gate.status is GateStatus.WAITING else Result.FAIL
+    result = Result.UNKNOWN if gate.remedy_kind is RemedyKind.PERMISSION else result
+    unblock = f" → {gate.remedy}" if gate.remedy else ""
     return Evidence(member.pod.name, result, f"its gate {gate.name.value} is closed: {gate.evidence}{unblock}")
 
 
 def _landing(member: PlannedMember, place: str) -> Evidence:
-    if member.landing.waits:
+    if member.placement.needs_uncordon:
         text = next((f.text for f in member.findings if f.code == "no-landing"), "nowhere to land")
         return Evidence(member.pod.name, Result.WARN, f"{place}{text}")
-    if member.landing.unsure:
-        return Evidence(member.pod.name, Result.UNKNOWN, f"{place}{member.landing.unsure}")
-    return Evidence(member.pod.name, Result.PASS, f"{place}lands on {', '.join(member.landing.nodes)}")
+    if member.placement.caveat:
+        return Evidence(member.pod.name, Result.UNKNOWN, f"{place}{member.placement.caveat}")
+    return Evidence(member.pod.name, Result.PASS, f"{place}lands on {', '.join(member.placement.nodes)}")
 
 
 def _worst(found: Iterable[Evidence]) -> Result:
@@ -175,7 +185,7 @@ def _worst(found: Iterable[Evidence]) -> Result:
 
 
 def _advice(cost: str, against: Iterable[Finding | Gate]) -> str:
-    needed = "; ".join(dict.fromkeys(each.unblock for each in against if each.unblock))
+    needed = "; ".join(dict.fromkeys(each.remedy for each in against if each.remedy))
     return f"{cost}. What would unblock it: {needed}." if needed else f"{cost}."
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
-from zktui.maintenance.model.run import Action, ActionKind, Gate, NodeStep, PodRun, PodStep, Run, RunStatus, Standing
+from zktui.maintenance.model.run import Action, ActionKind, Gate, GateStatus, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.support.format import OK, STOP, WAIT, bar, format_duration, key
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
@@ -23,26 +23,26 @@ INDENT = 12
 def gated(run: Run) -> PodRun | None:
     """The pod whose gates `run.gates` are."""
     pods = run.node.pods if run.node else ()
-    return next((pod for pod in pods if pod.step in (PodStep.GATE, PodStep.LEAVING) and pod.gates), None)
+    return next((pod for pod in pods if pod.step in (PodStep.GATE, PodStep.TERMINATING) and pod.gates), None)
 
 
 def overridable(run: Run) -> Gate | None:
     """The closed gate that `o` is about: one that offers it, else a blocked or a waiting one, never a final one."""
-    closed = [gate for gate in run.gates if not gate.open and not gate.final]
+    closed = [gate for gate in run.gates if not gate.is_open and not gate.final]
     offered = [gate for gate in closed if gate.action is not None and gate.action.kind is ActionKind.OVERRIDE]
-    blocked = [gate for gate in closed if gate.standing is Standing.BLOCKED]
+    blocked = [gate for gate in closed if gate.status is GateStatus.BLOCKED]
     return next(iter((*offered, *blocked, *closed)), None)
 
 
 def uncordon_offered(run: Run) -> Action | None:
     """What a blocked gate offers on `u`: another node whose uncordon would open it."""
-    offers = [gate.action for gate in run.blocked if gate.action is not None]
+    offers = [gate.action for gate in run.blocked_gates if gate.action is not None]
     return next((action for action in offers if action.kind is ActionKind.UNCORDON), None)
 
 
 def offered(run: Run) -> Action | None:
     """What a blocked gate offers that zktui can do itself, on `f`."""
-    offers = [gate.action for gate in run.blocked if gate.action is not None]
+    offers = [gate.action for gate in run.blocked_gates if gate.action is not None]
     return next((action for action in offers if action.kind not in KEYS), None)
 
 
@@ -50,32 +50,32 @@ def title(run: Run, now: float) -> str:
     pod = gated(run)
     if pod is None:
         return "Now"
-    if pod.step is PodStep.LEAVING:
+    if pod.step is PodStep.TERMINATING:
         return f"{pod.pod.name} does not leave"
     age = max((now - gate.at for gate in run.gates), default=0.0)
-    told = f"Why {pod.pod.name} may not go" if run.blocked else f"Before {pod.pod.name} may go"
+    told = f"Why {pod.pod.name} may not go" if run.blocked_gates else f"Before {pod.pod.name} may go"
     return f"{told} · evidence {_age(age)} old"
 
 
 def rows(run: Run, now: float) -> list[Row]:
     """The gates of the pod that goes next: what is blocked first and large, then the others."""
     lines: list[Row] = []
-    for gate in run.blocked:
+    for gate in run.blocked_gates:
         lines += _reason(gate, run, now)
-    if run.blocked:
+    if run.blocked_gates:
         lines.append(row([Piece(" The other gates", Tone.DIM)]))
     for gate in run.gates:
-        if gate not in run.blocked:
+        if gate not in run.blocked_gates:
             lines += _gate(gate, now)
     return lines
 
 
 def _reason(gate: Gate, run: Run, now: float) -> list[Row]:
     lines = [row([Piece(f" {STOP} {gate.name.value} ", Tone.BLOCKED)], [Piece(gate.evidence, Tone.STRONG)])]
-    if gate.since is not None:
-        lines.append(row("   ", [Piece(f"closed for {format_duration(now - gate.since)}", Tone.DIM)]))
-    if gate.unblock and (gate.action is None or gate.action.text != gate.unblock):
-        lines.append(row("   ", [Piece("What would open it: "), Piece(gate.unblock)]))
+    if gate.closed_since is not None:
+        lines.append(row("   ", [Piece(f"closed for {format_duration(now - gate.closed_since)}", Tone.DIM)]))
+    if gate.remedy and (gate.action is None or gate.action.text != gate.remedy):
+        lines.append(row("   ", [Piece("What would open it: "), Piece(gate.remedy)]))
     if gate.final:
         lines.append(row("   ", [Piece("No typed word opens this gate.", Tone.DIM)]))
     if gate.action is not None:
@@ -94,9 +94,9 @@ def _gate(gate: Gate, now: float) -> list[Row]:
     age = max(0.0, now - gate.at)
     if gate.overridden:
         sign, tone = "!", Tone.WAITING
-    elif gate.standing is Standing.OK:
+    elif gate.status is GateStatus.OK:
         sign, tone = OK, Tone.SAFE
-    elif gate.standing is Standing.WAITING:
+    elif gate.status is GateStatus.WAITING:
         sign, tone = WAIT, Tone.WAITING
     else:
         sign, tone = STOP, Tone.BLOCKED
@@ -106,11 +106,11 @@ def _gate(gate: Gate, now: float) -> list[Row]:
         body.append(Piece(f" · {_age(age)} old", Tone.STALE))
     if gate.overridden:
         body.append(Piece(" · overridden by you for this one step", Tone.WAITING))
-    if gate.progress is None and gate.standing is Standing.WAITING and gate.since is not None:
-        body.append(Piece(f" · waiting for {format_duration(now - gate.since)}", Tone.DIM))
+    if gate.progress is None and gate.status is GateStatus.WAITING and gate.closed_since is not None:
+        body.append(Piece(f" · waiting for {format_duration(now - gate.closed_since)}", Tone.DIM))
     lines = [row(head, body)]
-    if gate.standing is Standing.WAITING and gate.unblock and not gate.overridden:
-        lines.append(row(" " * INDENT, [Piece(f"What would open it: {gate.unblock}", Tone.DIM)]))
+    if gate.status is GateStatus.WAITING and gate.remedy and not gate.overridden:
+        lines.append(row(" " * INDENT, [Piece(f"What would open it: {gate.remedy}", Tone.DIM)]))
     if gate.progress is not None:
         done, needed = gate.progress
         told = [Piece(f"{bar(done, needed, 16)} ", Tone.WAITING), Piece(f"{done:5.1f} of {needed:.0f} s", Tone.DIM)]
@@ -126,18 +126,18 @@ def on_its_way(pod: PodRun, now: float) -> list[Row]:
     """A member between its eviction and its return, as four stations."""
     stations = (
         ("evicted", pod.evicted_at, "the server granted it" if pod.evicted_at is not None else "asking the server"),
-        ("gone", pod.gone_at, "its grace period runs"),
+        ("gone", pod.deleted_at, "its grace period runs"),
         ("placed", None, f"a node for its successor{_where(pod)}"),
         ("rejoined", pod.rejoined_at, "Ready, serving and caught up with its leader"),
     )
-    reached = {PodStep.EVICT: 0, PodStep.LEAVING: 1, PodStep.GONE: 2, PodStep.PLACED: 3, PodStep.REJOINED: 4}
+    reached = {PodStep.EVICT: 0, PodStep.TERMINATING: 1, PodStep.DELETED: 2, PodStep.SCHEDULED: 3, PodStep.REJOINED: 4}
     at = reached.get(pod.step, 2)
     lines: list[Row] = []
     for number, (name, when, told) in enumerate(stations):
         if number < at:
             # A run that was resumed elsewhere does not know when.
             sign, tone, words = OK, Tone.SAFE, _since(when, now) or UNDATED
-        elif number == at and pod.step is not PodStep.WAITS:
+        elif number == at and pod.step is not PodStep.UNSCHEDULABLE:
             sign, tone, words = WAIT, Tone.WAITING, pod.note or told
         else:
             sign, tone, words = " ", Tone.DIM, told
@@ -151,8 +151,8 @@ def on_its_way(pod: PodRun, now: float) -> list[Row]:
         )
     if pod.last_reply and pod.step is PodStep.EVICT:
         lines += [BLANK, row(" the server said  ", [Piece(pod.last_reply, Tone.STRONG)])]
-    if pod.tries > 1:
-        lines.append(row(" ", [Piece(f"asked {pod.tries} times", Tone.DIM)]))
+    if pod.attempts > 1:
+        lines.append(row(" ", [Piece(f"asked {pod.attempts} times", Tone.DIM)]))
     return lines
 
 
@@ -195,7 +195,7 @@ def holding(run: Run, now: float) -> list[Row]:
                 ],
             )
         )
-    waits = [pod for pod in node.pods if pod.member and pod.step is PodStep.WAITS]
+    waits = [pod for pod in node.pods if pod.member and pod.step is PodStep.UNSCHEDULABLE]
     lines.append(BLANK)
     for pod in waits:
         out = f", away for {format_duration(now - pod.evicted_at)}" if pod.evicted_at is not None else ""
@@ -244,7 +244,7 @@ def stopped(run: Run) -> list[Row]:
     if run.status is RunStatus.PAUSED:
         words = [
             Piece("Paused. ", Tone.STRONG),
-            Piece(f"{run.why}. " if run.why else ""),
+            Piece(f"{run.reason}. " if run.reason else ""),
             Piece("Nothing is sent until you press"),
             *key("space", "to resume."),
         ]
@@ -266,7 +266,7 @@ def working(run: Run) -> list[Row]:
     if node is not None and node.note:
         lines.append(row(" ", [Piece(node.note, Tone.DIM)]))
     others = [pod for pod in node.pods if not pod.member] if node else []
-    leaving = [pod for pod in others if pod.step in (PodStep.EVICT, PodStep.LEAVING, PodStep.GATE)]
+    leaving = [pod for pod in others if pod.step in (PodStep.EVICT, PodStep.TERMINATING, PodStep.GATE)]
     for pod in leaving:
         told = pod.note or pod.last_reply or pod.step.value
         lines.append(row([Piece(f" {WAIT} ", Tone.WAITING), Piece(f"{pod.pod.name}  ")], [Piece(told, Tone.DIM)]))
@@ -279,8 +279,8 @@ def others(run: Run) -> list[Row]:
     pods = [pod for pod in node.pods if not pod.member] if node else []
     if node is None or not pods:
         return []
-    stay = sum(pod.step is PodStep.STAYS for pod in pods)
-    gone = sum(pod.step in (PodStep.GONE, PodStep.PLACED, PodStep.REJOINED) for pod in pods)
+    stay = sum(pod.step is PodStep.IGNORED for pod in pods)
+    gone = sum(pod.step in (PodStep.DELETED, PodStep.SCHEDULED, PodStep.REJOINED) for pod in pods)
     words = [f"{gone} of {format_count(len(pods) - stay, 'pod')} gone"] if len(pods) > stay else []
     if stay:
         words.append(f"{format_count(stay, 'pod')} {'stays' if stay == 1 else 'stay'}")
@@ -297,7 +297,7 @@ def middle(run: Run, now: float) -> tuple[str, list[Row]]:
         return f"{node.name} is yours", [*head, *holding(run, now)]
     if node is not None and run.awaiting_node:
         return f"Waiting for {node.name}", [*head, *awaiting_node(run), *returned(run)]
-    moving = [pod for pod in (node.pods if node else ()) if pod.member and pod.step.maybe_away]
+    moving = [pod for pod in (node.pods if node else ()) if pod.member and pod.step.is_possibly_down]
     lines = [*head, *working(run)]
     for pod in moving:
         lines += [BLANK, row([Piece(f" {pod.pod.name}", Tone.STRONG)]), *on_its_way(pod, now)]

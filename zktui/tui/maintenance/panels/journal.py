@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.maintenance.model.run import Event
+from zktui.maintenance.model.run import JournalEvent
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Row, row
@@ -30,10 +30,10 @@ QUIET = ("renew", "poll")
 """Kinds that say nothing new to a person."""
 
 
-def rows(events: Sequence[Event]) -> list[Row]:
+def rows(events: Sequence[JournalEvent]) -> list[Row]:
     return [
         row(
-            [Piece(f" {format_time(event.wall)}  ", Tone.DIM), Piece(f"{event.kind:<9} ", Tone.DIM)],
+            [Piece(f" {format_time(event.timestamp)}  ", Tone.DIM), Piece(f"{event.kind:<9} ", Tone.DIM)],
             [Piece(event.text, TONES.get(event.kind, Tone.PLAIN))],
         )
         for event in events

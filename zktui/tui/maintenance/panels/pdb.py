@@ -120,10 +120,10 @@ FAR_BEHIND = 1000
 GOING = {
     PodStep.GATE: "going next",
     PodStep.EVICT: "evicting",
-    PodStep.LEAVING: "leaving",
-    PodStep.GONE: "gone",
-    PodStep.PLACED: "starting",
-    PodStep.WAITS: "waits",
+    PodStep.TERMINATING: "leaving",
+    PodStep.DELETED: "gone",
+    PodStep.SCHEDULED: "starting",
+    PodStep.UNSCHEDULABLE: "waits",
 }
 
 
@@ -186,7 +186,7 @@ def _state(member: Member, pod: PodRun | None, now: float) -> Piece:
     if member.pod.is_terminating:
         return Piece("leaving", Tone.WAITING)
     if pod is not None:
-        settling = pod.step is PodStep.PLACED and member.report.is_serving(now)
+        settling = pod.step is PodStep.SCHEDULED and member.report.is_serving(now)
         return Piece("settling" if settling else GOING[pod.step], Tone.WAITING)
     if not member.report.is_serving(now):
         return Piece("not serving", Tone.BLOCKED)

@@ -76,7 +76,7 @@ def _each(servers: Sequence[int]) -> tuple[str, str]:
 
 def away(run: Run) -> tuple[PodRun, ...]:
     """Members that this run has evicted and that do not serve again yet."""
-    return tuple(pod for node in run.nodes for pod in node.pods if pod.member and pod.step.away)
+    return tuple(pod for node in run.nodes for pod in node.pods if pod.member and pod.step.is_down)
 
 
 def answer(run: Run, quorum: QuorumStatus | None, now: float) -> Answer:
@@ -85,9 +85,9 @@ def answer(run: Run, quorum: QuorumStatus | None, now: float) -> Answer:
         case RunStatus.DONE:
             return _done(run)
         case RunStatus.FAILED:
-            return Answer(Light.BLOCKED, "✖", "FAILED", _left(run, run.why))
+            return Answer(Light.BLOCKED, "✖", "FAILED", _left(run, run.reason))
         case RunStatus.ABORTED:
-            return Answer(Light.BLOCKED, "✖", "ABORTED", _left(run, run.why or "You stopped this run"))
+            return Answer(Light.BLOCKED, "✖", "ABORTED", _left(run, run.reason or "You stopped this run"))
         case _:
             return _going(run, quorum, now)
 
@@ -117,14 +117,14 @@ def _going(run: Run, quorum: QuorumStatus | None, now: float) -> Answer:
     if run.aborting:
         return Answer(Light.WAITING, "■", "STOPPING", run.in_flight or "The run ends after the change under way.")
     if run.status is RunStatus.PAUSED:
-        told = f"{run.why[:1].upper()}{run.why[1:]}. " if run.why else ""
+        told = f"{run.reason[:1].upper()}{run.reason[1:]}. " if run.reason else ""
         return Answer(
             Light.WAITING, "‖", "PAUSED", f"{told}{_exposed(run, now)}" or "Nothing is sent until you resume."
         )
     if run.pausing:
         return Answer(Light.WAITING, "‖", "PAUSING", run.in_flight or "The run pauses after the change under way.")
-    if run.blocked:
-        gate = run.blocked[0]
+    if run.blocked_gates:
+        gate = run.blocked_gates[0]
         return Answer(Light.BLOCKED, "■", "BLOCKED", f"{gate.name.value.capitalize()}: {gate.evidence}")
     if run.node is not None and run.node.step is NodeStep.HOLD:
         return _holding(run, quorum, now)
@@ -135,7 +135,7 @@ def _going(run: Run, quorum: QuorumStatus | None, now: float) -> Answer:
     asked = [pod.pod.name for pod in (run.node.pods if run.node else ()) if pod.member and pod.step is PodStep.EVICT]
     if asked:
         return Answer(Light.WAITING, "…", "WAITING", f"Asking the server to evict {join_names(asked)}.")
-    waiting = [gate for gate in run.gates if not gate.open]
+    waiting = [gate for gate in run.gates if not gate.is_open]
     if waiting:
         return Answer(Light.WAITING, "…", "WAITING", f"{waiting[0].name.value.capitalize()}: {waiting[0].evidence}")
     if quorum is not None and quorum.health is QuorumHealth.UNKNOWN:

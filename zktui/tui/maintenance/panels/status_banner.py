@@ -166,10 +166,10 @@ def _counts(quorum: QuorumStatus | None, budget: BudgetSample | None, *, short: 
 
 def exposure(run: Run, now: float) -> Piece:
     """For how long fewer than all voters have served by the run's doing."""
-    if run.exposed_since is None:
+    if run.degraded_since is None:
         return Piece("no member out", Tone.DIM)
     end = run.ended_at if run.ended_at is not None else now
-    return Piece(f"exposed {stopwatch(end - run.exposed_since)}", Tone.WAITING)
+    return Piece(f"exposed {stopwatch(end - run.degraded_since)}", Tone.WAITING)
 
 
 def felt(probe: ProbeSummary | None) -> list[Piece]:

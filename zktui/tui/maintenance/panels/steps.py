@@ -10,7 +10,7 @@ from zktui.tui.widgets.page import Row, row
 from zktui.util.text import format_count
 
 ORDER = (
-    NodeStep.CLAIM,
+    NodeStep.ACQUIRE,
     NodeStep.CORDON,
     NodeStep.DRAIN,
     NodeStep.DRAINED,
@@ -19,7 +19,7 @@ ORDER = (
     NodeStep.REJOIN,
 )
 NAMES = {
-    NodeStep.CLAIM: "claim",
+    NodeStep.ACQUIRE: "claim",
     NodeStep.CORDON: "cordon",
     NodeStep.DRAIN: "drain",
     NodeStep.DRAINED: "verify",
@@ -31,13 +31,13 @@ POD_WORDS = {
     PodStep.PENDING: "",
     PodStep.GATE: "gates",
     PodStep.EVICT: "evicting",
-    PodStep.LEAVING: "leaving",
-    PodStep.GONE: "gone",
-    PodStep.PLACED: "starting",
+    PodStep.TERMINATING: "leaving",
+    PodStep.DELETED: "gone",
+    PodStep.SCHEDULED: "starting",
     PodStep.REJOINED: "back",
-    PodStep.WAITS: "waits",
+    PodStep.UNSCHEDULABLE: "waits",
     PodStep.SKIPPED: "skipped",
-    PodStep.STAYS: "stays",
+    PodStep.IGNORED: "stays",
 }
 LABEL = 15
 TIME = 11
@@ -53,16 +53,16 @@ def rows(run: Run, now: float) -> list[Row]:
     for number, node in enumerate(nodes):
         working = number == run.current and run.started_at is not None and node.step is not NodeStep.PENDING
         plan = plans.get(node.name)
-        lines.append(_heading(node, plan, working and not run.status.ended))
+        lines.append(_heading(node, plan, working and not run.status.has_ended))
         if working and run.status is not RunStatus.DONE:
-            lines += _steps(node, now, run.status.ended, run.ended_at)
+            lines += _steps(node, now, run.status.has_ended, run.ended_at)
     return lines
 
 
 def _heading(node: NodeRun, plan: NodePlan | None, working: bool) -> Row:
     body = [Piece(node.name, Tone.STRONG if working else Tone.PLAIN)]
     body.append(Piece(f"  {_carried(node, plan)}", Tone.DIM))
-    if plan is not None and plan.carries_leader:
+    if plan is not None and plan.has_leader:
         body.append(Piece(f" {LEADER_SIGN}", Tone.LEADER))
     match node.step:
         case NodeStep.VERIFIED:
@@ -78,7 +78,7 @@ def _heading(node: NodeRun, plan: NodePlan | None, working: bool) -> Row:
             body.append(Piece("  skipped", Tone.DIM))
         case _:
             sign = Piece(f" {NOW} ", Tone.STRONG) if working else Piece("   ")
-    total = sum(seconds for _, seconds in node.took)
+    total = sum(seconds for _, seconds in node.durations)
     if total and node.step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED):
         body.append(Piece(f"  {format_duration(total)}", Tone.DIM))
     return row([sign], body)
@@ -94,7 +94,7 @@ def _carried(node: NodeRun, plan: NodePlan | None) -> str:
 
 def _steps(node: NodeRun, now: float, ended: bool, ended_at: float | None) -> list[Row]:
     took: dict[NodeStep, float] = {}
-    for step, seconds in node.took:
+    for step, seconds in node.durations:
         took[step] = took.get(step, 0.0) + seconds
     lines: list[Row] = []
     for step in ORDER:
@@ -130,7 +130,7 @@ def _pods(node: NodeRun) -> list[Row]:
     shown = others if len(others) <= MOST_PODS else [pod for pod in others if _busy(pod)][:MOST_PODS]
     lines = [_pod(pod) for pod in shown]
     if hidden := len(others) - len(shown):
-        over = sum(pod.step in (PodStep.GONE, PodStep.REJOINED, PodStep.STAYS, PodStep.SKIPPED) for pod in others)
+        over = sum(pod.step in (PodStep.DELETED, PodStep.REJOINED, PodStep.IGNORED, PodStep.SKIPPED) for pod in others)
         lines.append(
             row(
                 [
@@ -145,22 +145,22 @@ def _pods(node: NodeRun) -> list[Row]:
 
 
 def _busy(pod: PodRun) -> bool:
-    return pod.step in (PodStep.GATE, PodStep.EVICT, PodStep.LEAVING)
+    return pod.step in (PodStep.GATE, PodStep.EVICT, PodStep.TERMINATING)
 
 
 def _pod(pod: PodRun) -> Row:
     match pod.step:
         case PodStep.REJOINED:
             sign, tone = OK, Tone.SAFE
-        case PodStep.GONE | PodStep.PLACED if pod.member:
+        case PodStep.DELETED | PodStep.SCHEDULED if pod.member:
             sign, tone = WAIT, Tone.WAITING
-        case PodStep.GONE:
+        case PodStep.DELETED:
             sign, tone = OK, Tone.SAFE
-        case PodStep.WAITS | PodStep.LEAVING | PodStep.EVICT:
+        case PodStep.UNSCHEDULABLE | PodStep.TERMINATING | PodStep.EVICT:
             sign, tone = WAIT, Tone.WAITING
         case PodStep.GATE:
             sign, tone = NOW, Tone.STRONG
-        case PodStep.STAYS | PodStep.SKIPPED:
+        case PodStep.IGNORED | PodStep.SKIPPED:
             sign, tone = NEXT, Tone.DIM
         case _:
             sign, tone = " ", Tone.DIM

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
-from zktui.maintenance.state.node_annotations import undo_by_hand
+from zktui.maintenance.state.node_annotations import format_uncordon_commands
 from zktui.tui.maintenance.panels.safety import away
 from zktui.tui.support.format import OK, STOP, WAIT, Cell, format_duration, table
 from zktui.tui.support.text import Piece
@@ -47,7 +47,7 @@ def _node(node: NodeRun) -> list[Cell]:
     sign, tone, word = ENDS.get(node.step, (STOP, Tone.BLOCKED, f"stopped in {node.step.value}"))
     if node.step is NodeStep.STOPPED:
         word = "stopped"
-    took = sum(seconds for _, seconds in node.took)
+    took = sum(seconds for _, seconds in node.durations)
     note = f"  {node.note}" if node.note else ""
     time = f"{format_duration(took) if took else '':>12}"
     return [[Piece(f" {sign} ", tone), Piece(node.name)], Piece(word, tone), Piece(f"{time}{note}", Tone.DIM)]
@@ -77,7 +77,7 @@ def _members(run: Run) -> list[Row]:
 
 def _evicted(pod: PodRun) -> bool:
     """By this run, whichever of its programs it was; an earlier one on another machine has left no times."""
-    return pod.evicted_at is not None or (pod.tries > 0 and pod.step.left)
+    return pod.evicted_at is not None or (pod.attempts > 0 and pod.step.is_deleted)
 
 
 def _total(run: Run) -> list[Row]:
@@ -93,7 +93,7 @@ def _total(run: Run) -> list[Row]:
 def _left(run: Run) -> list[Row]:
     if not run.cordoned:
         return [row(" ", [Piece("No node is left cordoned by this run.", Tone.SAFE)])]
-    lines_by_hand = undo_by_hand(run.cordoned, keep=run.plan.options.keep_node)
+    lines_by_hand = format_uncordon_commands(run.cordoned, keep_node=run.plan.options.keep_node)
     lines = [row([Piece(f" {WAIT} ", Tone.WAITING)], [Piece("Still cordoned. To finish by hand:", Tone.STRONG)])]
     return [*lines, *(row("     ", [Piece(line, Tone.KEY)]) for line in lines_by_hand)]
 

@@ -13,8 +13,8 @@ from tests.unit.maintenance.plans import DRAIN, Edit, budgets, planned, pods, sa
 from tests.unit.maintenance.sim.cluster import World
 from tests.unit.operations.checks.inventories import healthy
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.run import Finding, Gate, GateName, Level, Needs, Options, Plan, Standing
-from zktui.maintenance.snapshot.cluster_snapshot import Facts, Reading
+from zktui.maintenance.model.run import Finding, FindingLevel, Gate, GateName, GateStatus, Options, Plan, RemedyKind
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.operations.checks.inventory.drain_preview import OPTIONS, Foresight, foresee
 from zktui.operations.checks.inventory.model import Inventory, Known
 from zktui.operations.checks.model import Chapter, Check, Result
@@ -42,7 +42,7 @@ def judged(table: World, edit: Edit = same, options: Options = DRAIN) -> tuple[C
 def mode(table: World, name: str, now: ServerMode) -> Edit:
     uid = next(p.uid for p in table.members() if p.name == name)
 
-    def edit(facts: Facts) -> Facts:
+    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
         return replace(facts, reports={**facts.reports, uid: replace(facts.reports[uid], mode=now)})
 
     return edit
@@ -101,15 +101,16 @@ def test_a_voter_that_is_down_on_another_node_keeps_a_run_waiting() -> None:
 
 
 @pytest.mark.parametrize(
-    ("choice", "needs"), [("--accept-outage", Needs.OPTION), ("type zk-1 to discard its data", Needs.WORD)]
+    ("choice", "needs"),
+    [("--accept-outage", RemedyKind.OPTION), ("type zk-1 to discard its data", RemedyKind.CONFIRMATION)],
 )
-def test_a_gate_that_a_choice_opens_is_no_fault(choice: str, needs: Needs) -> None:
+def test_a_gate_that_a_choice_opens_is_no_fault(choice: str, needs: RemedyKind) -> None:
     """As a finding that names an option: one voter is an outage that can be accepted."""
     inventory = foreseen(world())
     seen = inventory.foresight.value
     assert seen is not None
     first = next(n.name for n in seen.whole.nodes if n.members)
-    shut = Gate(GateName.QUORUM, Standing.BLOCKED, "any eviction is an outage", 0.0, unblock=choice, needs=needs)
+    shut = Gate(GateName.QUORUM, GateStatus.BLOCKED, "any eviction is an outage", 0.0, remedy=choice, remedy_kind=needs)
 
     def closed(plan: Plan) -> Plan:
         return replace(
@@ -186,7 +187,7 @@ def test_what_i_may_not_do_somebody_else_may() -> None:
     inventory = foreseen(world())
     seen = inventory.foresight.value
     assert seen is not None
-    stop = Finding(Level.STOP, "not permitted: patch nodes", "ask for a role that allows it", "permission")
+    stop = Finding(FindingLevel.STOP, "not permitted: patch nodes", "ask for a role that allows it", "permission")
     refused = replace(seen, whole=replace(seen.whole, findings=(stop,)))
     start, order = maintenance(replace(inventory, foresight=Known(refused, "")))
     assert (start.result, order.result) == (Result.WARN, Result.PASS)
@@ -198,13 +199,13 @@ def test_what_may_not_be_read_is_not_known() -> None:
     seen = inventory.foresight.value
     assert seen is not None
     need = "permission to get leases.coordination.k8s.io"
-    lease = Finding(Level.STOP, "lease can't be read", need, "permission", needs=Needs.RIGHT)
+    lease = Finding(FindingLevel.STOP, "lease can't be read", need, "permission", remedy_kind=RemedyKind.PERMISSION)
     refused = replace(seen, whole=replace(seen.whole, findings=(lease,)))
     start, _ = maintenance(replace(inventory, foresight=Known(refused, "")))
     assert start.result is Result.UNKNOWN
 
-    def denied(facts: Facts) -> Facts:
-        forbidden = Reading[Any](facts.at, None, "budgets can't be read", denied=True)
+    def denied(facts: ClusterSnapshot) -> ClusterSnapshot:
+        forbidden = Observation[Any](facts.at, None, "budgets can't be read", denied=True)
         return replace(facts, budgets=dict.fromkeys(facts.budgets, forbidden))
 
     start, _ = judged(world(), denied)
@@ -217,7 +218,7 @@ def test_commands_that_unblock_are_lines_to_copy() -> None:
     seen = inventory.foresight.value
     assert seen is not None
     look = "kubectl rollout status sts/zk"
-    stop = Finding(Level.STOP, "a rolling update is in progress", look, "updating", command=look)
+    stop = Finding(FindingLevel.STOP, "a rolling update is in progress", look, "updating", command=look)
     alone = {name: replace(each, findings=(*each.findings, stop)) for name, each in seen.alone.items()}
     stopped = Foresight(replace(seen.whole, findings=(stop, stop)), alone)
     start, order = maintenance(replace(inventory, foresight=Known(stopped, "")))
