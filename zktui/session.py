@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     from zktui.core.interfaces.znodes import ZnodeConnector
     from zktui.maintenance.engine.runner import Engine
     from zktui.maintenance.service import MaintenanceService
-    from zktui.operations.checks.service import Inspects
-    from zktui.operations.drills.service import Drills
-    from zktui.operations.rollout.service import Workloads
+    from zktui.operations.checks.service import EnsembleInspector
+    from zktui.operations.drills.service import DrillService
+    from zktui.operations.rollout.service import RolloutService
 
 
 @dataclass(frozen=True)
@@ -46,10 +46,10 @@ class Session:
     logs: LogSource
     browser_connector: BrowserConnector
     make_maintenance: Callable[[], MaintenanceService]
-    make_inspector: Callable[[], Inspects]
+    make_inspector: Callable[[], EnsembleInspector]
     objects: DynamicClient | None = None
     """The client for objects of any kind, or None if there is no API server (frozen views)."""
-    make_drills: Callable[[], Drills] | None = None
+    make_drills: Callable[[], DrillService] | None = None
     """None if there is no cluster to run drills in."""
     make_znode_connector: Callable[[], ZnodeConnector] | None = None
     """None if there are no servers to connect to."""
@@ -67,23 +67,23 @@ class Session:
         return self.make_maintenance()
 
     @cached_property
-    def inspector(self) -> Inspects:
+    def inspector(self) -> EnsembleInspector:
         return self.make_inspector()
 
     @cached_property
-    def drills(self) -> Drills | None:
+    def drills(self) -> DrillService | None:
         """The service that runs drills, or None if there is no cluster."""
         return self.make_drills() if self.make_drills is not None else None
 
     @cached_property
-    def workloads(self) -> Workloads | None:
+    def workloads(self) -> RolloutService | None:
         """The service that changes workloads, or None if there is no API server."""
-        from zktui.operations.rollout.service import Workloads  # noqa: PLC0415  # loaded on first use
-        from zktui.operations.rollout.snapshot import Ports  # noqa: PLC0415  # likewise
+        from zktui.operations.rollout.service import RolloutService  # noqa: PLC0415  # loaded on first use
+        from zktui.operations.rollout.snapshot import RolloutClients  # noqa: PLC0415  # likewise
 
         if self.objects is None:
             return None
-        clients = Ports(
+        clients = RolloutClients(
             self.cluster,
             self.members,
             self.objects,
@@ -92,7 +92,9 @@ class Session:
             logs=self.logs,
             executor=self.executor,
         )
-        return Workloads(clients, read_only=self.settings.read_only, read_only_reason=self.settings.read_only_reason)
+        return RolloutService(
+            clients, read_only=self.settings.read_only, read_only_reason=self.settings.read_only_reason
+        )
 
     @cached_property
     def znode_connector(self) -> ZnodeConnector | None:

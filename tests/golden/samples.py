@@ -5,7 +5,7 @@ from pathlib import Path
 
 from zktui.cli.parser import parser
 from zktui.core.interfaces import ClusterContext, ProbeGap, ProbeSession, ProbeSummary
-from zktui.operations.drills.storage_recovery import unfinished
+from zktui.operations.drills.storage_recovery import list_unfinished_drills
 
 STORED = Path(__file__).parent / "stored"
 STORED_CLUSTER = ClusterContext("zktui-demo", "", "https://cluster.example:6443", "", "default")
@@ -27,5 +27,5 @@ def parse_command(command):
 
 
 def read_unfinished_drill():
-    (drill,) = unfinished(STORED / "4ae89d2/state-unfinished/zktui", STORED_CLUSTER)
+    (drill,) = list_unfinished_drills(STORED / "4ae89d2/state-unfinished/zktui", STORED_CLUSTER)
     return drill

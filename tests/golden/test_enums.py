@@ -13,16 +13,16 @@ from zktui.maintenance.model.plan import ActionKind, FindingLevel, GateName, Gat
 from zktui.maintenance.model.plan import DrainAction as EvictionVerdict
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.lease import OperationKind
-from zktui.operations.checks.model import Result
-from zktui.operations.rollout.apply import Verdict as ApplyVerdict
-from zktui.operations.rollout.rolling_update import Status
-from zktui.operations.rollout.template_change import Verb
+from zktui.operations.checks.model import CheckResult
+from zktui.operations.rollout.apply import ApplyStatus as ApplyVerdict
+from zktui.operations.rollout.rolling_update import RolloutStatus
+from zktui.operations.rollout.template_change import UpdateAction
 from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.merge import MergeVerdict as ImportVerdict
 from zktui.znodes.transfer.diff import DifferenceKind
 
 ENUMS = {
-    "check result": Result,
+    "check result": CheckResult,
     "demo state": State,
     "deploy outcome": ApplyVerdict,
     "eviction outcome": EvictionOutcome,
@@ -40,8 +40,8 @@ ENUMS = {
     "pod verdict": EvictionVerdict,
     "quorum health": QuorumHealth,
     "repair": ActionKind,
-    "rollout status": Status,
-    "rollout verb": Verb,
+    "rollout status": RolloutStatus,
+    "rollout verb": UpdateAction,
     "run status": RunStatus,
     "stale source": SourceKind,
     "znode change": ChangeKind,

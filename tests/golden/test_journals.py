@@ -113,7 +113,7 @@ async def test_process_drill(tmp_path):
         bench.world.crash(bench.world.named(follower), downtime)
         bench.world.advance(bench.clock.now())
         with contextlib.suppress(RunStartError):
-            await bench.finish(bench.drills.process(drill, leader, events.append))
+            await bench.finish(bench.drills.run_process_drill(drill, leader, events.append))
     assert_golden("drill-process", describe_events("journal", events))
 
 

@@ -37,7 +37,7 @@ from zktui.core.kube.objects import Node
 from zktui.core.log_buffer import LogLine
 from zktui.logs.incident.from_logs import SIGNATURES
 from zktui.maintenance.state.out_of_service import OutOfServiceNode
-from zktui.operations.rollout.apply import Conflict, Outcome, Verdict, as_json
+from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, FieldConflict, to_json
 from zktui.util.errors import ZktuiError
 
 
@@ -116,8 +116,8 @@ async def test_rollout(world, tmp_path, describe_output):
 
 
 async def test_deploy(world, tmp_path, describe_output):
-    conflict = Outcome("service/zk", {}, Verdict.CONFLICT, conflicts=(Conflict("kubectl", ".spec"),))
-    lines = describe_documents("deploy object", [as_json(conflict)])
+    conflict = ApplyResult("service/zk", {}, ApplyStatus.CONFLICT, conflicts=(FieldConflict("kubectl", ".spec"),))
+    lines = describe_documents("deploy object", [to_json(conflict)])
     for flag, missing in (("--diff", ()), ("-y", ()), ("-y", ("statefulsets",))):
         request = build_deploy_request(parse_command(f"deploy {flag} -o json"))
         await deploy(build_workload_session(world, tmp_path, *missing), request)

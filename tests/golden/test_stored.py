@@ -33,8 +33,8 @@ from zktui.maintenance.state.node_annotations import (
     build_uncordon_annotations,
     get_cordon_run_id,
 )
-from zktui.operations.drills.storage_recovery import cleared, unfinished, write
-from zktui.operations.rollout.partition import is_held, released
+from zktui.operations.drills.storage_recovery import is_cleared, list_unfinished_drills, write_recovery_files
+from zktui.operations.rollout.partition import build_release_patch, is_held
 from zktui.tui.screens.theme_choice import first_theme
 from zktui.tui.tour.panel import LessonPanel
 from zktui.tui.znodes.bookmarks import Places
@@ -178,7 +178,7 @@ def test_cordoned_node():
 def test_statefulset_in_a_rollout():
     (statefulset,) = load(RELEASE / "cluster/statefulset-in-rollout.json")
     assert is_held(statefulset)
-    patch = released(statefulset)
+    patch = build_release_patch(statefulset)
     assert patch["metadata"]["annotations"] == {"zktui/partition": None}
     assert patch["spec"]["updateStrategy"]["rollingUpdate"] is None
 
@@ -196,12 +196,12 @@ def test_events():
 
 def test_storage_drill(tmp_path):
     drill = read_unfinished_drill()
-    write(replace(drill, folder=tmp_path))
+    write_recovery_files(replace(drill, folder=tmp_path))
     for name in ("drill.json", "statefulset.json"):
         assert load(tmp_path / name) == load(drill.folder / name)
-    assert not cleared(drill)
-    assert cleared(replace(drill, folder=STATE / "drills" / drill.folder.name))
-    assert unfinished(STATE, STORED_CLUSTER) == ()
+    assert not is_cleared(drill)
+    assert is_cleared(replace(drill, folder=STATE / "drills" / drill.folder.name))
+    assert list_unfinished_drills(STATE, STORED_CLUSTER) == ()
 
 
 @for_each_file((RELEASED / "exports").iterdir(), 3)

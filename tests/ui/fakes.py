@@ -29,7 +29,7 @@ from zktui.core.zookeeper.types import (
     Zxid,
 )
 from zktui.maintenance.service import MaintenanceService
-from zktui.operations.checks.model import Chapter, Report
+from zktui.operations.checks.model import Chapter, CheckReport
 from zktui.session import Session
 from zktui.util.natsort import sort_naturally
 
@@ -244,16 +244,16 @@ class FakeInspector:
     """Tells the report that the test gave it, and keeps what it was asked."""
 
     def __init__(self) -> None:
-        self.report: Report | None = None
+        self.report: CheckReport | None = None
         self.asked: list[tuple[Chapter, ...]] = []
         self.gate = asyncio.Event()
         """Answers wait while it is cleared."""
         self.gate.set()
 
-    async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = ()) -> Report:
+    async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = ()) -> CheckReport:
         self.asked.append(tuple(chapters))
         await self.gate.wait()
-        return self.report or Report(ensemble.namespace, ensemble.name)
+        return self.report or CheckReport(ensemble.namespace, ensemble.name)
 
 
 class FakeLogs:

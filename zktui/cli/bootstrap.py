@@ -35,8 +35,8 @@ if TYPE_CHECKING:
     from zktui.clients.zookeeper.znode_connect import PodConnector
     from zktui.core.interfaces.znodes import ClientCredentials, ZnodeClient
     from zktui.maintenance.service import MaintenanceService
-    from zktui.operations.checks.service import Inspector
-    from zktui.operations.drills.service import Drills
+    from zktui.operations.checks.service import CheckService
+    from zktui.operations.drills.service import DrillService
 
 
 REOPEN = 2.0
@@ -280,13 +280,13 @@ async def open_session(
             objects=connection.objects,
         )
 
-    def inspector() -> Inspector:
+    def inspector() -> CheckService:
         from zktui.clients.zookeeper.write_check import SessionWriteChecker
-        from zktui.operations.checks.inventory.collect import Ports
-        from zktui.operations.checks.service import Inspector
+        from zktui.operations.checks.inventory.collect import InventoryClients
+        from zktui.operations.checks.service import CheckService
 
         rounds = SessionWriteChecker(asked.session_dialer, clock, asked.limits)
-        ports = Ports(
+        ports = InventoryClients(
             connection.cluster,
             members,
             members,
@@ -296,16 +296,16 @@ async def open_session(
             clock,
             connection.logs,
         )
-        return Inspector(ports, session.maintenance, read_only=settings.read_only)
+        return CheckService(ports, session.maintenance, read_only=settings.read_only)
 
-    def drills() -> Drills:
+    def drills() -> DrillService:
         from zktui.clients.zookeeper.write_check import SessionWriteChecker
-        from zktui.operations.drills.model import DrillPorts
-        from zktui.operations.drills.service import Drills
+        from zktui.operations.drills.model import DrillClients
+        from zktui.operations.drills.service import DrillService
 
         rounds = SessionWriteChecker(asked.session_dialer, clock, asked.limits)
-        return Drills(
-            DrillPorts(
+        return DrillService(
+            DrillClients(
                 connection.cluster,
                 members,
                 connection.objects,
@@ -314,9 +314,9 @@ async def open_session(
                 clock,
                 logs=connection.logs,
             ),
-            state_folder=settings.state_dir,
+            state_dir=settings.state_dir,
             holder=holder(),
-            place=connection.context,
+            context=connection.context,
             read_only=settings.read_only,
             read_only_reason=settings.read_only_reason,
         )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from zktui.operations.checks.model import Chapter, Check, Evidence, Report, Result, Skipped
+from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckReport, CheckResult, SkippedCheck
 
 PATCH = """kubectl -n default patch service zk-hs -p '{"spec":{"publishNotReadyAddresses":true}}'"""
 ROGUE = "\x1b[2J[/red][@click=app.exit()]x[/]"
@@ -14,7 +14,7 @@ def check(
     code: str,
     chapter: Chapter,
     title: str,
-    results: Sequence[Result],
+    results: Sequence[CheckResult],
     texts: Sequence[str],
     *,
     advice: str = "",
@@ -23,11 +23,11 @@ def check(
     members: bool = True,
 ) -> Check:
     names = [f"zk-{n}" if members else "" for n in range(len(results))]
-    evidence = tuple(Evidence(n, r, t) for n, r, t in zip(names, results, texts, strict=True))
+    evidence = tuple(CheckEvidence(n, r, t) for n, r, t in zip(names, results, texts, strict=True))
     return Check(code, chapter, title, evidence, advice, tuple(patch), by_hand)
 
 
-OK = [Result.PASS] * 3
+OK = [CheckResult.PASS] * 3
 IDENTITY = (
     check(
         "identity.hostname",
@@ -41,7 +41,7 @@ IDENTITY = (
         "identity.myid",
         Chapter.IDENTITY,
         "myid is what the ensemble expects",
-        [Result.PASS, Result.FAIL, Result.UNKNOWN],
+        [CheckResult.PASS, CheckResult.FAIL, CheckResult.UNKNOWN],
         ["myid 1, as the configuration says", f"myid holds {ROGUE}, which is no number", "not permitted: pods/exec"],
         advice="A server with another's myid, or one that no line of the configuration names, never joins the quorum.",
         by_hand='for i in 0 1 2; do echo "myid zk-$i"; kubectl exec zk-$i -- cat /var/lib/zookeeper/data/myid; done',
@@ -52,7 +52,7 @@ DISCOVERY = (
         "discovery.publish-not-ready",
         Chapter.DISCOVERY,
         "The service publishes addresses before readiness",
-        [Result.WARN],
+        [CheckResult.WARN],
         ["zk-hs: publishNotReadyAddresses is not set"],
         members=False,
         advice="A member that comes back is found by its peers only once it is Ready: it rejoins in 40 s instead of 5.",
@@ -66,7 +66,7 @@ BLIND = (
         "logging.level",
         Chapter.LOGGING,
         "Root logger is at INFO or above",
-        [Result.UNKNOWN] * 3,
+        [CheckResult.UNKNOWN] * 3,
         ["not permitted: pods/exec is forbidden"] * 3,
     ),
 )
@@ -80,10 +80,10 @@ ORDER = (
     ),
 )
 SKIPPED = (
-    Skipped(
+    SkippedCheck(
         "sanity.write", Chapter.SANITY, "A write through each member", "the round writes; zktui check sanity plays it"
     ),
 )
-TROUBLED = Report("default", "zk", (*IDENTITY, *DISCOVERY, *STORAGE, *BLIND, *ORDER), SKIPPED)
-FINE = Report("default", "zk", (IDENTITY[0], *STORAGE))
-NOTHING_TOLD = Report("default", "zk", BLIND)
+TROUBLED = CheckReport("default", "zk", (*IDENTITY, *DISCOVERY, *STORAGE, *BLIND, *ORDER), SKIPPED)
+FINE = CheckReport("default", "zk", (IDENTITY[0], *STORAGE))
+NOTHING_TOLD = CheckReport("default", "zk", BLIND)

@@ -12,8 +12,8 @@ from tests.ui.checks import reports
 from tests.ui.fakes import World
 from tests.ui.pilots import app_of, main_screen, painted, screen_text, until
 from tests.unit.operations.checks.inventories import healthy
-from zktui.operations.checks.model import Chapter, Report, Result
-from zktui.operations.checks.registry import judge
+from zktui.operations.checks.model import Chapter, CheckReport, CheckResult
+from zktui.operations.checks.registry import run_checks
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.checks import text as checktext
@@ -43,7 +43,7 @@ async def opened(pilot: Pilot[None]) -> None:
     await until(pilot, lambda: pane(pilot).query_one(ChecksGrid).has_focus)
 
 
-async def looked(pilot: Pilot[None], world: World, report: Report = reports.TROUBLED) -> None:
+async def looked(pilot: Pilot[None], world: World, report: CheckReport = reports.TROUBLED) -> None:
     """The pane with this report in it."""
     world.inspector.report = report
     await opened(pilot)
@@ -149,7 +149,7 @@ async def test_one_chapter_is_run_alone_and_has_its_own_age(world: World, sessio
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await looked(pilot, world)
         world.clock.advance(300)
-        world.inspector.report = Report("default", "zk", reports.DISCOVERY)
+        world.inspector.report = CheckReport("default", "zk", reports.DISCOVERY)
         await at(pilot, "discovery.publish-not-ready")
         await pilot.press("c")
         await until(pilot, lambda: len(world.inspector.asked) == 2 and not pane(pilot).running)
@@ -324,16 +324,16 @@ def test_a_chapters_own_line_tells_what_is_wrong_in_it() -> None:
     assert any("nothing to check" in each.body.plain for each in none)
 
 
-@pytest.mark.parametrize("result", list(Result))
-def test_a_result_is_readable_without_its_colour(result: Result) -> None:
+@pytest.mark.parametrize("result", list(CheckResult))
+def test_a_result_is_readable_without_its_colour(result: CheckResult) -> None:
     shown = checktext.sign(result).text
     assert shown.endswith(result.value)
-    assert len({checktext.sign(each).text[0] for each in Result}) == len(Result)
+    assert len({checktext.sign(each).text[0] for each in CheckResult}) == len(CheckResult)
 
 
 def test_no_title_is_cut_at_120_columns() -> None:
     """List and detail side by side leave 41 columns for a title and its indent."""
-    report = judge(healthy())
+    report = run_checks(healthy())
     titles = [one.title for one in (*report.checks, *report.skipped)]
     assert len(titles) > 40
     assert [title for title in titles if len(title) > 39] == []

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.ui.operations.test_task_screen import WIDE, asked, opened, rollout
 from tests.ui.pilots import screen_text, until
 from tests.unit.operations.rollout.simulator import World
-from zktui.operations.rollout.template_change import Verb
+from zktui.operations.rollout.template_change import UpdateAction
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 
@@ -13,7 +13,7 @@ from zktui.tui.app import ZktuiApp
 async def test_the_statefulsets_name_does_not_accept_a_data_loss(session: Session) -> None:
     world = World("OnDelete")
     world.servers["zk-0"].standalone = True
-    work = rollout(session, world, Verb.RESTART)
+    work = rollout(session, world, UpdateAction.RESTART)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await opened(pilot, work)
         assert "✗ zk-0 runs in standalone mode" in screen_text(pilot)

@@ -16,14 +16,14 @@ from tests.unit.operations.rollout import simulator as workload
 from zktui.core.interfaces import ApiResource, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.objects import Container, PodSpec, StatefulSet
 from zktui.core.kube.unstructured import Document, get_text
-from zktui.operations.rollout.manifest import Wanted
+from zktui.operations.rollout.manifest import DeploySpec
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.deploy import DeployWork
 from zktui.tui.operations.deploy_form import DeployForm, wanted_of
 from zktui.tui.operations.task_screen import WorkScreen
 
-WANTED = Wanted("default", "zk", 3)
+WANTED = DeploySpec("default", "zk", 3)
 
 
 class Api:
@@ -51,7 +51,7 @@ def session(tmp_path: Path) -> Session:
     return World().session(tmp_path)
 
 
-def work(session: Session, wanted: Wanted = WANTED) -> DeployWork:
+def work(session: Session, wanted: DeploySpec = WANTED) -> DeployWork:
     assert session.workloads is not None
     return DeployWork(session.workloads, wanted)
 
@@ -110,7 +110,7 @@ async def test_another_size_and_read_only(session: Session, tmp_path: Path) -> N
 )
 def test_what_can_t_be_deployed(field: str, value: str, words: str) -> None:
     given = {"name": "", "members": "", "size": "", "class": "", "image": ""}
-    assert wanted_of("default", given) == Wanted("default", "zk", 3)
+    assert wanted_of("default", given) == DeploySpec("default", "zk", 3)
     assert words in str(wanted_of("default", {**given, field: value}))
 
 

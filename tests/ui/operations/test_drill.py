@@ -18,9 +18,15 @@ from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, JournalEvent
-from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview, Tell
-from zktui.operations.drills.service import Drills
-from zktui.operations.drills.storage_recovery import Undo
+from zktui.operations.drills.model import (
+    DrillEventCallback,
+    ProcessOutcome,
+    ProcessReview,
+    StorageOutcome,
+    StorageReview,
+)
+from zktui.operations.drills.service import DrillService
+from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.drill import FinishWork, ProcessWork, StorageWork
@@ -41,9 +47,11 @@ class FakeDrills:
     read_only_reason = "zktui is read-only here."
 
     def __init__(self) -> None:
-        self.left: tuple[Undo, ...] = ()
+        self.left: tuple[DrillRecovery, ...] = ()
         self.gates: tuple[Gate, ...] = (OPEN,)
-        self.outcome = replace(OUTCOME, stopped=0.4, elected=1.2, restarted=2.0, ready=9.0, rejoined=6.1, below=0.8)
+        self.outcome = replace(
+            OUTCOME, stopped=0.4, elected=1.2, restarted=2.0, ready=9.0, rejoined=6.1, outage_seconds=0.8
+        )
         self.found = StorageOutcome("zk", Path("/state/drills/s"), 0.5, 0.9, 4.0, ("zk-0", "zk-1", "zk-2"))
         self.refused = False
         self.typed: list[str] = []
@@ -52,13 +60,13 @@ class FakeDrills:
     async def review_process(self, ensemble: Ensemble, member: str) -> ProcessReview:
         return ProcessReview(ensemble, member, None, True, self.gates, SERVER)
 
-    async def process(
-        self, reviewed: ProcessReview, typed: str, tell: Tell, *, acknowledged: frozenset[str]
+    async def run_process_drill(
+        self, review: ProcessReview, confirmation: str, on_event: DrillEventCallback, *, acknowledged: frozenset[str]
     ) -> ProcessOutcome:
-        self.typed.append(typed)
+        self.typed.append(confirmation)
         if self.refused:
             raise RunStartError("ann@desk holds the lease.", "zktui where")
-        tell(JournalEvent(1, WALL, "restarted", "zk-0 was started again", data={"seconds": 2.04}))
+        on_event(JournalEvent(1, WALL, "restarted", "zk-0 was started again", data={"seconds": 2.04}))
         return self.outcome
 
     async def review_storage(
@@ -67,36 +75,36 @@ class FakeDrills:
         self.modes.append(accept_outage)
         return StorageReview(ensemble, orphan, {}, remarks=("its volumes are Retain",))
 
-    async def storage(
+    async def run_storage_drill(
         self,
-        reviewed: StorageReview,
-        typed: str,
-        tell: Tell,
+        review: StorageReview,
+        confirmation: str,
+        on_event: DrillEventCallback,
         *,
         accept_outage: bool = False,
         acknowledged: frozenset[str],
     ) -> StorageOutcome:
-        self.typed.append(typed)
+        self.typed.append(confirmation)
         self.modes.append(accept_outage)
         return self.found
 
-    def unfinished(self) -> tuple[Undo, ...]:
+    def list_unfinished(self) -> tuple[DrillRecovery, ...]:
         return self.left
 
-    async def finish(self, which: Undo, tell: Tell) -> StorageOutcome:
-        self.typed.append(which.name)
+    async def finish(self, recovery: DrillRecovery, on_event: DrillEventCallback) -> StorageOutcome:
+        self.typed.append(recovery.name)
         if self.refused:
             raise RunStartError("The drill is under way on this machine.", "Wait for its end.")
-        tell(JournalEvent(1, WALL, "applied", "zk is there again", data={"seconds": 0.5}))
+        on_event(JournalEvent(1, WALL, "applied", "zk is there again", data={"seconds": 0.5}))
         return self.found
 
 
 def process(drills: FakeDrills) -> ProcessWork:
-    return ProcessWork(cast(Drills, drills), ENSEMBLE, "zk-0")
+    return ProcessWork(cast(DrillService, drills), ENSEMBLE, "zk-0")
 
 
 def storage(drills: FakeDrills, *, orphan: bool = True) -> StorageWork:
-    return StorageWork(cast(Drills, drills), ENSEMBLE, orphan=orphan)
+    return StorageWork(cast(DrillService, drills), ENSEMBLE, orphan=orphan)
 
 
 def said(prepared: Prepared) -> str:
@@ -130,7 +138,7 @@ async def test_a_gate_that_is_closed_forbids_it() -> None:
 
 async def test_what_went_wrong_is_told_with_the_journal_and_a_refusal_with_its_way_out() -> None:
     drills = FakeDrills()
-    drills.outcome = replace(OUTCOME, why="zk-0 did not rejoin within 300 s")
+    drills.outcome = replace(OUTCOME, error="zk-0 did not rejoin within 300 s")
     work = process(drills)
     await work.prepare()
     ending = await work.carry_out("zk-0", lambda wall, text: None)
@@ -170,7 +178,7 @@ async def test_a_storage_drill_with_and_without_its_pods(orphan: bool) -> None:
 
 async def test_from_the_palette_by_a_typed_name(session: Session) -> None:
     drills = FakeDrills()
-    session = dataclasses.replace(session, make_drills=lambda: cast(Drills, drills))
+    session = dataclasses.replace(session, make_drills=lambda: cast(DrillService, drills))
 
     def screen(pilot: Pilot[None], of: type) -> bool:
         return isinstance(pilot.app.screen, of)
@@ -190,8 +198,8 @@ async def test_from_the_palette_by_a_typed_name(session: Session) -> None:
         assert drills.typed == ["zk-0"]
 
 
-def cut_off(folder: Path) -> Undo:
-    return Undo(
+def cut_off(folder: Path) -> DrillRecovery:
+    return DrillRecovery(
         folder,
         "default",
         "zk",
@@ -208,7 +216,7 @@ def cut_off(folder: Path) -> Undo:
 
 async def test_one_that_was_cut_off_is_brought_to_its_end(tmp_path: Path) -> None:
     drills, lines = FakeDrills(), list[str]()
-    work = FinishWork(cast(Drills, drills), cut_off(tmp_path))
+    work = FinishWork(cast(DrillService, drills), cut_off(tmp_path))
     prepared = await work.prepare()
     assert (prepared.word, prepared.may_begin, prepared.obstacles) == ("", True, ())
     assert "StatefulSet default/zk is not there it is created again" in said(prepared)
@@ -216,7 +224,7 @@ async def test_one_that_was_cut_off_is_brought_to_its_end(tmp_path: Path) -> Non
     ending = await work.carry_out("", lambda wall, text: lines.append(text))
     assert (drills.typed, lines) == (["zk"], ["zk is there again   +0.5 s"])
     assert ending.text == "zk-0, zk-1, zk-2 have what was written before; all serve again after 4.0 s."
-    drills.found = replace(drills.found, looked=False)
+    drills.found = replace(drills.found, data_checked=False)
     ending = await work.carry_out("", lambda wall, text: None)
     assert ending.done
     assert ending.text.startswith("Nothing was left to find")
@@ -236,8 +244,8 @@ async def test_the_palette_offers_the_end_also_where_no_ensemble_is_left(
 ) -> None:
     drills = FakeDrills()
     drills.left = (cut_off(tmp_path),)
-    monkeypatch.setattr("zktui.operations.drills.storage_recovery.unfinished", lambda *_: drills.left)
-    session = dataclasses.replace(session, make_drills=lambda: cast(Drills, drills))
+    monkeypatch.setattr("zktui.operations.drills.storage_recovery.list_unfinished_drills", lambda *_: drills.left)
+    session = dataclasses.replace(session, make_drills=lambda: cast(DrillService, drills))
     title = "Drill: finish the one of default/zk that was cut off"
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
         await painted(pilot)

@@ -15,9 +15,9 @@ from tests.ui.fakes import WALL, World
 from tests.ui.pilots import app_of, main_screen, painted, screen_text, until
 from tests.unit.operations.rollout import simulator as workload
 from zktui.core.interfaces import Rejection
-from zktui.operations.rollout.resources import Wish
-from zktui.operations.rollout.service import Workloads
-from zktui.operations.rollout.template_change import Verb
+from zktui.operations.rollout.resources import ResourceRequirements
+from zktui.operations.rollout.service import RolloutService
+from zktui.operations.rollout.template_change import UpdateAction
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.resources_form import WishScreen
@@ -168,7 +168,7 @@ async def test_leaving_in_the_midst_of_it_awaits_what_is_in_flight(session: Sess
 # -- rolling updates
 
 
-def workloads(session: Session, world: workload.World) -> Workloads:
+def workloads(session: Session, world: workload.World) -> RolloutService:
     ports = world.ports()
     fields: dict[str, Any] = {
         "cluster": ports.cluster,
@@ -181,7 +181,9 @@ def workloads(session: Session, world: workload.World) -> Workloads:
     return found
 
 
-def rollout(session: Session, world: workload.World, verb: Verb, wish: Wish | None = None) -> Rollout:
+def rollout(
+    session: Session, world: workload.World, verb: UpdateAction, wish: ResourceRequirements | None = None
+) -> Rollout:
     return Rollout(workloads(session, world), world.ensemble(), verb, wish)
 
 
@@ -196,7 +198,7 @@ async def carried_out(work: Rollout) -> tuple[Ending, list[str]]:
 
 async def test_a_restart_from_question_to_end(session: Session) -> None:
     world = workload.World()
-    work = rollout(session, world, Verb.RESTART)
+    work = rollout(session, world, UpdateAction.RESTART)
     prepared = await work.prepare()
     assert (prepared.obstacles, prepared.word, prepared.may_begin) == ((), "", True)
     assert world.patches == [], "nothing is changed before the question"
@@ -218,7 +220,7 @@ async def test_a_restart_from_question_to_end(session: Session) -> None:
 async def test_a_member_that_is_away_stands_in_the_way(session: Session) -> None:
     world = workload.World()
     world.servers["zk-0"].broken = True
-    prepared = await rollout(session, world, Verb.RESTART).prepare()
+    prepared = await rollout(session, world, UpdateAction.RESTART).prepare()
     assert prepared.word == "zk"
     assert any("2 of 3 voters serve" in each for each in prepared.obstacles)
 
@@ -241,7 +243,7 @@ async def test_updates_and_their_history_are_only_told(session: Session) -> None
 
 async def test_undo_tells_what_would_be_as_before(session: Session) -> None:
     world = workload.World()
-    work = rollout(session, world, Verb.UNDO)
+    work = rollout(session, world, UpdateAction.UNDO)
     text = said(await work.prepare())
     assert "Back to revision 1" in text
     assert "zookeeper:3.9 -> zookeeper:3.8" in text
@@ -251,20 +253,20 @@ async def test_undo_tells_what_would_be_as_before(session: Session) -> None:
 
 async def test_nothing_to_go_on_with_and_then_a_hold(session: Session) -> None:
     world = workload.World()
-    prepared = await rollout(session, world, Verb.RESUME).prepare()
+    prepared = await rollout(session, world, UpdateAction.RESUME).prepare()
     assert (prepared.may_begin, prepared.obstacles) == (False, ("No update is open",))
-    hold = rollout(session, world, Verb.PAUSE)
+    hold = rollout(session, world, UpdateAction.PAUSE)
     assert (await hold.prepare()).may_begin
     ending, _ = await carried_out(hold)
     assert ending.done
     assert world.partition == 3
-    prepared = await rollout(session, world, Verb.PAUSE).prepare()
+    prepared = await rollout(session, world, UpdateAction.PAUSE).prepare()
     assert prepared.obstacles == ("It is held already, at partition 3",)
 
 
 async def test_a_hold_that_is_refused(session: Session) -> None:
     world = workload.World()
-    hold = rollout(session, world, Verb.PAUSE)
+    hold = rollout(session, world, UpdateAction.PAUSE)
     await hold.prepare()
     world.on_patch.append(Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0))
     ending, _ = await carried_out(hold)
@@ -273,15 +275,15 @@ async def test_a_hold_that_is_refused(session: Session) -> None:
 
 
 async def test_resources_that_no_container_can_have(session: Session) -> None:
-    wish = Wish({"cpu": "300m"})
-    prepared = await rollout(session, workload.World(), Verb.RESOURCES, wish).prepare()
+    wish = ResourceRequirements({"cpu": "300m"})
+    prepared = await rollout(session, workload.World(), UpdateAction.SET_RESOURCES, wish).prepare()
     assert not prepared.may_begin  # this world's document names no container
     assert prepared.obstacles == ("There is no container zookeeper",)
 
 
 async def test_read_only_tells_and_does_nothing(world: World, tmp_path: Path) -> None:
     closed = world.session(tmp_path, read_only=True)
-    prepared = await rollout(closed, workload.World(), Verb.RESTART).prepare()
+    prepared = await rollout(closed, workload.World(), UpdateAction.RESTART).prepare()
     assert (prepared.may_begin, prepared.obstacles) == (False, (closed.settings.read_only_reason.removesuffix("."),))
 
 

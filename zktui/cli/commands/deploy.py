@@ -51,7 +51,7 @@ def request_of(given: argparse.Namespace) -> Request:
     from zktui.cli.handlers.deploy import Request
     from zktui.core.kube.quantity import parse_quantity
     from zktui.core.zookeeper.jvm_heap import parse_heap_size
-    from zktui.operations.rollout.manifest import Wanted, objection_to
+    from zktui.operations.rollout.manifest import DeploySpec, find_spec_error
 
     for flag in ("size", "cpu", "memory"):
         value = getattr(given, flag)
@@ -59,19 +59,19 @@ def request_of(given: argparse.Namespace) -> Request:
             raise UsageError(f"--{flag} {value!r} is not an amount such as 500m or 10Gi.")
     if given.heap and not parse_heap_size(given.heap):
         raise UsageError(f"--heap {given.heap!r} is not a size such as 512M or 2G.")
-    wanted = Wanted(
+    wanted = DeploySpec(
         namespace="",
         name=given.name,
         members=given.members,
         storage_class=given.storage_class,
-        size=given.size,
+        volume_size=given.size,
         image=given.image,
         cpu=given.cpu,
         memory=given.memory,
         heap=given.heap,
         tutorial=given.tutorial,
     )
-    if problem := objection_to(wanted):
+    if problem := find_spec_error(wanted):
         raise UsageError(f"That can't be deployed: {problem}.", "Nothing was changed.")
     return Request(wanted, given.diff, given.force, changing_of(given))
 

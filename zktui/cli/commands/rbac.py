@@ -42,9 +42,9 @@ def run(given: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  
 
 def manifest(role: str | None = None) -> str:
     """One role with its comments, as it stands in the file; without a name all of them."""
-    from zktui.operations.rollout.manifest import source
+    from zktui.operations.rollout.manifest import read_manifest
 
-    text = source("rbac.yaml")
+    text = read_manifest("rbac.yaml")
     if role is None:
         return text
     name = f"\n  name: {ROLES[role]}\n"

@@ -107,12 +107,12 @@ def add_acknowledge(target: Parser) -> None:
 def request_of(given: argparse.Namespace, verb: str) -> Request:
     """Raises UsageError for amounts that are none."""
     from zktui.cli.handlers.rollout import Request
-    from zktui.operations.rollout.resources import BadQuantity, Wish, parse
+    from zktui.operations.rollout.resources import InvalidQuantityError, ResourceRequirements, parse_resources
 
     told = vars(given)
     try:
-        wish = Wish(parse(told.get("requests", "")), parse(told.get("limits", "")))
-    except BadQuantity as error:
+        wish = ResourceRequirements(parse_resources(told.get("requests", "")), parse_resources(told.get("limits", "")))
+    except InvalidQuantityError as error:
         raise UsageError(f"{error}.", "Nothing was changed.") from error
     return Request(
         verb=verb,

@@ -8,12 +8,12 @@ from collections.abc import Container, Sequence
 from zktui.cli.handlers.output import say, say_json
 from zktui.cli.handlers.status import nothing_found, settle
 from zktui.maintenance.model.run import JsonValue
-from zktui.operations.checks.model import Chapter, Check, Evidence, Report, Result, Skipped
+from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckReport, CheckResult, SkippedCheck
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, UsageError
 from zktui.util.text import format_count, sanitize
 
-MARKS = {Result.PASS: "✓", Result.WARN: "!", Result.FAIL: "✗", Result.UNKNOWN: "?"}
+MARKS = {CheckResult.PASS: "✓", CheckResult.WARN: "!", CheckResult.FAIL: "✗", CheckResult.UNKNOWN: "?"}
 FEW = 2
 """As many checks each say by themselves why they are unknown."""
 
@@ -57,20 +57,20 @@ def chapters_of(names: Sequence[str]) -> tuple[Chapter, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def exit_code(reports: Sequence[Report]) -> int:
+def exit_code(reports: Sequence[CheckReport]) -> int:
     results = {report.result for report in reports}
-    if Result.FAIL in results:
+    if CheckResult.FAIL in results:
         return EXIT_FAILED
-    return EXIT_BLOCKED if Result.UNKNOWN in results else EXIT_OK
+    return EXIT_BLOCKED if CheckResult.UNKNOWN in results else EXIT_OK
 
 
-def text(report: Report) -> str:
+def text(report: CheckReport) -> str:
     lines = [f"{sanitize(report.namespace)}/{sanitize(report.name)}   {_tally(report)}"]
     common = _common(report)
     lines += [f"{_seen(seen)} ({format_count(checks, 'check')})" for seen, checks in common.items()]
     for chapter in Chapter:
-        checks = report.of(chapter)
-        skipped = report.skipped_of(chapter)
+        checks = report.list_checks(chapter)
+        skipped = report.list_skipped(chapter)
         if checks or skipped:
             lines += ["", f"{int(chapter)}. {chapter.title}"]
         for item in checks:
@@ -80,38 +80,38 @@ def text(report: Report) -> str:
     return "\n".join(lines)
 
 
-def _left(left: Skipped) -> str:
-    return sanitize(f"skipped: {left.why}" if left.applies else left.why)
+def _left(left: SkippedCheck) -> str:
+    return sanitize(f"skipped: {left.reason}" if left.applies else left.reason)
 
 
-def _tally(report: Report) -> str:
-    counts = {result: sum(1 for c in report.checks if c.result is result) for result in Result}
+def _tally(report: CheckReport) -> str:
+    counts = {result: sum(1 for c in report.checks if c.result is result) for result in CheckResult}
     words = [f"{number} {result.value}" for result, number in counts.items() if number] or ["nothing was checked"]
     return ", ".join([*words, *([f"{len(report.skipped)} skipped"] if report.skipped else [])])
 
 
-def _common(report: Report) -> dict[Evidence, int]:
+def _common(report: CheckReport) -> dict[CheckEvidence, int]:
     """What keeps many checks from an answer, such as a missing right, and how many: it is told once."""
-    unknown = (seen for item in report.checks for seen in set(item.evidence) if seen.result is Result.UNKNOWN)
+    unknown = (seen for item in report.checks for seen in set(item.evidence) if seen.result is CheckResult.UNKNOWN)
     return {seen: checks for seen, checks in Counter(unknown).items() if checks > FEW}
 
 
-def _seen(seen: Evidence) -> str:
-    mark = "" if seen.result is Result.PASS else f"{MARKS[seen.result]} "
+def _seen(seen: CheckEvidence) -> str:
+    mark = "" if seen.result is CheckResult.PASS else f"{MARKS[seen.result]} "
     who = f"{sanitize(seen.member)}: " if seen.member else ""
     return f"{mark}{who}{sanitize(seen.text)}"
 
 
-def _check(item: Check, told: Container[Evidence] = ()) -> list[str]:
+def _check(item: Check, told: Container[CheckEvidence] = ()) -> list[str]:
     lines = [f"  {MARKS[item.result]} {sanitize(item.title)}"]
     lines += [f"      {_seen(seen)}" for seen in item.evidence if seen not in told]
-    if item.result in (Result.WARN, Result.FAIL):
+    if item.result in (CheckResult.WARN, CheckResult.FAIL):
         lines += [f"      {sanitize(item.advice)}"] if item.advice else []
-        lines += [f"      $ {sanitize(line)}" for line in item.patch]
+        lines += [f"      $ {sanitize(line)}" for line in item.fix_commands]
     return lines
 
 
-def document(report: Report) -> dict[str, JsonValue]:
+def document(report: CheckReport) -> dict[str, JsonValue]:
     """One ensemble in `zktui check -o json`; its keys are stable."""
     return {
         "namespace": report.namespace,
@@ -119,7 +119,7 @@ def document(report: Report) -> dict[str, JsonValue]:
         "result": report.result.value,
         "checks": [_document(item) for item in report.checks],
         "skipped": [
-            {"code": item.code, "chapter": int(item.chapter), "title": item.title, "message": item.why}
+            {"code": item.code, "chapter": int(item.chapter), "title": item.title, "message": item.reason}
             for item in report.skipped
         ],
     }
@@ -133,6 +133,6 @@ def _document(item: Check) -> dict[str, JsonValue]:
         "result": item.result.value,
         "evidence": [{"member": e.member or None, "result": e.result.value, "message": e.text} for e in item.evidence],
         "advice": item.advice,
-        "patch": list(item.patch),
-        "byHand": item.by_hand or None,
+        "patch": list(item.fix_commands),
+        "byHand": item.manual_command or None,
     }

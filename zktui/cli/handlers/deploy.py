@@ -22,10 +22,10 @@ from zktui.cli.handlers.rollout_common import (
 )
 from zktui.core import command_hints
 from zktui.maintenance.model.run import JsonValue
-from zktui.operations.rollout.apply import Outcome, Verdict, as_json
-from zktui.operations.rollout.deploy import Deployed, Deployment
-from zktui.operations.rollout.manifest import Wanted, as_yaml
-from zktui.operations.rollout.snapshot import Snapshot
+from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, to_json
+from zktui.operations.rollout.deploy import DeployPlan, DeployResult
+from zktui.operations.rollout.manifest import DeploySpec, to_yaml
+from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -40,7 +40,7 @@ from zktui.util.text import format_count, sanitize
 
 
 class Request(Struct, frozen=True):
-    wanted: Wanted
+    wanted: DeploySpec
     """Its namespace is filled in by where the session looks."""
     diff: bool = False
     """Only show what would change."""
@@ -61,33 +61,33 @@ async def deploy(session: Session, request: Request) -> int:
     if session.settings.all_namespaces:
         raise UsageError("An ensemble is deployed into one namespace.", "Give --namespace in place of -A.")
     workloads, changing = workloads_of(session), request.changing
-    planned = await workloads.review_deployment(
+    planned = await workloads.plan_deploy(
         replace(request.wanted, namespace=session.context.namespace),
         lambda why: warn(sanitize(f"{why}.")),
         force=request.force,
-        only_look=request.diff,
+        preview_only=request.diff,
     )
-    if not request.json and planned.outcomes:
-        say(preview_text(planned.outcomes, full=request.diff))
-    if not all(outcome.verdict.goes for outcome in planned.outcomes):
+    if not request.json and planned.results:
+        say(preview_text(planned.results, full=request.diff))
+    if not all(outcome.status.is_accepted for outcome in planned.results):
         return _refused(planned, request)
-    if planned.final is None:
+    if planned.fatal_obstacle is None:
         check_findings(planned.findings, changing.waivers.acknowledged)
-    typed = await pass_gate(planned.obstacles, planned.wanted.name, changing.override, quiet=request.json)
+    typed = await pass_gate(planned.obstacles, planned.spec.name, changing.override, quiet=request.json)
     if request.diff:
         if request.json:
-            say_json(_document(planned.wanted, planned.outcomes, "diff"), indent=2)
+            say_json(_document(planned.spec, planned.results, "diff"), indent=2)
         return EXIT_OK
-    if planned.changes:
-        what = f"{format_count(planned.changes, 'object')} in namespace {sanitize(planned.wanted.namespace)}"
+    if planned.change_count:
+        what = f"{format_count(planned.change_count, 'object')} in namespace {sanitize(planned.spec.namespace)}"
         question = f"\nApply {what} of context {sanitize(session.context.context)}?"
         if not await confirmed(question, changing):
             return EXIT_FAILED
     done = await followed(
-        lambda stopped: workloads.deploy(
+        lambda stopped: workloads.execute_deploy(
             planned,
             typed,
-            lambda outcome: None if request.json else say(sanitize(outcome.words)),
+            lambda outcome: None if request.json else say(sanitize(outcome.summary)),
             teller(changing.output),
             stopped,
             timeout=changing.timeout,
@@ -101,34 +101,36 @@ async def deploy(session: Session, request: Request) -> int:
 # -- what it would do ----------------------------------------------------------------------------------
 
 
-def preview_text(outcomes: Sequence[Outcome], *, full: bool) -> str:
+def preview_text(outcomes: Sequence[ApplyResult], *, full: bool) -> str:
     """What would be made (+), changed (~), left (=), and what is not accepted (!). `full`: new objects as YAML."""
     lines: list[str] = []
     for outcome in outcomes:
-        match outcome.verdict:
-            case Verdict.CREATE:
+        match outcome.status:
+            case ApplyStatus.CREATED:
                 lines.append(f"+ {outcome.title}")
                 if full and outcome.after is not None:
-                    lines += [f"    {line}" for line in as_yaml(outcome.document).splitlines()]
-            case Verdict.CONFIGURE:
-                lines.append(f"~ {outcome.title}" + ("   (its members are replaced)" if outcome.rolls else ""))
-                lines += [f"    {line}" for difference in outcome.differences for line in difference.lines()]
-            case Verdict.UNCHANGED:
+                    lines += [f"    {line}" for line in to_yaml(outcome.document).splitlines()]
+            case ApplyStatus.CONFIGURED:
+                lines.append(
+                    f"~ {outcome.title}" + ("   (its members are replaced)" if outcome.replaces_members else "")
+                )
+                lines += [f"    {line}" for difference in outcome.differences for line in difference.format_lines()]
+            case ApplyStatus.UNCHANGED:
                 lines.append(f"= {outcome.title}")
-            case Verdict.CONFLICT:
-                lines += [f"! {outcome.title}", *(f"    {why}" for why in outcome.against)]
+            case ApplyStatus.CONFLICT:
+                lines += [f"! {outcome.title}", *(f"    {why}" for why in outcome.rejection_reasons)]
             case _:
-                lines.append(f"! {outcome.title}: {outcome.why}")
+                lines.append(f"! {outcome.title}: {outcome.error}")
     return "\n".join(sanitize(line) for line in lines)
 
 
-def _refused(planned: Deployment, request: Request) -> int:
+def _refused(planned: DeployPlan, request: Request) -> int:
     """Nothing was sent but dry runs. Conflicts are told with what would take the fields."""
-    bad = [outcome for outcome in planned.outcomes if not outcome.verdict.goes]
+    bad = [outcome for outcome in planned.results if not outcome.status.is_accepted]
     if request.json:
-        say_json(_document(planned.wanted, planned.outcomes, "refused"), indent=2)
+        say_json(_document(planned.spec, planned.results, "refused"), indent=2)
     warn("Nothing was changed.")
-    if any(outcome.verdict is Verdict.CONFLICT for outcome in bad):
+    if any(outcome.status is ApplyStatus.CONFLICT for outcome in bad):
         warn("Fields of other managers: give the options that leave them as they are, or take them with --force.")
     if all(outcome.forbidden for outcome in bad):
         return EXIT_FORBIDDEN
@@ -138,55 +140,55 @@ def _refused(planned: Deployment, request: Request) -> int:
 # -- how it ended --------------------------------------------------------------------------------------
 
 
-def _ended(planned: Deployment, done: Deployed, request: Request) -> int:
-    wanted = planned.wanted
-    if done.refused is not None or len(done.outcomes) < len(planned.outcomes):
+def _ended(planned: DeployPlan, done: DeployResult, request: Request) -> int:
+    wanted = planned.spec
+    if done.rejected is not None or len(done.results) < len(planned.results):
         return _cut_short(planned, done, request)
-    if done.unread_by_members:
+    if done.needs_restart:
         again = command_hints.format_zktui("rollout", "restart", wanted.name, namespace=wanted.namespace)
         warn(sanitize(f"The members read the ConfigMap when they start: {again}"))
-    if done.end is not None:
+    if done.rollout is not None:
         if request.json:
-            document = _document(wanted, done.outcomes, done.end.status.value)
-            say_json({**document, "rollout": rolled(done.end)}, indent=2)
+            document = _document(wanted, done.results, done.rollout.status.value)
+            say_json({**document, "rollout": rolled(done.rollout)}, indent=2)
         else:
-            say(ended(done.end, wanted.name, wanted.namespace))
-        return exit_code(done.end)
-    if done.reading is None:
-        raise ConnectionFailedError(f"{sanitize(done.why)}.", "All objects were applied.")
-    return _watched(wanted, done, done.reading, request)
+            say(ended(done.rollout, wanted.name, wanted.namespace))
+        return exit_code(done.rollout)
+    if done.snapshot is None:
+        raise ConnectionFailedError(f"{sanitize(done.error)}.", "All objects were applied.")
+    return _watched(wanted, done, done.snapshot, request)
 
 
-def _cut_short(planned: Deployment, done: Deployed, request: Request) -> int:
+def _cut_short(planned: DeployPlan, done: DeployResult, request: Request) -> int:
     if request.json:
-        result = "refused" if done.refused is not None else "interrupted"
-        say_json(_document(planned.wanted, done.outcomes, result), indent=2)
+        result = "refused" if done.rejected is not None else "interrupted"
+        say_json(_document(planned.spec, done.results, result), indent=2)
     warn(
         "Stopped. Objects that were already applied are kept. "
         f"Try again to apply the rest: {command_hints.format_zktui('deploy')}"
     )
-    if planned.rolls:
-        go = command_hints.format_zktui("rollout", "resume", planned.wanted.name, namespace=planned.wanted.namespace)
+    if planned.replaces_members:
+        go = command_hints.format_zktui("rollout", "resume", planned.spec.name, namespace=planned.spec.namespace)
         warn(sanitize(f"No member is replaced meanwhile. To continue the update: {go}"))
-    if done.refused is None:
+    if done.rejected is None:
         return EXIT_INTERRUPTED
-    return EXIT_FORBIDDEN if done.refused.forbidden else EXIT_FAILED
+    return EXIT_FORBIDDEN if done.rejected.forbidden else EXIT_FAILED
 
 
-def _watched(wanted: Wanted, done: Deployed, reading: Snapshot, request: Request) -> int:
+def _watched(wanted: DeploySpec, done: DeployResult, reading: RolloutSnapshot, request: Request) -> int:
     if request.json:
-        result = "done" if done.whole else "interrupted" if done.stopped else "waiting"
-        waits: list[JsonValue] = [*done.waits_for]
+        result = "done" if done.is_healthy else "interrupted" if done.stopped else "waiting"
+        waits: list[JsonValue] = [*done.unready_reasons]
         say_json(
-            {**_document(wanted, done.outcomes, result), **_members_of(reading), "waitsFor": waits},
+            {**_document(wanted, done.results, result), **_members_of(reading), "waitsFor": waits},
             indent=2,
         )
-    if done.whole:
+    if done.is_healthy:
         if not request.json:
             members = format_count(len(reading.members), "member")
             say(sanitize(f"{reading.ensemble.name} is in quorum: {members}, leader {reading.quorum.leader}."))
         return EXIT_OK
-    for each in done.waits_for:
+    for each in done.unready_reasons:
         warn(f"waits for {sanitize(each)}")
     if done.stopped:
         warn("Left before everything was in quorum. What was applied stays.")
@@ -196,7 +198,7 @@ def _watched(wanted: Wanted, done: Deployed, reading: Snapshot, request: Request
     return EXIT_BLOCKED
 
 
-def _members_of(reading: Snapshot) -> dict[str, JsonValue]:
+def _members_of(reading: RolloutSnapshot) -> dict[str, JsonValue]:
     quorum = reading.quorum
     return {
         "members": [
@@ -208,7 +210,7 @@ def _members_of(reading: Snapshot) -> dict[str, JsonValue]:
     }
 
 
-def _document(wanted: Wanted, outcomes: Sequence[Outcome], result: str) -> dict[str, JsonValue]:
+def _document(wanted: DeploySpec, outcomes: Sequence[ApplyResult], result: str) -> dict[str, JsonValue]:
     """`zktui deploy -o json`; its keys are stable."""
     return {
         "apiVersion": "zktui/v1",
@@ -216,5 +218,5 @@ def _document(wanted: Wanted, outcomes: Sequence[Outcome], result: str) -> dict[
         "namespace": wanted.namespace,
         "name": wanted.name,
         "result": result,
-        "objects": [as_json(outcome) for outcome in outcomes],
+        "objects": [to_json(outcome) for outcome in outcomes],
     }

@@ -16,8 +16,8 @@ from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import GateStatus, JournalEvent
 from zktui.maintenance.state.journal import to_json
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
-from zktui.operations.drills.service import Drills
-from zktui.operations.drills.storage_recovery import Undo
+from zktui.operations.drills.service import DrillService
+from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, BlockedError, UsageError, ZktuiError
 from zktui.util.text import format_time, sanitize
@@ -42,22 +42,22 @@ async def drill_process(session: Session, request: ProcessRequest) -> int:
     reviewed = await drills.review_process(view.ensemble, request.member)
     if request.output == "text":
         say(review_words(reviewed))
-    if not reviewed.go:
+    if not reviewed.can_start:
         raise BlockedError(f"The server of {sanitize(request.member)} was not ended.", _closed(reviewed))
     check_findings(reviewed.findings, request.acknowledged)
     question = f"\nThis ends the ZooKeeper server in {sanitize(request.member)}. Type its name to go on: "
-    typed = await confirmed(question, reviewed.word, yes=request.yes)
+    typed = await confirmed(question, reviewed.confirmation, yes=request.yes)
     if typed is None:
         return EXIT_FAILED
     outcome = await told(
-        lambda: drills.process(reviewed, typed, teller(request.output), acknowledged=request.acknowledged)
+        lambda: drills.run_process_drill(reviewed, typed, teller(request.output), acknowledged=request.acknowledged)
     )
     if request.output == "text":
         say(outcome_words(outcome))
-    return EXIT_OK if outcome.well else EXIT_FAILED
+    return EXIT_OK if outcome.succeeded else EXIT_FAILED
 
 
-def drills_of(session: Session) -> Drills:
+def drills_of(session: Session) -> DrillService:
     if session.drills is None:
         raise ZktuiError("There is no way to drill here.")
     if session.settings.read_only:
@@ -108,18 +108,18 @@ def teller(output: Output) -> Callable[[JournalEvent], None]:
 
 def review_words(reviewed: ProcessReview) -> str:
     who = f"{reviewed.ensemble.namespace}/{reviewed.ensemble.name}"
-    role = "the leader: an election follows" if reviewed.leads else "no leader"
+    role = "the leader: an election follows" if reviewed.is_leader else "no leader"
     lines = [f"{sanitize(who)}: end the server of {sanitize(reviewed.member)} ({role})"]
     if reviewed.process is not None:
         lines.append(f"  process {reviewed.process.pid}, {sanitize(reviewed.process.program)}, by SIGTERM")
     lines += [f"  {MARKS[g.status]} {g.name}: {sanitize(g.evidence)}" for g in reviewed.gates]
-    return "\n".join([*lines, *(f"  ✗ {sanitize(why)}" for why in reviewed.refusals)])
+    return "\n".join([*lines, *(f"  ✗ {sanitize(why)}" for why in reviewed.blockers)])
 
 
 def _closed(reviewed: ProcessReview) -> str:
-    if reviewed.refusals:
-        return f"{sanitize(reviewed.refusals[0])}."
-    gate = reviewed.blocked[0]
+    if reviewed.blockers:
+        return f"{sanitize(reviewed.blockers[0])}."
+    gate = reviewed.blocked_gates[0]
     needs = f"; it takes: {sanitize(gate.remedy)}" if gate.remedy else ""
     return f"The {gate.name} gate is closed: {sanitize(gate.evidence)}{needs}."
 
@@ -134,9 +134,9 @@ def outcome_words(outcome: ProcessOutcome) -> str:
     )
     times = ", ".join(f"{what} after {at:.1f} s" for what, at in steps if at is not None)
     lines = ["", f"{sanitize(outcome.member)}: {times or 'nothing was observed'}"]
-    lines.append(f"without a quorum: {outcome.below:.1f} s; leader now: {sanitize(outcome.leader) or 'none'}")
-    if outcome.why:
-        lines.append(f"{sanitize(outcome.why)}.")
+    lines.append(f"without a quorum: {outcome.outage_seconds:.1f} s; leader now: {sanitize(outcome.leader) or 'none'}")
+    if outcome.error:
+        lines.append(f"{sanitize(outcome.error)}.")
     return "\n".join([*lines, f"journal: {sanitize(str(outcome.journal))}"])
 
 
@@ -159,7 +159,7 @@ async def drill_storage(session: Session, request: StorageRequest) -> int:
     Raises ZktuiError.
     """
     drills = drills_of(session)
-    left = drills.unfinished()
+    left = drills.list_unfinished()
     if request.finish:
         return await _finish(drills, left, request)
     if left:
@@ -170,25 +170,23 @@ async def drill_storage(session: Session, request: StorageRequest) -> int:
     reviewed = await drills.review_storage(view.ensemble, orphan=request.orphan, accept_outage=request.accept_outage)
     if request.output == "text":
         say(_review(reviewed))
-    if not reviewed.go:
-        raise BlockedError("Nothing was deleted.", f"Not now: {sanitize(reviewed.refusals[0])}.")
+    if not reviewed.can_start:
+        raise BlockedError("Nothing was deleted.", f"Not now: {sanitize(reviewed.blockers[0])}.")
     check_findings(reviewed.findings, request.acknowledged)
-    question = (
-        f"\nThis deletes the StatefulSet {sanitize(reviewed.word)} and creates it again. Type its name to go on: "
-    )
-    typed = await confirmed(question, reviewed.word, yes=request.yes)
+    question = f"\nThis deletes the StatefulSet {sanitize(reviewed.confirmation)} and creates it again. Type its name to go on: "
+    typed = await confirmed(question, reviewed.confirmation, yes=request.yes)
     if typed is None:
         return EXIT_FAILED
     tell = teller(request.output)
     outcome = await told(
-        lambda: drills.storage(
+        lambda: drills.run_storage_drill(
             reviewed, typed, tell, accept_outage=request.accept_outage, acknowledged=request.acknowledged
         )
     )
     return _conclude(outcome, request)
 
 
-async def _finish(drills: Drills, left: tuple[Undo, ...], request: StorageRequest) -> int:
+async def _finish(drills: DrillService, left: tuple[DrillRecovery, ...], request: StorageRequest) -> int:
     mine = [which for which in left if request.name in ("", which.name, f"{which.namespace}/{which.name}")]
     if not mine:
         say("No storage drill of this cluster waits for its end.")
@@ -206,19 +204,19 @@ def _review(reviewed: StorageReview) -> str:
     who = f"{sanitize(ensemble.namespace)}/{sanitize(ensemble.name)}"
     lines = [f"{who}: delete the StatefulSet (--cascade={cascade}), and create it again as it was"]
     lines += [f"  · {sanitize(text)}" for text in reviewed.remarks]
-    return "\n".join([*lines, *(f"  ✗ {sanitize(why)}" for why in reviewed.refusals)])
+    return "\n".join([*lines, *(f"  ✗ {sanitize(why)}" for why in reviewed.blockers)])
 
 
 def _conclude(outcome: StorageOutcome, request: StorageRequest) -> int:
     if request.output == "text":
-        steps = (("gone", outcome.gone), ("there again", outcome.applied), ("whole", outcome.whole))
+        steps = (("gone", outcome.deleted), ("there again", outcome.recreated), ("whole", outcome.recovered))
         times = ", ".join(f"{what} after {at:.1f} s" for what, at in steps if at is not None)
         say(f"\n{sanitize(outcome.name)}: {times or 'nothing was observed'}")
-        if outcome.found and not outcome.looked:
+        if outcome.verified and not outcome.data_checked:
             say("nothing was left to find; what the drill had written is cleared up")
-        elif outcome.found:
-            say(f"the data written before is on {', '.join(map(sanitize, outcome.found))}")
-        for line in (*outcome.missing, *((outcome.why,) if outcome.why else ())):
+        elif outcome.verified:
+            say(f"the data written before is on {', '.join(map(sanitize, outcome.verified))}")
+        for line in (*outcome.missing, *((outcome.error,) if outcome.error else ())):
             say(f"✗ {sanitize(line)}")
         say(f"kept in {sanitize(str(outcome.folder))}")
-    return EXIT_OK if outcome.well else EXIT_FAILED
+    return EXIT_OK if outcome.succeeded else EXIT_FAILED

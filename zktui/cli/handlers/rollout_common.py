@@ -20,10 +20,10 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.blockers import require_acknowledged
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.run import Finding, JsonValue
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Code, Obstacle, Waivers
-from zktui.operations.rollout.preconditions import unread as unread_obstacle
-from zktui.operations.rollout.rolling_update import End, Status, Told
-from zktui.operations.rollout.service import Workloads
+from zktui.operations.rollout.preconditions import NO_WAIVERS, Obstacle, ObstacleCode, Waivers
+from zktui.operations.rollout.preconditions import obstacle_from_reply as unread_obstacle
+from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutResult, RolloutStatus
+from zktui.operations.rollout.service import RolloutService
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -42,11 +42,11 @@ from zktui.util.text import format_time, join_names, sanitize
 
 Output = Literal["text", "json"]
 T = TypeVar("T")
-ERRORS: dict[Code, type[ZktuiError]] = {
-    Code.REQUEST: UsageError,
-    Code.MISSING: NoEnsembleError,
-    Code.FORBIDDEN: NotPermittedError,
-    Code.UNREAD: ConnectionFailedError,
+ERRORS: dict[ObstacleCode, type[ZktuiError]] = {
+    ObstacleCode.INVALID_REQUEST: UsageError,
+    ObstacleCode.MISSING: NoEnsembleError,
+    ObstacleCode.FORBIDDEN: NotPermittedError,
+    ObstacleCode.READ_FAILED: ConnectionFailedError,
 }
 """What stands in the way, by the error that it is; anything else is Blocked."""
 
@@ -64,7 +64,7 @@ class Changing(Struct, frozen=True):
     waivers: Waivers = NO_WAIVERS
 
 
-def workloads_of(session: Session) -> Workloads:
+def workloads_of(session: Session) -> RolloutService:
     assert session.workloads is not None, "a session without an API server changes no workload"
     return session.workloads
 
@@ -139,7 +139,7 @@ async def pass_gate(obstacles: Sequence[Obstacle], name: str, override: str, *, 
         )
     if not obstacles:
         return ""
-    final = next((o for o in obstacles if o.final), None)
+    final = next((o for o in obstacles if o.is_fatal), None)
     if final is not None:
         raise refusal(final)
     told = "; ".join(sanitize(o.text) for o in obstacles)
@@ -190,22 +190,26 @@ async def followed(work: Callable[[Callable[[], bool]], Awaitable[T]]) -> T:
             raise error(sanitize(refused.message), sanitize(refused.hint)) from refused
 
 
-def teller(output: Output) -> Callable[[Told], None]:
+def teller(output: Output) -> Callable[[ProgressEvent], None]:
     """Prints lines as they come; for programs nothing but the document at the end is printed."""
 
-    def tell(told: Told) -> None:
+    def tell(told: ProgressEvent) -> None:
         if output == "text":
-            say(f"{format_time(told.wall)}  {sanitize(told.text)}")
+            say(f"{format_time(told.timestamp)}  {sanitize(told.text)}")
 
     return tell
 
 
-def ended(end: End, name: str, namespace: str = "") -> str:
+def ended(end: RolloutResult, name: str, namespace: str = "") -> str:
     """For people: how it ended, what it cost, and what is left."""
-    words = [f"{end.message} {end.figures}."] if end.status is Status.DONE else [f"{end.status.value}: {end.message}."]
-    if end.status is not Status.DONE and end.left:
+    words = (
+        [f"{end.message} {end.stats_summary}."]
+        if end.status is RolloutStatus.DONE
+        else [f"{end.status.value}: {end.message}."]
+    )
+    if end.status is not RolloutStatus.DONE and end.outdated:
         words.append(
-            f"On the old template still: {', '.join(end.left)}. The update is held: no other member is touched."
+            f"On the old template still: {', '.join(end.outdated)}. The update is held: no other member is touched."
         )
         onward, back = (
             command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo")
@@ -214,23 +218,23 @@ def ended(end: End, name: str, namespace: str = "") -> str:
     return sanitize(" ".join(words))
 
 
-def exit_code(end: End) -> int:
+def exit_code(end: RolloutResult) -> int:
     if end.forbidden:
         return EXIT_FORBIDDEN
-    codes = {Status.DONE: EXIT_OK, Status.STOPPED: EXIT_INTERRUPTED, Status.BLOCKED: EXIT_BLOCKED}
+    codes = {RolloutStatus.DONE: EXIT_OK, RolloutStatus.STOPPED: EXIT_INTERRUPTED, RolloutStatus.BLOCKED: EXIT_BLOCKED}
     return codes.get(end.status, EXIT_FAILED)
 
 
-def rolled(end: End) -> dict[str, JsonValue]:
+def rolled(end: RolloutResult) -> dict[str, JsonValue]:
     """The end of a rolling update for programs; keys are stable."""
     return {
         "status": end.status.value,
         "message": end.message,
         "seconds": round(end.seconds, 1),
         "replaced": [*end.replaced],
-        "left": [*end.left],
+        "left": [*end.outdated],
         "elections": end.elections,
-        "lowestServing": end.lowest,
+        "lowestServing": end.min_serving,
     }
 
 

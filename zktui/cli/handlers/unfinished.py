@@ -13,7 +13,7 @@ from zktui.maintenance.model.run import UnfinishedRun
 from zktui.maintenance.resume.from_journals import JournaledRun
 from zktui.maintenance.resume.from_leases import LeaseObserver, needs_attention, to_unfinished_run
 from zktui.maintenance.state.out_of_service import OutOfServiceNode, list_out_of_service
-from zktui.operations.drills.storage_recovery import Undo, elsewhere, unfinished
+from zktui.operations.drills.storage_recovery import DrillRecovery, list_other_cluster_drills, list_unfinished_drills
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FORBIDDEN, EXIT_OK
 
@@ -24,9 +24,9 @@ class Overview(Struct, frozen=True):
     """By their leases in this cluster."""
     remembered: tuple[JournaledRun, ...] = ()
     """By the journals of this machine alone."""
-    drills: tuple[Undo, ...] = ()
+    drills: tuple[DrillRecovery, ...] = ()
     """Storage drills of this machine that were cut off."""
-    drills_elsewhere: tuple[Undo, ...] = ()
+    drills_elsewhere: tuple[DrillRecovery, ...] = ()
     """In other clusters."""
     cordoned: tuple[Node, ...] | None = ()
     """None: the nodes could not be read."""
@@ -66,8 +66,8 @@ async def overview(session: Session) -> Overview:
         session.context,
         (*runs, *(to_unfinished_run(each, lookout.get_takeover_status(each), {}) for each in others)),
         seen.journaled_runs,
-        unfinished(state, session.context),
-        elsewhere(state, session.context),
+        list_unfinished_drills(state, session.context),
+        list_other_cluster_drills(state, session.context),
         None if seen.nodes is None else tuple(node for node in seen.nodes if node.unschedulable),
         list_out_of_service(seen.nodes or ()),
         # Anyone who does not know which ensembles there are has not looked at their leases.

@@ -12,7 +12,7 @@ from zktui.core.kube.objects import Node
 from zktui.maintenance.model.read_errors import ReadFailure
 from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, RunStatus, UnfinishedRun
 from zktui.maintenance.resume.from_journals import JournaledRun
-from zktui.operations.drills.storage_recovery import BY_HAND, Undo
+from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
 from zktui.session import Session
 from zktui.util.text import format_age, format_datetime, sanitize
 
@@ -66,14 +66,14 @@ def not_read(unread: Iterable[ReadFailure]) -> str:
     return "\n".join(["Not everything could be read:", *(f"  ? {sanitize(str(each))}" for each in unread)])
 
 
-def left_words(which: Undo) -> str:
+def left_words(which: DrillRecovery) -> str:
     """What a person needs who finds a drill cut off."""
-    state = "is under way on this machine" if which.under_way else "was interrupted"
+    state = "is under way on this machine" if which.is_running else "was interrupted"
     lines = [
         f"A storage drill of {sanitize(which.namespace)}/{sanitize(which.name)} {state}.",
-        f"To finish it: {which.finish}; or by hand, where the StatefulSet is not there:",
-        *(f"  {sanitize(line)}" for line in which.lines()),
-        f"The same, explained: {sanitize(str(which.folder / BY_HAND))}",
+        f"To finish it: {which.finish_command}; or by hand, where the StatefulSet is not there:",
+        *(f"  {sanitize(line)}" for line in which.format_manual_commands()),
+        f"The same, explained: {sanitize(str(which.folder / INSTRUCTIONS_FILE))}",
     ]
     return "\n".join(lines)
 
@@ -97,23 +97,23 @@ def told_by_journal(run: JournaledRun, wall: float) -> str:
     return "\n".join(sanitize(line) for line in lines)
 
 
-def _drill_elsewhere(which: Undo) -> str:
+def _drill_elsewhere(which: DrillRecovery) -> str:
     who = f"{which.namespace}/{which.name}"
     lines = [f"A storage drill of {who} was interrupted, in another cluster: {which.server}"]
     lines.append(
-        f"  To finish it: {which.reach.format_zktui('drill', 'storage', '--finish', namespace=which.namespace)}"
+        f"  To finish it: {which.connection_flags.format_zktui('drill', 'storage', '--finish', namespace=which.namespace)}"
     )
     return "\n".join(sanitize(line) for line in lines)
 
 
-def _drill(which: Undo) -> Document:
+def _drill(which: DrillRecovery) -> Document:
     """A storage drill of this machine that was cut off."""
     return {
         "namespace": which.namespace,
         "name": which.name,
         "folder": str(which.folder),
-        "underWay": which.under_way,
-        "byHand": list(which.lines()),
+        "underWay": which.is_running,
+        "byHand": list(which.format_manual_commands()),
     }
 
 

@@ -1,1 +1,4 @@
-"""Kubernetes' ZooKeeper tutorial, chapter by chapter, as checks with evidence: gathered once, judged by pure rules."""
+"""Checks that follow the chapters of the Kubernetes ZooKeeper tutorial.
+
+An inventory is collected once, and pure rules evaluate it into checks with evidence.
+"""

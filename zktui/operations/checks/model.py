@@ -1,4 +1,7 @@
-"""What a check is. All immutable; judged by pure functions over an `Inventory`, so that each rule is tested alone."""
+"""The immutable types of checks and their results.
+
+Rules are pure functions of an `Inventory`, so that each can be tested alone.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Chapter(enum.IntEnum):
-    """The tutorial's chapters, in its order; the numbers are those of the README's table."""
+    """The tutorial's chapters in order. The numbers match the table in the README."""
 
     DEPLOY = 1
     IDENTITY = 2
@@ -47,87 +50,89 @@ _TITLES = {
 }
 
 
-class Result(enum.StrEnum):
+class CheckResult(enum.StrEnum):
     PASS = "pass"  # noqa: S105 - a verdict
     WARN = "warn"
-    """It works, and will hurt one day; the advice says how to repair it."""
+    """The ensemble works, but is at risk. The advice explains the fix."""
     FAIL = "fail"
     UNKNOWN = "unknown"
-    """It could not be told, and the evidence says why. Never taken for a pass."""
+    """The result could not be determined, and the evidence explains why. This never counts as a pass."""
 
     @property
-    def rank(self) -> int:
-        """The higher, the worse: of several members' results the worst is the check's. Unknown is worse than a warning,
-        since a failure may hide behind it."""
+    def severity(self) -> int:
+        """The sort key, where higher is worse. A check takes the worst result of its evidence.
+
+        UNKNOWN is worse than WARN, because it can hide a failure.
+        """
         return ("pass", "warn", "unknown", "fail").index(self.value)
 
 
-class Evidence(Struct, frozen=True):
-    """What was seen of one member, or (member empty) of the ensemble as a whole."""
+class CheckEvidence(Struct, frozen=True):
+    """An observation about one member, or about the whole ensemble if `member` is empty."""
 
     member: str
-    result: Result
+    result: CheckResult
     text: str
-    """One line: the value that was found, and against what it was held."""
+    """One line with the observed value and what it was compared with."""
 
 
 class Check(Struct, frozen=True):
     code: str
-    """Stable, for programs: `identity.myid`, `discovery.publish-not-ready`."""
+    """A stable identifier for scripts, such as `identity.myid` or `discovery.publish-not-ready`."""
     chapter: Chapter
     title: str
-    evidence: tuple[Evidence, ...]
+    evidence: tuple[CheckEvidence, ...]
     advice: str = ""
-    """What its absence costs and what repairs it, in a sentence or two; empty for a pass."""
-    patch: tuple[str, ...] = ()
-    """Exact kubectl lines that repair it, where there are such."""
-    by_hand: str = ""
+    """The consequences of failing and the remedy, in a sentence or two. Empty for a pass."""
+    fix_commands: tuple[str, ...] = ()
+    """The exact kubectl commands that fix the problem, if there are any."""
+    manual_command: str = ""
     """The tutorial's own command for this check."""
-    inapplicable: str = ""
-    """Why it says nothing of this ensemble, which no evidence is then needed for; empty where it does."""
+    inapplicable_reason: str = ""
+    """Why the check does not apply to this ensemble, in which case it needs no evidence, or "" if it applies."""
 
     @property
-    def result(self) -> Result:
-        return max((e.result for e in self.evidence), key=lambda r: r.rank, default=Result.UNKNOWN)
+    def result(self) -> CheckResult:
+        return max((e.result for e in self.evidence), key=lambda r: r.severity, default=CheckResult.UNKNOWN)
 
 
-def next_step(lines: tuple[str, ...]) -> tuple[str, ...]:
-    """As many of a check's lines as can be given at once: no further than the first that replaces members."""
-    rolling = (n for n, line in enumerate(lines, 1) if '"template":' in line or " set resources " in line)
-    return lines[: next(rolling, len(lines))]
+def take_next_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the fix commands that are safe to run together: up to and including the first that replaces members."""
+    rolling = (n for n, command in enumerate(commands, 1) if '"template":' in command or " set resources " in command)
+    return commands[: next(rolling, len(commands))]
 
 
-Rule = Callable[["Inventory"], Iterable[Check]]
-"""Judges one subject of one chapter. Pure."""
+CheckRule = Callable[["Inventory"], Iterable[Check]]
+"""A pure function that evaluates the checks of one chapter."""
 
 
-class Skipped(Struct, frozen=True):
-    """A check that was not made, and is therefore neither passed nor failed."""
+class SkippedCheck(Struct, frozen=True):
+    """A check that was not run, and therefore neither passed nor failed."""
 
     code: str
     chapter: Chapter
     title: str
-    why: str
-    """Why not, and what makes it: one sentence."""
+    reason: str
+    """One sentence on why the check was skipped and how to run it."""
     applies: bool = True
-    """False: it says nothing of an ensemble like this one."""
+    """Whether the check applies to this kind of ensemble at all."""
 
 
-class Report(Struct, frozen=True):
-    """All checks of one ensemble, in the order of the chapters."""
+class CheckReport(Struct, frozen=True):
+    """All checks of one ensemble, in chapter order."""
 
     namespace: str
     name: str
     checks: tuple[Check, ...] = ()
-    skipped: tuple[Skipped, ...] = ()
-    """Checks of these chapters that were not made; they count for nothing in `result`."""
+    skipped: tuple[SkippedCheck, ...] = ()
+    """The checks of the requested chapters that were not run. They do not affect `result`."""
 
     @property
-    def result(self) -> Result:
-        return max((c.result for c in self.checks), key=lambda r: r.rank, default=Result.UNKNOWN)
+    def result(self) -> CheckResult:
+        return max((c.result for c in self.checks), key=lambda r: r.severity, default=CheckResult.UNKNOWN)
 
-    def of(self, chapter: Chapter) -> tuple[Check, ...]:
+    def list_checks(self, chapter: Chapter) -> tuple[Check, ...]:
         return tuple(c for c in self.checks if c.chapter is chapter)
 
-    def skipped_of(self, chapter: Chapter) -> tuple[Skipped, ...]:
+    def list_skipped(self, chapter: Chapter) -> tuple[SkippedCheck, ...]:
         return tuple(s for s in self.skipped if s.chapter is chapter)

@@ -1,4 +1,4 @@
-"""All rules, in the order of the chapters."""
+"""The list of all rules in chapter order, and their evaluation."""
 
 from __future__ import annotations
 
@@ -7,57 +7,77 @@ from collections.abc import Collection
 from msgspec.structs import replace
 
 from zktui.operations.checks.inventory.model import Inventory
-from zktui.operations.checks.model import Chapter, Check, Evidence, Report, Result, Rule, Skipped, next_step
-from zktui.operations.checks.rules.configuration import configuration
-from zktui.operations.checks.rules.deploy import deployed
-from zktui.operations.checks.rules.discovery import discovery
-from zktui.operations.checks.rules.fixes import still_needed
-from zktui.operations.checks.rules.identity import identity
-from zktui.operations.checks.rules.logging import logging
-from zktui.operations.checks.rules.maintenance import maintenance
-from zktui.operations.checks.rules.node_failure import nodes
-from zktui.operations.checks.rules.process import process
-from zktui.operations.checks.rules.process_failure import process_failure
-from zktui.operations.checks.rules.sanity import not_played, sanity
-from zktui.operations.checks.rules.storage import storage
-from zktui.operations.checks.tutorial_commands import typed
+from zktui.operations.checks.model import (
+    Chapter,
+    Check,
+    CheckEvidence,
+    CheckReport,
+    CheckResult,
+    CheckRule,
+    SkippedCheck,
+    take_next_commands,
+)
+from zktui.operations.checks.rules.configuration import check_configuration
+from zktui.operations.checks.rules.deploy import check_deployment
+from zktui.operations.checks.rules.discovery import check_discovery
+from zktui.operations.checks.rules.fixes import filter_needed_commands
+from zktui.operations.checks.rules.identity import check_identity
+from zktui.operations.checks.rules.logging import check_logging
+from zktui.operations.checks.rules.maintenance import check_maintenance
+from zktui.operations.checks.rules.node_failure import check_node_failure
+from zktui.operations.checks.rules.process import check_process
+from zktui.operations.checks.rules.process_failure import check_process_failure
+from zktui.operations.checks.rules.sanity import check_sanity, list_skipped_write_checks
+from zktui.operations.checks.rules.storage import check_storage
+from zktui.operations.checks.tutorial_commands import adapt_command
 
-RULES: tuple[Rule, ...] = (
-    deployed,
-    identity,
-    discovery,
-    sanity,
-    storage,
-    configuration,
-    logging,
-    process,
-    process_failure,
-    nodes,
-    maintenance,
+RULES: tuple[CheckRule, ...] = (
+    check_deployment,
+    check_identity,
+    check_discovery,
+    check_sanity,
+    check_storage,
+    check_configuration,
+    check_logging,
+    check_process,
+    check_process_failure,
+    check_node_failure,
+    check_maintenance,
 )
 
 
-def judge(inventory: Inventory, chapters: Collection[Chapter] = ()) -> Report:
-    """Every check of these chapters (of all when none is named), in their order. Pure."""
-    found: list[Check] = [check for rule in RULES for check in rule(inventory)]
-    if inventory.pods_unread:
-        # To the rules an ensemble whose pods can't be listed looks like one that has none.
-        why = Evidence("", Result.UNKNOWN, f"which members there are: {inventory.pods_unread}")
-        found = [replace(check, evidence=(why,), advice="", patch=(), inapplicable="") for check in found]
-    found.sort(key=lambda check: check.chapter)
-    named = [check for check in found if not chapters or check.chapter in chapters]
-    wanted = tuple(_told(check, inventory) for check in named if not check.inapplicable)
-    left = [
-        Skipped(c.code, c.chapter, c.title, f"does not apply: {c.inapplicable}", applies=False)
-        for c in named
-        if c.inapplicable
+def run_checks(inventory: Inventory, chapters: Collection[Chapter] = ()) -> CheckReport:
+    """Evaluate the checks of these chapters, or of all chapters if none is given, in order. This does no I/O."""
+    checks: list[Check] = [check for rule in RULES for check in rule(inventory)]
+    if inventory.pods_error:
+        # The rules cannot distinguish an ensemble whose pods could not be listed from one without pods.
+        evidence = CheckEvidence("", CheckResult.UNKNOWN, f"which members there are: {inventory.pods_error}")
+        checks = [
+            replace(check, evidence=(evidence,), advice="", fix_commands=(), inapplicable_reason="") for check in checks
+        ]
+    checks.sort(key=lambda check: check.chapter)
+    requested = [check for check in checks if not chapters or check.chapter in chapters]
+    applicable = tuple(_adapt_commands(check, inventory) for check in requested if not check.inapplicable_reason)
+    skipped = [
+        SkippedCheck(c.code, c.chapter, c.title, f"does not apply: {c.inapplicable_reason}", applies=False)
+        for c in requested
+        if c.inapplicable_reason
     ]
-    left += [item for item in not_played(inventory) if not chapters or item.chapter in chapters]
-    return Report(inventory.ensemble.namespace, inventory.ensemble.name, wanted, tuple(left))
+    skipped += [item for item in list_skipped_write_checks(inventory) if not chapters or item.chapter in chapters]
+    return CheckReport(inventory.ensemble.namespace, inventory.ensemble.name, applicable, tuple(skipped))
 
 
-def _told(check: Check, inventory: Inventory) -> Check:
-    """With lines for this ensemble, whatever makes its pods."""
-    lines = still_needed(inventory, check)
-    paced = " Each line replaces members: give the next when those serve again." if next_step(lines) != lines else ""
-    return replace(check, patch=lines, advice=check.advice + paced, by_hand=typed(check.by_hand, inventory))
+def _adapt_commands(check: Check, inventory: Inventory) -> Check:
+    """Return the check with its fix and manual commands adapted to this ensemble and its controllers."""
+    commands = filter_needed_commands(inventory, check)
+    caution = (
+        " Each line replaces members: give the next when those serve again."
+        if take_next_commands(commands) != commands
+        else ""
+    )
+    return replace(
+        check,
+        fix_commands=commands,
+        advice=check.advice + caution,
+        manual_command=adapt_command(check.manual_command, inventory),
+    )

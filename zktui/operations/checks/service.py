@@ -1,4 +1,4 @@
-"""The one thing that front ends need of this package: look at an ensemble, and judge what was seen."""
+"""The entry point for front ends, which collects an ensemble's inventory and runs the checks on it."""
 
 from __future__ import annotations
 
@@ -9,38 +9,40 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from zktui.core.zookeeper.types import Ensemble
-from zktui.operations.checks.inventory.collect import Ports, gather
-from zktui.operations.checks.inventory.drain_preview import Reviewing, foresee
-from zktui.operations.checks.inventory.model import Known
-from zktui.operations.checks.model import Chapter, Report
-from zktui.operations.checks.registry import judge
+from zktui.operations.checks.inventory.collect import InventoryClients, collect_inventory
+from zktui.operations.checks.inventory.drain_preview import MaintenanceReviewer, preview_drain
+from zktui.operations.checks.inventory.model import Lookup
+from zktui.operations.checks.model import Chapter, CheckReport
+from zktui.operations.checks.registry import run_checks
 
 
-class Inspects(Protocol):
-    async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = ()) -> Report:
-        """Look now, at these chapters (at all when none is named). Never raises: what is not known is UNKNOWN with its
-        reason, and what was not done is named in `Report.skipped`.
+class EnsembleInspector(Protocol):
+    async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = ()) -> CheckReport:
+        """Run the checks of these chapters, or of all chapters if none is given.
 
-        Nothing is changed, but where SANITY is among the named ones: its round writes a znode through each member and
+        This never raises. Anything unknown is UNKNOWN with a reason, and checks that were not run are in
+        `CheckReport.skipped`.
+
+        Nothing is changed unless SANITY is given explicitly. Its write check creates a znode through each member and
         deletes it again.
         """
         ...
 
 
-class Inspector:
-    def __init__(self, ports: Ports, desk: Reviewing, *, read_only: bool = False) -> None:
-        """`read_only`: no round is played, whatever is named."""
-        self._ports = ports
-        self._desk = desk
+class CheckService:
+    def __init__(self, clients: InventoryClients, reviewer: MaintenanceReviewer, *, read_only: bool = False) -> None:
+        """Create the service. With `read_only`, the write check never runs, whichever chapters are requested."""
+        self._clients = clients
+        self._reviewer = reviewer
         self._read_only = read_only
 
-    async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = ()) -> Report:
+    async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = ()) -> CheckReport:
         writes = Chapter.SANITY in chapters and not self._read_only
-        inventory = await gather(ensemble, self._ports, writes=writes)
+        inventory = await collect_inventory(ensemble, self._clients, writes=writes)
         if not chapters or Chapter.MAINTENANCE in chapters:
-            # After the rest: its evidence is judged by its own age, and members that are busy answer late.
-            seen = await foresee(self._desk, inventory.pods)
-            why = "" if seen is not None else "no member is known to be on a node"
-            inventory = replace(inventory, foresight=Known(seen, why))
-        # With thousands of nodes it takes tens of milliseconds, in which a screen would stand still.
-        return await asyncio.to_thread(judge, inventory, chapters)
+            # This comes last, because its evidence expires and members that are busy with the other queries reply late.
+            preview = await preview_drain(self._reviewer, inventory.pods)
+            reason = "" if preview is not None else "no member is known to be on a node"
+            inventory = replace(inventory, drain_preview=Lookup(preview, reason))
+        # With thousands of nodes this takes tens of milliseconds, which would freeze the screen.
+        return await asyncio.to_thread(run_checks, inventory, chapters)

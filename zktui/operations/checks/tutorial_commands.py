@@ -1,4 +1,4 @@
-"""The tutorial's own lines, for an ensemble of another name, size, namespace or cluster than the tutorial's."""
+"""Adapt the tutorial's commands to an ensemble with another name, size, namespace or cluster."""
 
 from __future__ import annotations
 
@@ -7,72 +7,82 @@ import re
 from zktui.core import command_hints
 from zktui.core.kube.unstructured import get_text
 from zktui.core.zookeeper.types import Ensemble
-from zktui.operations.checks.inventory.member_paths import Places
+from zktui.operations.checks.inventory.member_paths import MemberPaths
 from zktui.operations.checks.inventory.model import Inventory
-from zktui.operations.checks.inventory.peer_dns import hosts_of, services_of
-from zktui.operations.checks.rules.fixes import selector_of_all
+from zktui.operations.checks.inventory.peer_dns import list_peer_services, list_server_hosts
+from zktui.operations.checks.rules.fixes import find_common_selector
 
-NAME, SERVICE, SELECTOR, MEMBERS = "zk", "zk-hs", "app=zk", "0 1 2"
-CONFIG, VOLUME = "/opt/zookeeper/conf/zoo.cfg", "/var/lib/zookeeper"
-"""What the tutorial's manifest has, and its lines take for granted."""
-_POD = re.compile(r"\bzk-(?:(?P<ordinal>\d+)|(?=\$i|pdb\b|cs\b))")
-_KUBECTL = re.compile(r"\bkubectl(?= )")
-_WORKLOAD = re.compile(r"(?P<kind>\b(?:sts|statefulset)[ /])zk\b")
+TUTORIAL_NAME, TUTORIAL_SERVICE, TUTORIAL_SELECTOR, TUTORIAL_ORDINALS = "zk", "zk-hs", "app=zk", "0 1 2"
+TUTORIAL_CONFIG_FILE, TUTORIAL_VOLUME_PATH = "/opt/zookeeper/conf/zoo.cfg", "/var/lib/zookeeper"
+"""The values in the tutorial's manifest, which its commands assume."""
+_NAME_PREFIX_PATTERN = re.compile(r"\bzk-(?:(?P<ordinal>\d+)|(?=\$i|pdb\b|cs\b))")
+_KUBECTL_PATTERN = re.compile(r"\bkubectl(?= )")
+_STATEFULSET_PATTERN = re.compile(r"(?P<kind>\b(?:sts|statefulset)[ /])zk\b")
 
 
-def typed(line: str, inventory: Inventory) -> str:
-    """The line with the names and the places that are there; empty where nothing here is like what it shows."""
+def adapt_command(command: str, inventory: Inventory) -> str:
+    """Return the command with this ensemble's names and paths, or "" if it has no equivalent here."""
     ensemble = inventory.ensemble
-    found = for_ensemble(line, ensemble) if ensemble.is_statefulset else _for_others(line, inventory)
-    where = next((inventory.in_pod(pod.name).places for pod in inventory.pods), Places())
-    if where.config_file:
-        found = found.replace(CONFIG, where.config_file)
-    if where.data and not where.data.startswith(VOLUME):
-        found = found.replace(f"{VOLUME}/data", where.data).replace(VOLUME, where.data)
-    for kind, known in (("pdb", inventory.budgets.value), ("svc", inventory.services.value)):
-        there = {get_text(document, "metadata", "name") for document in known or ()}
-        named = re.search(rf"\bget {kind}((?: [\w.-]+)+)$", found)
-        if known is not None and named is not None and not there.issuperset(named[1].split()):
-            found = found[: named.start(1)]
-    return found
+    adapted = (
+        adapt_for_statefulset(command, ensemble)
+        if ensemble.is_statefulset
+        else _adapt_for_other_owners(command, inventory)
+    )
+    paths = next((inventory.get_inspection(pod.name).paths for pod in inventory.pods), MemberPaths())
+    if paths.config_file:
+        adapted = adapted.replace(TUTORIAL_CONFIG_FILE, paths.config_file)
+    if paths.data_dir and not paths.data_dir.startswith(TUTORIAL_VOLUME_PATH):
+        adapted = adapted.replace(f"{TUTORIAL_VOLUME_PATH}/data", paths.data_dir).replace(
+            TUTORIAL_VOLUME_PATH, paths.data_dir
+        )
+    for kind, documents in (("pdb", inventory.budgets.value), ("svc", inventory.services.value)):
+        existing = {get_text(document, "metadata", "name") for document in documents or ()}
+        match = re.search(rf"\bget {kind}((?: [\w.-]+)+)$", adapted)
+        if documents is not None and match is not None and not existing.issuperset(match[1].split()):
+            adapted = adapted[: match.start(1)]
+    return adapted
 
 
-def _for_others(line: str, inventory: Inventory) -> str:
-    """Where no single StatefulSet makes the pods, each is known by its own name."""
+def _adapt_for_other_owners(command: str, inventory: Inventory) -> str:
+    """Adapt the command to an ensemble that is not a single StatefulSet, by naming each pod."""
     ensemble, pods = inventory.ensemble, [pod.name for pod in inventory.pods]
-    if "delete statefulset" in line or not pods:
+    if "delete statefulset" in command or not pods:
         return ""
-    found = line
+    adapted = command
     for number, pod in enumerate(inventory.pods):
-        host = next(iter(hosts_of(inventory, pod)), pod.name)
-        found = found.replace(f"{NAME}-{number}.{SERVICE}", host)
-    found = found.replace(f"for i in {MEMBERS};", f"for i in {' '.join(pods)};").replace(f"{NAME}-$i", "$i")
-    found = re.sub(r"\bzk-(\d+)\b", lambda m: pods[min(int(m[1]), len(pods) - 1)], found)
-    found = _WORKLOAD.sub(ensemble.owner_names[0], found)
-    services = [name for pod in inventory.pods for name in services_of(inventory, pod)]
-    found = found.replace(f"service-name={SERVICE}", f"service-name={services[0]}" if services else "")
-    selector = selector_of_all(inventory)
-    found = found.replace(f" -l {SELECTOR}", f" -l '{selector}'" if selector is not None else "")
-    found = re.sub(r"\bget (pdb|svc) .*$", r"get \1", found)
-    return _led(found, ensemble)
+        host = next(iter(list_server_hosts(inventory, pod)), pod.name)
+        adapted = adapted.replace(f"{TUTORIAL_NAME}-{number}.{TUTORIAL_SERVICE}", host)
+    adapted = adapted.replace(f"for i in {TUTORIAL_ORDINALS};", f"for i in {' '.join(pods)};").replace(
+        f"{TUTORIAL_NAME}-$i", "$i"
+    )
+    adapted = re.sub(r"\bzk-(\d+)\b", lambda m: pods[min(int(m[1]), len(pods) - 1)], adapted)
+    adapted = _STATEFULSET_PATTERN.sub(ensemble.owner_names[0], adapted)
+    services = [name for pod in inventory.pods for name in list_peer_services(inventory, pod)]
+    adapted = adapted.replace(f"service-name={TUTORIAL_SERVICE}", f"service-name={services[0]}" if services else "")
+    selector = find_common_selector(inventory)
+    adapted = adapted.replace(f" -l {TUTORIAL_SELECTOR}", f" -l '{selector}'" if selector is not None else "")
+    adapted = re.sub(r"\bget (pdb|svc) .*$", r"get \1", adapted)
+    return _add_connection_flags(adapted, ensemble)
 
 
-def for_ensemble(line: str, ensemble: Ensemble) -> str:
-    """The line as it has to be typed for this ensemble; for the tutorial's own it is as it was."""
+def adapt_for_statefulset(command: str, ensemble: Ensemble) -> str:
+    """Adapt the command to the ensemble's StatefulSet. It is unchanged for the tutorial's own ensemble."""
     sts = ensemble.statefulset
-    found = _POD.sub(lambda m: f"{sts.name}-{int(m['ordinal']) + sts.first_ordinal if m['ordinal'] else ''}", line)
-    found = _WORKLOAD.sub(rf"\g<kind>{sts.name}", found)
-    if sts.service and sts.service != SERVICE:
-        found = re.sub(rf"\b{SERVICE}\b", sts.service, found)
-    if sts.selector is not None and str(sts.selector) != SELECTOR:
-        found = found.replace(f"-l {SELECTOR}", f"-l '{sts.selector}'")
+    adapted = _NAME_PREFIX_PATTERN.sub(
+        lambda m: f"{sts.name}-{int(m['ordinal']) + sts.first_ordinal if m['ordinal'] else ''}", command
+    )
+    adapted = _STATEFULSET_PATTERN.sub(rf"\g<kind>{sts.name}", adapted)
+    if sts.service and sts.service != TUTORIAL_SERVICE:
+        adapted = re.sub(rf"\b{TUTORIAL_SERVICE}\b", sts.service, adapted)
+    if sts.selector is not None and str(sts.selector) != TUTORIAL_SELECTOR:
+        adapted = adapted.replace(f"-l {TUTORIAL_SELECTOR}", f"-l '{sts.selector}'")
     ordinals = range(sts.first_ordinal, sts.first_ordinal + sts.replicas)
-    found = found.replace(f"for i in {MEMBERS};", f"for i in {' '.join(map(str, ordinals))};")
-    return _led(found, ensemble)
+    adapted = adapted.replace(f"for i in {TUTORIAL_ORDINALS};", f"for i in {' '.join(map(str, ordinals))};")
+    return _add_connection_flags(adapted, ensemble)
 
 
-def _led(line: str, ensemble: Ensemble) -> str:
-    """To the cluster and the namespace that it is about."""
-    here = command_hints.get_connection_flags()
-    begin = here.format_kubectl(namespace=ensemble.namespace if ensemble.namespace != here.namespace else "")
-    return _KUBECTL.sub(lambda _: begin, line)
+def _add_connection_flags(command: str, ensemble: Ensemble) -> str:
+    """Add the flags that select the ensemble's cluster and namespace to each kubectl call."""
+    flags = command_hints.get_connection_flags()
+    prefix = flags.format_kubectl(namespace=ensemble.namespace if ensemble.namespace != flags.namespace else "")
+    return _KUBECTL_PATTERN.sub(lambda _: prefix, command)

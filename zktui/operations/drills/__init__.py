@@ -1,1 +1,1 @@
-"""Drills: something is broken on purpose, at one place and with its way back, and what follows is measured."""
+"""Drills, which cause one deliberate and recoverable failure and measure the recovery."""

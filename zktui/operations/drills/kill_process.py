@@ -1,8 +1,9 @@
-"""The tutorial's "Handling process failure" as a drill: one member's server is ended, and followed until it is back.
+"""The process drill, which kills one member's server and monitors it until it rejoins.
 
-Before it the gates of a maintenance are asked that matter to a process: quorum without it, that the others have
-settled, that no update goes on and that no other disruption of members. Its pod stays where it is, so no budget and no
-landing are asked: the kubelet starts the container again (restartPolicy Always).
+It implements the tutorial's "Handling process failure". The maintenance gates that apply to a process must pass first:
+there is a quorum without the member, the other members are stable, and no update or other disruption is in progress.
+The PDB and placement gates do not apply, because the pod stays and the kubelet restarts the container (restartPolicy
+Always).
 """
 
 from __future__ import annotations
@@ -28,194 +29,200 @@ from zktui.maintenance.snapshot.recreation import describe_update_in_progress
 from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError
 from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
-from zktui.operations.drills.model import DrillPorts, ProcessOutcome, ProcessReview, Tell
+from zktui.operations.drills.model import DrillClients, DrillEventCallback, ProcessOutcome, ProcessReview
 from zktui.operations.drills.monitoring import review_certificates
-from zktui.operations.drills.restart_watch import Following
+from zktui.operations.drills.restart_watch import RestartWatcher
 
 COMMAND_TIMEOUT = 5.0
 
 
-async def review(ports: DrillPorts, ensemble: Ensemble, member: str) -> ProcessReview:
-    """Read everything fresh, and evaluate the gates and the stops. Changes and raises nothing.
+async def review_process_drill(clients: DrillClients, ensemble: Ensemble, member: str) -> ProcessReview:
+    """Evaluate the gates and the findings from fresh reads. This changes nothing and never raises.
 
-    Somebody else who holds the lease is watched until it is known whether they are at work.
+    If another holder has the Lease, it is observed until it is known whether that holder is active.
     """
-    busy = await lease_conflict_reason(ports.cluster, ports.clock, ensemble.namespace, observations=ports.seen)
-    monitor = create_monitor(ports, ensemble)
-    reviewed = await _evaluate(ports, monitor, member, None)
-    held = Gate(GateName.ALONE, GateStatus.BLOCKED, busy, ports.clock.now(), remedy=command_hints.format_zktui("where"))
-    gates = tuple(held if busy and gate.name is GateName.ALONE else gate for gate in reviewed.gates)
-    certificates = await review_certificates(ports, monitor)
-    return replace(reviewed, gates=gates, findings=(*reviewed.findings, *certificates))
+    conflict = await lease_conflict_reason(
+        clients.cluster, clients.clock, ensemble.namespace, observations=clients.lease_observations
+    )
+    monitor = create_monitor(clients, ensemble)
+    review = await _evaluate(clients, monitor, member, None)
+    lease_gate = Gate(
+        GateName.ALONE, GateStatus.BLOCKED, conflict, clients.clock.now(), remedy=command_hints.format_zktui("where")
+    )
+    gates = tuple(lease_gate if conflict and gate.name is GateName.ALONE else gate for gate in review.gates)
+    certificates = await review_certificates(clients, monitor)
+    return replace(review, gates=gates, findings=(*review.findings, *certificates))
 
 
-async def _evaluate(ports: DrillPorts, monitor: MemberMonitor, member: str, lease: LeaseLock | None) -> ProcessReview:
-    # A command in a container may take a second or two, after which a survey made beside it would be no evidence.
-    process = await _server(ports, monitor.ensemble, member)
-    facts = await monitor.poll()
+async def _evaluate(
+    clients: DrillClients, monitor: MemberMonitor, member: str, lease: LeaseLock | None
+) -> ProcessReview:
+    # An exec can take a second or two, so a snapshot that is read concurrently would already be too old.
+    process = await _find_server_process(clients, monitor.ensemble, member)
+    snapshot = await monitor.poll()
     ensemble, pod = monitor.ensemble, monitor.find_pod(member)
     if pod is None:
-        why = facts.pods[ensemble.key].reason or f"{ensemble.name} has no pod {member}"
-        return ProcessReview(ensemble, member, None, False, (), None, (why,))
-    report = facts.reports.get(pod.uid)
+        reason = snapshot.pods[ensemble.key].reason or f"{ensemble.name} has no pod {member}"
+        return ProcessReview(ensemble, member, None, False, (), None, (reason,))
+    report = snapshot.reports.get(pod.uid)
     quorum, *others = monitor.evaluate_gates(pod, None, lease)
     return ProcessReview(
         ensemble,
         member,
         pod,
         report is not None and report.mode is ServerMode.LEADER,
-        (quorum, _steady_gate(facts, ensemble, pod, ports.clock.now()), *others),
+        (quorum, _check_recovery(snapshot, ensemble, pod, clients.clock.now()), *others),
         process if isinstance(process, Process) else None,
         () if isinstance(process, Process) else (process,),
-        check_restarts(facts, ensemble, (pod,), replaces_pod=False),
+        check_restarts(snapshot, ensemble, (pod,), replaces_pod=False),
     )
 
 
-async def _server(ports: DrillPorts, ensemble: Ensemble, member: str) -> Process | str:
-    """The one server process in the member's container, or why it is not known."""
-    found = await ports.cluster.get_pod(ensemble.namespace, member)
-    if not isinstance(found, Success):
+async def _find_server_process(clients: DrillClients, ensemble: Ensemble, member: str) -> Process | str:
+    """Return the only server process in the member's container, or the reason why it is unknown."""
+    pod_reply = await clients.cluster.get_pod(ensemble.namespace, member)
+    if not isinstance(pod_reply, Success):
         return f"{member} can't be read"
     command = ("ps", "-efww")
-    container = ensemble.get_owner_group(found.value).container
-    ran = await ports.executor.run(found.value.key, container, command, timeout=COMMAND_TIMEOUT)
-    if not isinstance(ran, Success):
-        why = ran.message if isinstance(ran, Rejection) else ran.error
-        return f"its processes can't be seen: {why}"
-    servers = filter_server_processes(parse_processes(ran.value.stdout))
+    container = ensemble.get_owner_group(pod_reply.value).container
+    exec_reply = await clients.executor.run(pod_reply.value.key, container, command, timeout=COMMAND_TIMEOUT)
+    if not isinstance(exec_reply, Success):
+        reason = exec_reply.message if isinstance(exec_reply, Rejection) else exec_reply.error
+        return f"its processes can't be seen: {reason}"
+    servers = filter_server_processes(parse_processes(exec_reply.value.stdout))
     return servers[0] if len(servers) == 1 else f"{len(servers)} ZooKeeper servers are among its processes"
 
 
-def _steady_gate(facts: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
-    """Its kubelet can start it again, and nothing is rolling: an update deletes members and asks nobody."""
-    dead = check_node_ready(facts, pod)
-    if dead is not None:
-        return dead
-    for crew in ensemble.parts:
-        pods = [each for each in facts.get_member_pods(ensemble) if crew.owns(each)]
-        if crew.controller is not None:
-            why, at = describe_update_in_progress(crew, pods), facts.at
+def _check_recovery(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
+    """Check that the kubelet can restart the server and that no update, which would delete members, is in progress."""
+    node_gate = check_node_ready(snapshot, pod)
+    if node_gate is not None:
+        return node_gate
+    for group in ensemble.parts:
+        pods = [candidate for candidate in snapshot.get_member_pods(ensemble) if group.owns(candidate)]
+        if group.controller is not None:
+            reason, at = describe_update_in_progress(group, pods), snapshot.at
         else:
-            read = facts.get_statefulset(crew)
-            at = read.at
-            if read.value is None or not read.is_fresh(now):
-                why = read.reason or "the StatefulSet was read too long ago"
+            observation = snapshot.get_statefulset(group)
+            at = observation.at
+            if observation.value is None or not observation.is_fresh(now):
+                reason = observation.reason or "the StatefulSet was read too long ago"
             else:
-                why = describe_active_update(read.value, pods)
-        if why:
-            return Gate(GateName.RECOVERY, GateStatus.WAITING, why, at)
+                reason = describe_active_update(observation.value, pods)
+        if reason:
+            return Gate(GateName.RECOVERY, GateStatus.WAITING, reason, at)
     return Gate(
-        GateName.RECOVERY, GateStatus.OK, f"its kubelet on {pod.node} is heard, no update in progress", facts.at
+        GateName.RECOVERY, GateStatus.OK, f"its kubelet on {pod.node} is heard, no update in progress", snapshot.at
     )
 
 
 class ProcessDrill:
-    """One drill from its claim to its report."""
+    """Runs one process drill, from acquiring the Lease to reporting the outcome."""
 
     def __init__(
         self,
-        ports: DrillPorts,
-        reviewed: ProcessReview,
-        state: Path,
+        clients: DrillClients,
+        review: ProcessReview,
+        state_dir: Path,
         holder: str,
-        tell: Tell,
+        on_event: DrillEventCallback,
         acknowledged: frozenset[str],
     ) -> None:
-        """Raises CannotBegin when there is no journal."""
-        self._ports = ports
-        self._ensemble = reviewed.ensemble
-        self._member = reviewed.member
-        self._reviewed = reviewed
+        """Create the drill and its journal. Raises `RunStartError` if the journal cannot be created."""
+        self._clients = clients
+        self._ensemble = review.ensemble
+        self._member = review.member
+        self._review = review
         self._acknowledged = acknowledged
-        self._monitor = create_monitor(ports, reviewed.ensemble)
-        drill = generate_run_id(ports.clock.timestamp())
+        self._monitor = create_monitor(clients, review.ensemble)
+        drill_id = generate_run_id(clients.clock.timestamp())
         try:
-            self._journal = FileJournal(state / "drills" / f"{drill}-process.jsonl")
+            self._journal = FileJournal(state_dir / "drills" / f"{drill_id}-process.jsonl")
         except JournalError as error:
             raise RunStartError(str(error), JOURNAL_ERROR_HINT) from error
-        mine = format_holder(holder, OperationKind.DRILL, drill)
+        identity = format_holder(holder, OperationKind.DRILL, drill_id)
         self._lease = LeaseLock(
-            ports.cluster,
-            ports.clock,
-            reviewed.ensemble.namespace,
-            mine,
-            lambda why: self._say("wait", why),
-            ports.seen,
+            clients.cluster,
+            clients.clock,
+            review.ensemble.namespace,
+            identity,
+            lambda reason: self._emit("wait", reason),
+            clients.lease_observations,
         )
-        self._tell = tell
+        self._on_event = on_event
 
-    async def carry_out(self) -> ProcessOutcome:
-        """Raises CannotBegin as long as nothing was done."""
+    async def run(self) -> ProcessOutcome:
+        """Run the drill. Raises `RunStartError` only if nothing was changed."""
         try:
-            self._say("drill", f"end the server of {self._member} in {self._ensemble.namespace}/{self._ensemble.name}")
+            self._emit("drill", f"end the server of {self._member} in {self._ensemble.namespace}/{self._ensemble.name}")
             await self._lease.acquire()
             try:
-                return await self._ended_and_back()
+                return await self._kill_and_monitor()
             finally:
                 await self._lease.release()
-        except RunStartError as refused:
-            self._say("refused", refused.message)
+        except RunStartError as error:
+            self._emit("refused", error.message)
             raise
         finally:
             self._journal.close()
 
-    def _say(self, kind: str, text: str, **data: str | float | bool | None) -> None:
-        event = JournalEvent(0, self._ports.clock.timestamp(), kind, text, pod=self._member, data=dict(data))
-        self._tell(self._journal.append(event))
+    def _emit(self, kind: str, text: str, **data: str | float | bool | None) -> None:
+        event = JournalEvent(0, self._clients.clock.timestamp(), kind, text, pod=self._member, data=dict(data))
+        self._on_event(self._journal.append(event))
 
-    async def _ended_and_back(self) -> ProcessOutcome:
-        pod = self._reviewed.pod
+    async def _kill_and_monitor(self) -> ProcessOutcome:
+        pod = self._review.pod
         assert pod is not None, "a review that may go has a pod"
-        following = Following(self._ports, self._monitor, pod, self._say, self._keep)
-        await following.before()
-        ready = await self._open()
-        process = ready.process
+        watcher = RestartWatcher(self._clients, self._monitor, pod, self._emit, self._renew_lease)
+        await watcher.read_baseline()
+        review = await self._wait_for_gates()
+        process = review.process
         assert process is not None, "and its server"
-        if ready.pod is None or ready.pod.uid != pod.uid:
+        if review.pod is None or review.pod.uid != pod.uid:
             raise RunStartError(f"{pod.name} is another pod by now.", "Nothing was changed.")
-        self._say("kill", f"kill {process.pid} in {pod.name} ({process.program}, SIGTERM)", uid=pod.uid)
-        following.start()
+        self._emit("kill", f"kill {process.pid} in {pod.name} ({process.program}, SIGTERM)", uid=pod.uid)
+        watcher.start()
         command = ("kill", str(process.pid))
-        ran = await self._ports.executor.run(pod.key, ready.ensemble.container, command, timeout=COMMAND_TIMEOUT)
-        if isinstance(ran, Rejection) or (isinstance(ran, Success) and ran.value.exit_code != 0):
-            why = ran.message if isinstance(ran, Rejection) else ran.value.stderr.strip()
-            raise RunStartError(f"kill did not work in {pod.name}: {why}.", "Its server was not ended.")
-        # Without an answer nobody knows: a container that ends takes the command's connection with it.
-        async with self._monitor.reporting_causes(lambda cause: self._say("note", cause)):
-            outcome = await following.until_back()
-        outcome = replace(outcome, led=ready.leads, journal=self._journal.path)
-        self._say(
+        reply = await self._clients.executor.run(pod.key, review.ensemble.container, command, timeout=COMMAND_TIMEOUT)
+        if isinstance(reply, Rejection) or (isinstance(reply, Success) and reply.value.exit_code != 0):
+            reason = reply.message if isinstance(reply, Rejection) else reply.value.stderr.strip()
+            raise RunStartError(f"kill did not work in {pod.name}: {reason}.", "Its server was not ended.")
+        # A missing reply proves nothing, because the exec connection closes when the container exits.
+        async with self._monitor.reporting_causes(lambda cause: self._emit("note", cause)):
+            outcome = await watcher.wait_for_rejoin()
+        outcome = replace(outcome, was_leader=review.is_leader, journal=self._journal.path)
+        self._emit(
             "result",
-            outcome.why or f"{outcome.member} rejoined {outcome.rejoined:.1f} s after its server was ended",
-            well=outcome.well,
-            led=outcome.led,
+            outcome.error or f"{outcome.member} rejoined {outcome.rejoined:.1f} s after its server was ended",
+            well=outcome.succeeded,
+            led=outcome.was_leader,
             stopped=outcome.stopped,
             elected=outcome.elected,
             restarted=outcome.restarted,
             ready=outcome.ready,
             rejoined=outcome.rejoined,
-            below=outcome.below,
+            below=outcome.outage_seconds,
         )
         return outcome
 
-    async def _keep(self) -> None:
-        """Anyone who has taken the lease meanwhile: a server that was ended is followed until it is back."""
+    async def _renew_lease(self) -> None:
+        """Renew the Lease. If it was lost, only record that, because a killed server is monitored until it rejoins."""
         if self._lease.lease is not None:
             try:
                 await self._lease.renew()
-            except RunStartError as lost:
-                self._say("note", lost.message)
+            except RunStartError as error:
+                self._emit("note", error.message)
 
-    async def _open(self) -> ProcessReview:
-        """Wait until every gate is open, and return the review of that moment. Raises CannotBegin."""
+    async def _wait_for_gates(self) -> ProcessReview:
+        """Wait until every gate is open, and return the review from that moment. Raises `RunStartError`."""
 
         async def read_gates() -> Sequence[Gate]:
-            self._reviewed = reviewed = await _evaluate(self._ports, self._monitor, self._member, self._lease)
-            if reviewed.refusals:
-                raise RunStartError(f"Not now: {reviewed.refusals[0]}.", "Nothing was changed.")
-            require_acknowledged(reviewed.findings, self._acknowledged)
-            return reviewed.gates
+            self._review = review = await _evaluate(self._clients, self._monitor, self._member, self._lease)
+            if review.blockers:
+                raise RunStartError(f"Not now: {review.blockers[0]}.", "Nothing was changed.")
+            require_acknowledged(review.findings, self._acknowledged)
+            return review.gates
 
-        for gate in await self._monitor.wait_for_gates(self._lease, read_gates, lambda text: self._say("wait", text)):
-            self._say("gate", f"{gate.name}: {gate.evidence}")
-        return self._reviewed
+        for gate in await self._monitor.wait_for_gates(self._lease, read_gates, lambda text: self._emit("wait", text)):
+            self._emit("gate", f"{gate.name}: {gate.evidence}")
+        return self._review

@@ -1,4 +1,4 @@
-"""What drills are made of: their ports, what a review has found, and what came of a drill. All values are immutable."""
+"""The immutable types of drills: their clients, reviews and outcomes."""
 
 from __future__ import annotations
 
@@ -15,135 +15,137 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import Finding, Gate, GateStatus, JournalEvent
 from zktui.maintenance.state.lease import LeaseObservations
 
-Tell = Callable[[JournalEvent], None]
-"""Given each event of a drill once it stands in its journal."""
+DrillEventCallback = Callable[[JournalEvent], None]
+"""A callback that receives each event of a drill after it is written to the journal."""
 
 
-class DrillPorts(Struct, frozen=True):
-    """What drills ask, and change."""
+class DrillClients(Struct, frozen=True):
+    """The clients that drills use to read and change the cluster."""
 
     cluster: KubeClient
     members: MemberClient
     objects: DynamicClient
     executor: PodExecutor
-    rounds: WriteChecker
+    write_checker: WriteChecker
     clock: Clock
-    seen: LeaseObservations = {}
-    """Others' leases that were watched."""
+    lease_observations: LeaseObservations = {}
+    """Earlier observations of Leases that other holders have."""
     logs: LogSource | None = None
 
 
 class ProcessReview(Struct, frozen=True):
-    """Whether one member's server could be ended now."""
+    """The result of checking whether one member's server can be killed now."""
 
     ensemble: Ensemble
     member: str
     pod: Pod | None
-    leads: bool
+    is_leader: bool
     gates: tuple[Gate, ...]
     process: Process | None
-    """The server in its container."""
-    refusals: tuple[str, ...] = ()
-    """Why it can't be done, whatever the gates say."""
+    """The server process in the member's container."""
+    blockers: tuple[str, ...] = ()
+    """The reasons why the drill cannot run, regardless of the gates."""
     findings: tuple[Finding, ...] = ()
-    """Warnings, and the stops that have to be acknowledged by their codes."""
+    """Warnings, and blocking findings that must be acknowledged by their codes."""
 
     @property
-    def waits(self) -> tuple[Gate, ...]:
-        """Gates that may open by themselves."""
+    def waiting_gates(self) -> tuple[Gate, ...]:
+        """The gates that may open without intervention."""
         return tuple(gate for gate in self.gates if gate.status is GateStatus.WAITING)
 
     @property
-    def blocked(self) -> tuple[Gate, ...]:
+    def blocked_gates(self) -> tuple[Gate, ...]:
         return tuple(gate for gate in self.gates if gate.status is GateStatus.BLOCKED)
 
     @property
-    def go(self) -> bool:
-        """It may be begun; gates that wait are waited for."""
-        return not self.refusals and not self.blocked
+    def can_start(self) -> bool:
+        """Whether the drill can start. It then waits for the `waiting_gates`."""
+        return not self.blockers and not self.blocked_gates
 
     @property
-    def word(self) -> str:
-        """What has to be typed."""
+    def confirmation(self) -> str:
+        """The text that the user must type to confirm the drill."""
         return self.member
 
 
 class ProcessOutcome(Struct, frozen=True):
-    """What followed. Times are seconds since the server was told to end; None for what was not seen."""
+    """The outcome of a process drill. Times are seconds since the kill, or None if the event was not observed."""
 
     member: str
-    led: bool
+    was_leader: bool
     journal: Path
-    exit: str = ""
-    """How the process ended, in the kubelet's words."""
+    exit_reason: str = ""
+    """How the process ended, as the kubelet reports it."""
     stopped: float | None = None
-    """It gave no answer any more."""
+    """When the server stopped serving."""
     elected: float | None = None
-    """Another member led; None also where none had to."""
+    """When another member became the leader. It is also None if no election was needed."""
     restarted: float | None = None
-    """The kubelet had started it again."""
+    """When the kubelet restarted the container."""
     ready: float | None = None
     rejoined: float | None = None
-    """It served, and had caught up with its leader."""
+    """When the server was serving again and had caught up with the leader."""
     leader: str = ""
-    """Who leads at the end; empty when nobody does."""
-    below: float = 0.0
-    """Seconds during which fewer than a majority served, or nobody led."""
-    why: str = ""
-    """What went wrong, in one sentence; empty when nothing did."""
+    """The leader at the end, or "" if there is none."""
+    outage_seconds: float = 0.0
+    """How long fewer than a majority were serving, or there was no leader."""
+    error: str = ""
+    """One sentence on what went wrong, or "" if nothing did."""
 
     @property
-    def well(self) -> bool:
-        return self.rejoined is not None and not self.why
+    def succeeded(self) -> bool:
+        return self.rejoined is not None and not self.error
 
 
 class StorageReview(Struct, frozen=True):
-    """Whether the StatefulSet could be deleted and applied again now."""
+    """The result of checking whether the StatefulSet can be deleted and recreated now."""
 
     ensemble: Ensemble
     orphan: bool
-    """Its pods stay (`--cascade=orphan`); else every member goes at once, and that is an outage."""
+    """Whether the pods remain (`--cascade=orphan`). Otherwise all members stop at once, which is an outage."""
     document: Document | None
-    """The StatefulSet as the server shows it."""
+    """The StatefulSet as the API server returns it."""
     pods: tuple[Pod, ...] = ()
-    refusals: tuple[str, ...] = ()
+    blockers: tuple[str, ...] = ()
     remarks: tuple[str, ...] = ()
-    """What one should know before."""
+    """Notes that the user should read before confirming."""
     findings: tuple[Finding, ...] = ()
-    """Warnings, and the stops that have to be acknowledged by their codes."""
+    """Warnings, and blocking findings that must be acknowledged by their codes."""
     gates: tuple[Gate, ...] = ()
-    """The shared gates that apply, for every member. Those that are blocked are among the refusals too."""
+    """The shared gates that apply, for every member. The blocked ones also appear in `blockers`."""
 
     @property
-    def go(self) -> bool:
-        return not self.refusals
+    def can_start(self) -> bool:
+        return not self.blockers
 
     @property
-    def word(self) -> str:
+    def confirmation(self) -> str:
         return self.ensemble.name
 
 
 class StorageOutcome(Struct, frozen=True):
-    """What followed. Times are seconds since the deletion was sent; None for what was not seen."""
+    """The outcome of a storage drill. Times are seconds since the deletion, or None if the event was not observed."""
 
     name: str
     folder: Path
-    """Where the drill's manifest, its way back by hand, and its journal are."""
-    gone: float | None = None
-    """The StatefulSet (and where they went with it, the last of its pods) was gone."""
-    applied: float | None = None
-    whole: float | None = None
-    """Every member served again."""
-    found: tuple[str, ...] = ()
-    """Pod names of the members that had what was written before."""
+    """The directory with the drill's manifest, manual recovery steps and journal."""
+    deleted: float | None = None
+    """When the StatefulSet was deleted, including its last pod unless the pods were orphaned."""
+    recreated: float | None = None
+    recovered: float | None = None
+    """When every member was serving again."""
+    verified: tuple[str, ...] = ()
+    """The pod names of the members that still had the test znode."""
     missing: tuple[str, ...] = ()
-    """Those that had not, each with why."""
-    looked: bool = True
-    """False: nothing was left to be found, since nothing was deleted, or it had been found before. `found` then names
-    the members that serve."""
-    why: str = ""
-    """What went wrong, in one sentence; empty when nothing did."""
+    """The members that did not have the test znode, each with the reason."""
+    data_checked: bool = True
+    """False if there was no data to check, because nothing was deleted or it was already verified.
+
+    `verified` then lists the serving members.
+    """
+    error: str = ""
+    """One sentence on what went wrong, or "" if nothing did."""
 
     @property
-    def well(self) -> bool:
-        return bool(self.found) and not self.missing and not self.why
+    def succeeded(self) -> bool:
+        return bool(self.verified) and not self.missing and not self.error

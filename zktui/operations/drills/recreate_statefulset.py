@@ -1,4 +1,4 @@
-"""One storage drill from its claim to its report; and the end of one that was cut off."""
+"""Runs a storage drill, which deletes and recreates a StatefulSet, and finishes an interrupted one."""
 
 from __future__ import annotations
 
@@ -22,320 +22,362 @@ from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, Jou
 from zktui.maintenance.state.lease import LEASE_SECONDS, OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.checks.inventory.collect import STATEFULSETS
-from zktui.operations.drills import storage_recovery as written
-from zktui.operations.drills.model import DrillPorts, StorageOutcome, StorageReview, Tell
-from zktui.operations.drills.storage_recovery import Undo
-from zktui.operations.drills.storage_review import evaluate, kubectl_for, made_by_zktui
+from zktui.operations.drills import storage_recovery
+from zktui.operations.drills.model import DrillClients, DrillEventCallback, StorageOutcome, StorageReview
+from zktui.operations.drills.storage_recovery import DrillRecovery
+from zktui.operations.drills.storage_review import build_kubectl_prefix, evaluate_storage_drill, is_applied_by_zktui
 from zktui.util.concurrency import await_despite_cancellation
 
-STEP = 0.5
-GONE = 120.0
-"""Seconds for which the deletion, and the pods' grace with it, is waited for before it is applied again anyhow."""
-WHOLE = 300.0
-TRIES = 5
-"""How often a creation is tried whose outcome nobody knows, with a look in between."""
+POLL_INTERVAL = 0.5
+DELETION_TIMEOUT = 120.0
+"""The seconds to wait for the deletion, including the pods' grace period, before recreating the set regardless."""
+RECOVERY_TIMEOUT = 300.0
+MAX_CREATE_ATTEMPTS = 5
+"""How often the creation is attempted. The StatefulSet is read between attempts, in case one took effect."""
 
 
 class StorageDrill:
-    """Its times are seconds since the deletion was sent, or since `finish` was begun."""
+    """One storage drill. Its times are seconds since the deletion was sent, or since `finish` started."""
 
-    def __init__(self, ports: DrillPorts, undo: Undo, journal: FileJournal, lease: LeaseLock, tell: Tell) -> None:
-        self._ports = ports
-        self._undo = undo
+    def __init__(
+        self,
+        clients: DrillClients,
+        recovery: DrillRecovery,
+        journal: FileJournal,
+        lease: LeaseLock,
+        on_event: DrillEventCallback,
+    ) -> None:
+        self._clients = clients
+        self._recovery = recovery
         self._journal = journal
         self._lease = lease
-        self._tell = tell
-        self._zero = ports.clock.now()
+        self._on_event = on_event
+        self._started_at = clients.clock.now()
         self._zxid: int | None = None
-        self._begun = False
-        """It may be deleted: from here on nothing stops what brings it back."""
-        self._found = StorageOutcome(undo.name, undo.folder)
+        self._committed = False
+        """Whether the StatefulSet may have been deleted. From then on, nothing may stop its recreation."""
+        self._outcome = StorageOutcome(recovery.name, recovery.folder)
 
     @classmethod
-    def prepared(
-        cls, ports: DrillPorts, reviewed: StorageReview, state: Path, holder: str, place: ClusterContext, tell: Tell
+    def from_review(
+        cls,
+        clients: DrillClients,
+        review: StorageReview,
+        state_dir: Path,
+        holder: str,
+        context: ClusterContext,
+        on_event: DrillEventCallback,
     ) -> StorageDrill:
-        """A new one, with its journal. Raises CannotBegin."""
-        assert reviewed.document is not None, "a review that may go has read it"
-        ensemble, drill = reviewed.ensemble, generate_run_id(ports.clock.timestamp())
-        undo = Undo(
-            state / "drills" / f"{drill}-storage",
+        """Create a new drill with its journal. Raises `RunStartError`."""
+        assert review.document is not None, "a review that may go has read it"
+        ensemble, drill_id = review.ensemble, generate_run_id(clients.clock.timestamp())
+        recovery = DrillRecovery(
+            state_dir / "drills" / f"{drill_id}-storage",
             ensemble.namespace,
             ensemble.name,
             ensemble.key.uid,
-            f"/zktui-drill-{drill}",
-            f"written by zktui before its storage drill {drill}",
+            f"/zktui-drill-{drill_id}",
+            f"written by zktui before its storage drill {drill_id}",
             ensemble.container,
-            place.server,
-            kubectl_for(place, ensemble.namespace),
-            made_by_zktui(reviewed.document),
-            written.manifest_of(reviewed.document),
+            context.server,
+            build_kubectl_prefix(context, ensemble.namespace),
+            is_applied_by_zktui(review.document),
+            storage_recovery.to_manifest(review.document),
         )
-        mine = format_holder(holder, OperationKind.DRILL, drill)
-        lease = LeaseLock(ports.cluster, ports.clock, ensemble.namespace, mine, observations=ports.seen)
-        return cls(ports, undo, _journal(undo.journal), lease, tell)
+        identity = format_holder(holder, OperationKind.DRILL, drill_id)
+        lease = LeaseLock(
+            clients.cluster, clients.clock, ensemble.namespace, identity, observations=clients.lease_observations
+        )
+        return cls(clients, recovery, _open_journal(recovery.journal), lease, on_event)
 
     @classmethod
-    def cut_off(cls, ports: DrillPorts, undo: Undo, holder: str, tell: Tell) -> StorageDrill:
-        """One whose program has died. Raises CannotBegin while that lives."""
-        if undo.under_way:
-            raise RunStartError(f"The drill in {undo.folder} is under way on this machine.", "Wait for its end.")
-        part = len(list(undo.folder.glob("*.jsonl"))) + 1
-        journal = _journal(undo.folder / f"journal.{part}.jsonl")
-        mine = format_holder(holder, OperationKind.DRILL, undo.folder.name.removesuffix("-storage"))
+    def from_interrupted(
+        cls, clients: DrillClients, recovery: DrillRecovery, holder: str, on_event: DrillEventCallback
+    ) -> StorageDrill:
+        """Load a drill whose process has died. Raises `RunStartError` if that process is still running."""
+        if recovery.is_running:
+            raise RunStartError(f"The drill in {recovery.folder} is under way on this machine.", "Wait for its end.")
+        part = len(list(recovery.folder.glob("*.jsonl"))) + 1
+        journal = _open_journal(recovery.folder / f"journal.{part}.jsonl")
+        identity = format_holder(holder, OperationKind.DRILL, recovery.folder.name.removesuffix("-storage"))
         return cls(
-            ports,
-            undo,
+            clients,
+            recovery,
             journal,
-            LeaseLock(ports.cluster, ports.clock, undo.namespace, mine, observations=ports.seen),
-            tell,
+            LeaseLock(
+                clients.cluster, clients.clock, recovery.namespace, identity, observations=clients.lease_observations
+            ),
+            on_event,
         )
 
-    async def carry_out(
-        self, reviewed: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool
-    ) -> StorageOutcome:
-        """Raises CannotBegin as long as nothing was deleted."""
+    async def run(self, review: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool) -> StorageOutcome:
+        """Run the drill. Raises `RunStartError` only if nothing was deleted."""
         try:
             await self._lease.acquire()
-            fresh = await self._again(reviewed, acknowledged, accept_outage=accept_outage)
-            assert fresh.document is not None, "it may go"
-            self._undo = replace(self._undo, manifest=written.manifest_of(fresh.document))
-            written.write(self._undo)
-            await self._leave_mark(fresh)
-            # Once it is deleted it is created again, whoever loses patience meanwhile.
-            swapping = asyncio.ensure_future(self._swap(fresh))
-            return await await_despite_cancellation(swapping)
-        except RunStartError as refused:
-            self._say("refused", refused.message)
+            latest = await self._wait_for_gates(review, acknowledged, accept_outage=accept_outage)
+            assert latest.document is not None, "it may go"
+            self._recovery = replace(self._recovery, manifest=storage_recovery.to_manifest(latest.document))
+            storage_recovery.write_recovery_files(self._recovery)
+            await self._create_test_znode(latest)
+            # Once the StatefulSet is deleted it must be recreated, even if the caller cancels.
+            task = asyncio.ensure_future(self._delete_and_recreate(latest))
+            return await await_despite_cancellation(task)
+        except RunStartError as error:
+            self._emit("refused", error.message)
             raise
         finally:
             await self._lease.release()
             self._journal.close()
 
     async def finish(self) -> StorageOutcome:
-        """Create it again where it is not there, look for what was written, and clear up."""
+        """Recreate the StatefulSet if it is missing, verify the test znode, and clean up."""
         try:
             wait = f"once the lease of the one that was cut off has run out, {LEASE_SECONDS:.0f} s at most"
-            self._say("finish", f"bring the drill of {self._undo.name} to its end, {wait}")
+            self._emit("finish", f"bring the drill of {self._recovery.name} to its end, {wait}")
             await self._lease.acquire()
-            self._zero = self._ports.clock.now()
-            if written.cleared(self._undo):
-                written.over(self._undo)
-            read = await self._read()
-            if isinstance(read, Rejection) and read.is_not_found:
-                self._begun = True
-                await self._create()
-            elif not isinstance(read, Success):
-                raise RunStartError(f"{self._undo.name} can't be read: {failure_reason(read)}.", "Look again later.")
-            elif get_text(read.value, "metadata", "uid") == self._undo.uid:
-                return await self._not_deleted()
+            self._started_at = self._clients.clock.now()
+            if storage_recovery.is_cleared(self._recovery):
+                storage_recovery.mark_finished(self._recovery)
+            reply = await self._read_statefulset()
+            if isinstance(reply, Rejection) and reply.is_not_found:
+                self._committed = True
+                await self._recreate()
+            elif not isinstance(reply, Success):
+                raise RunStartError(
+                    f"{self._recovery.name} can't be read: {failure_reason(reply)}.", "Look again later."
+                )
+            elif get_text(reply.value, "metadata", "uid") == self._recovery.uid:
+                return await self._finish_without_deletion()
             else:
-                self._say("note", f"{self._undo.name} is there again")
-            return await self._look_for_data(marked=not written.cleared(self._undo))
+                self._emit("note", f"{self._recovery.name} is there again")
+            return await self._verify_data(has_test_znode=not storage_recovery.is_cleared(self._recovery))
         finally:
             await self._lease.release()
             self._journal.close()
 
-    async def _not_deleted(self) -> StorageOutcome:
-        """It was cut off before it had deleted anything: what it has written is all there is to clear up."""
-        self._say("note", f"{self._undo.name} was not deleted")
-        return await self._look_for_data(marked=False)
+    async def _finish_without_deletion(self) -> StorageOutcome:
+        """Finish a drill that was interrupted before the deletion, so that only its test znode needs cleaning up."""
+        self._emit("note", f"{self._recovery.name} was not deleted")
+        return await self._verify_data(has_test_znode=False)
 
-    # --- before ---------------------------------------------------------------------------------------------------
+    # --- preparation ---
 
-    async def _again(
-        self, reviewed: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool
+    async def _wait_for_gates(
+        self, review: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool
     ) -> StorageReview:
-        """Wait until every gate is open, and return the review of that moment. Raises CannotBegin."""
-        monitor, fresh = create_monitor(self._ports, reviewed.ensemble), reviewed
+        """Wait until every gate is open, and return the review from that moment. Raises `RunStartError`."""
+        monitor, latest = create_monitor(self._clients, review.ensemble), review
 
         async def read_gates() -> Sequence[Gate]:
-            nonlocal fresh
-            fresh = await evaluate(
-                self._ports, monitor, self._lease, orphan=reviewed.orphan, accept_outage=accept_outage
+            nonlocal latest
+            latest = await evaluate_storage_drill(
+                self._clients, monitor, self._lease, orphan=review.orphan, accept_outage=accept_outage
             )
-            if not fresh.go:
-                raise RunStartError(f"Not now: {fresh.refusals[0]}.", "Nothing was deleted.")
-            require_acknowledged(fresh.findings, acknowledged)
-            return [gate for gate in fresh.gates if not gate.is_open][:1]  # The members' gates repeat each other.
+            if not latest.can_start:
+                raise RunStartError(f"Not now: {latest.blockers[0]}.", "Nothing was deleted.")
+            require_acknowledged(latest.findings, acknowledged)
+            return [gate for gate in latest.gates if not gate.is_open][:1]  # The members' gates repeat each other.
 
-        await monitor.wait_for_gates(self._lease, read_gates, lambda text: self._say("wait", text))
-        return fresh
+        await monitor.wait_for_gates(self._lease, read_gates, lambda text: self._emit("wait", text))
+        return latest
 
-    async def _leave_mark(self, fresh: StorageReview) -> None:
-        undo = self._undo
-        self._say("mark", f"create {undo.path} through {fresh.pods[0].name}")
-        made = await self._ports.rounds.create(fresh.ensemble, fresh.pods[0], undo.path, undo.data.encode())
-        if not isinstance(made, Success):
-            await self._remove_mark(fresh.ensemble, fresh.pods)
-            written.over(undo)
+    async def _create_test_znode(self, review: StorageReview) -> None:
+        recovery = self._recovery
+        self._emit("mark", f"create {recovery.path} through {review.pods[0].name}")
+        reply = await self._clients.write_checker.create(
+            review.ensemble, review.pods[0], recovery.path, recovery.data.encode()
+        )
+        if not isinstance(reply, Success):
+            await self._delete_test_znode(review.ensemble, review.pods)
+            storage_recovery.mark_finished(recovery)
             raise RunStartError(
-                f"Nothing can be written to be found again: {failure_reason(made)}.", "Nothing was deleted."
+                f"Nothing can be written to be found again: {failure_reason(reply)}.", "Nothing was deleted."
             )
-        self._zxid = int(made.value.zxid)
-        self._say("mark", f"it was acknowledged with zxid {made.value.zxid}")
+        self._zxid = int(reply.value.zxid)
+        self._emit("mark", f"it was acknowledged with zxid {reply.value.zxid}")
 
-    # --- deleted, and created again -------------------------------------------------------------------------------
+    # --- deletion and recreation ---
 
-    async def _swap(self, fresh: StorageReview) -> StorageOutcome:
-        undo = self._undo
-        how = "its pods stay" if fresh.orphan else "its pods go with it"
-        self._say("delete", f"delete StatefulSet {undo.name} ({how}); the way back: {undo.folder / written.BY_HAND}")
-        self._begun = True
-        self._zero = self._ports.clock.now()
-        reply = await self._ports.objects.delete(
-            STATEFULSETS, undo.namespace, undo.name, uid=undo.uid, orphan=fresh.orphan
+    async def _delete_and_recreate(self, review: StorageReview) -> StorageOutcome:
+        recovery = self._recovery
+        cascade_note = "its pods stay" if review.orphan else "its pods go with it"
+        self._emit(
+            "delete",
+            f"delete StatefulSet {recovery.name} ({cascade_note}); the way back: {recovery.folder / storage_recovery.INSTRUCTIONS_FILE}",
+        )
+        self._committed = True
+        self._started_at = self._clients.clock.now()
+        reply = await self._clients.objects.delete(
+            STATEFULSETS, recovery.namespace, recovery.name, uid=recovery.uid, orphan=review.orphan
         )
         if isinstance(reply, Rejection) and not reply.is_not_found:
-            await self._remove_mark(fresh.ensemble, fresh.pods)
-            written.over(undo)
+            await self._delete_test_znode(review.ensemble, review.pods)
+            storage_recovery.mark_finished(recovery)
             raise RunStartError(f"It was not deleted: {reply.message}.", "Nothing was changed.")
-        if not await self._is_gone(fresh.ensemble, () if fresh.orphan else fresh.pods):
-            self._say("note", f"it, or a pod of it, is still there after {GONE:.0f} s")
-        await self._create()
-        return await self._look_for_data(expected=fresh.pods if fresh.orphan else ())
+        if not await self._wait_for_deletion(review.ensemble, () if review.orphan else review.pods):
+            self._emit("note", f"it, or a pod of it, is still there after {DELETION_TIMEOUT:.0f} s")
+        await self._recreate()
+        return await self._verify_data(expected_pods=review.pods if review.orphan else ())
 
-    async def _is_gone(self, ensemble: Ensemble, pods: tuple[Pod, ...]) -> bool:
-        """It and, where they go with it, its pods."""
-        while self._since() < GONE:
-            await self._keep()
-            read = await self._read()
-            if isinstance(read, Rejection) and read.is_not_found:
+    async def _wait_for_deletion(self, ensemble: Ensemble, pods: tuple[Pod, ...]) -> bool:
+        """Return whether the StatefulSet and the given pods were deleted within `DELETION_TIMEOUT`."""
+        while self._get_elapsed() < DELETION_TIMEOUT:
+            await self._renew_lease()
+            reply = await self._read_statefulset()
+            if isinstance(reply, Rejection) and reply.is_not_found:
                 selector = str(ensemble.statefulset.selector or "")
-                listed = await self._ports.cluster.list_pods(self._undo.namespace, selector)
-                uids = {p.uid for p in listed.value} if isinstance(listed, Success) else None
+                pods_reply = await self._clients.cluster.list_pods(self._recovery.namespace, selector)
+                uids = {p.uid for p in pods_reply.value} if isinstance(pods_reply, Success) else None
                 if uids is not None and not any(p.uid in uids for p in pods):
-                    self._found = replace(self._found, gone=self._since())
-                    self._say(
-                        "gone", f"{self._undo.name} is gone{' with its pods' if pods else ''}", seconds=self._found.gone
+                    self._outcome = replace(self._outcome, deleted=self._get_elapsed())
+                    self._emit(
+                        "gone",
+                        f"{self._recovery.name} is gone{' with its pods' if pods else ''}",
+                        seconds=self._outcome.deleted,
                     )
                     return True
-            await self._ports.clock.sleep(STEP)
+            await self._clients.clock.sleep(POLL_INTERVAL)
         return False
 
-    async def _create(self) -> None:
-        """As it was. A creation whose outcome is not known is looked at before it is sent again."""
-        undo = self._undo
-        for _ in range(TRIES):
-            self._say("create", f"create StatefulSet {undo.name} again, as it was")
-            reply = await self._send(undo.manifest)
+    async def _recreate(self) -> None:
+        """Recreate the StatefulSet from its manifest. After a failed attempt, read it before trying again."""
+        recovery = self._recovery
+        for _ in range(MAX_CREATE_ATTEMPTS):
+            self._emit("create", f"create StatefulSet {recovery.name} again, as it was")
+            reply = await self._send_manifest(recovery.manifest)
             if isinstance(reply, Success) or (isinstance(reply, Rejection) and reply.reason == "AlreadyExists"):
                 break
-            self._say("reply", f"it was not created: {failure_reason(reply)}")
-            await self._ports.clock.sleep(STEP * 4)
-            if isinstance(await self._read(), Success):
+            self._emit("reply", f"it was not created: {failure_reason(reply)}")
+            await self._clients.clock.sleep(POLL_INTERVAL * 4)
+            if isinstance(await self._read_statefulset(), Success):
                 break
         else:
-            self._found = replace(self._found, why=f"{undo.name} could not be created again: see {undo.folder}")
+            self._outcome = replace(
+                self._outcome, error=f"{recovery.name} could not be created again: see {recovery.folder}"
+            )
             return
-        self._found = replace(self._found, applied=self._since())
-        self._say("applied", f"{undo.name} is there again", seconds=self._found.applied)
+        self._outcome = replace(self._outcome, recreated=self._get_elapsed())
+        self._emit("applied", f"{recovery.name} is there again", seconds=self._outcome.recreated)
 
-    async def _send(self, manifest: Document) -> Reply[Document]:
-        """By apply where its fields were zktui's own, so that they are so again; else it is created, so that what
-        `kubectl apply` had noted down in it stays true."""
-        if self._undo.applied:
-            return await self._ports.objects.apply(STATEFULSETS, manifest)
-        return await self._ports.objects.create(STATEFULSETS, manifest)
+    async def _send_manifest(self, manifest: Document) -> Reply[Document]:
+        """Use server-side apply if zktui managed the fields, so that it does again.
 
-    # --- after ----------------------------------------------------------------------------------------------------
+        Otherwise create the object, so that the annotation from `kubectl apply` stays accurate.
+        """
+        if self._recovery.applied:
+            return await self._clients.objects.apply(STATEFULSETS, manifest)
+        return await self._clients.objects.create(STATEFULSETS, manifest)
 
-    async def _look_for_data(self, expected: tuple[Pod, ...] = (), *, marked: bool = True) -> StorageOutcome:
-        """`expected` pods have to be those of before. Where it is not `marked`, there may be nothing to find."""
-        if self._found.why:
-            self._say("result", self._found.why, well=False)
-            return self._found
-        ensemble, pods = await self._until_whole()
+    # --- verification ---
+
+    async def _verify_data(self, expected_pods: tuple[Pod, ...] = (), *, has_test_znode: bool = True) -> StorageOutcome:
+        """Wait for the members, check the test znode through each, and clean up.
+
+        `expected_pods` should not have been recreated. Without `has_test_znode`, the znode may be absent and is not
+        checked.
+        """
+        if self._outcome.error:
+            self._emit("result", self._outcome.error, well=False)
+            return self._outcome
+        ensemble, pods = await self._wait_for_recovery()
         if ensemble is None:
-            why = f"{self._undo.name} was not whole within {WHOLE:.0f} s: see {self._undo.folder}"
-            self._found = replace(self._found, why=why)
-            self._say("result", why, well=False)
-            return self._found
-        other = [p.name for p in pods if expected and p.uid not in {e.uid for e in expected}]
-        if other:
-            self._say("note", f"{', '.join(other)} was recreated, though its pods were to stay")
-        found: list[str] = []
+            reason = f"{self._recovery.name} was not whole within {RECOVERY_TIMEOUT:.0f} s: see {self._recovery.folder}"
+            self._outcome = replace(self._outcome, error=reason)
+            self._emit("result", reason, well=False)
+            return self._outcome
+        recreated = [p.name for p in pods if expected_pods and p.uid not in {e.uid for e in expected_pods}]
+        if recreated:
+            self._emit("note", f"{', '.join(recreated)} was recreated, though its pods were to stay")
+        verified: list[str] = []
         missing: list[str] = []
         for pod in pods:
-            why = await self._lacks(ensemble, pod) if marked else ""
-            missing.extend([f"{pod.name}: {why}"] if why else [])
-            found.extend([] if why else [pod.name])
-            if marked:
-                self._say("data", f"{pod.name} {'has not what was written: ' + why if why else 'has what was written'}")
-        self._found = replace(self._found, found=tuple(found), missing=tuple(missing), looked=marked)
-        if not missing and await self._remove_mark(ensemble, pods):
-            written.over(self._undo)
-        told = "the data is there" if marked else "nothing was left to find"
-        self._say("result", told if self._found.well else "not all of it is there", well=self._found.well)
-        return self._found
+            reason = await self._find_data_error(ensemble, pod) if has_test_znode else ""
+            missing.extend([f"{pod.name}: {reason}"] if reason else [])
+            verified.extend([] if reason else [pod.name])
+            if has_test_znode:
+                self._emit(
+                    "data", f"{pod.name} {'has not what was written: ' + reason if reason else 'has what was written'}"
+                )
+        self._outcome = replace(
+            self._outcome, verified=tuple(verified), missing=tuple(missing), data_checked=has_test_znode
+        )
+        if not missing and await self._delete_test_znode(ensemble, pods):
+            storage_recovery.mark_finished(self._recovery)
+        message = "the data is there" if has_test_znode else "nothing was left to find"
+        self._emit(
+            "result", message if self._outcome.succeeded else "not all of it is there", well=self._outcome.succeeded
+        )
+        return self._outcome
 
-    async def _lacks(self, ensemble: Ensemble, pod: Pod) -> str:
-        reply = await self._ports.rounds.read(ensemble, pod, self._undo.path)
+    async def _find_data_error(self, ensemble: Ensemble, pod: Pod) -> str:
+        reply = await self._clients.write_checker.read(ensemble, pod, self._recovery.path)
         if not isinstance(reply, Success):
             return failure_reason(reply)
-        if reply.value.data != self._undo.data.encode():
+        if reply.value.data != self._recovery.data.encode():
             return "it holds something else"
-        other = self._zxid is not None and int(reply.value.zxid) != self._zxid
-        return f"it was made by another transaction (zxid {reply.value.zxid})" if other else ""
+        zxid_differs = self._zxid is not None and int(reply.value.zxid) != self._zxid
+        return f"it was made by another transaction (zxid {reply.value.zxid})" if zxid_differs else ""
 
-    async def _until_whole(self) -> tuple[Ensemble | None, tuple[Pod, ...]]:
+    async def _wait_for_recovery(self) -> tuple[Ensemble | None, tuple[Pod, ...]]:
         """Wait until every member of the StatefulSet that exists now passes the rejoin check."""
-        deadline = self._ports.clock.now() + WHOLE
+        deadline = self._clients.clock.now() + RECOVERY_TIMEOUT
         monitor: MemberMonitor | None = None
         async with AsyncExitStack() as stack:
-            while self._ports.clock.now() < deadline:
-                await self._keep()
-                owner = await self._ports.cluster.get_statefulset(self._undo.namespace, self._undo.name)
+            while self._clients.clock.now() < deadline:
+                await self._renew_lease()
+                owner = await self._clients.cluster.get_statefulset(self._recovery.namespace, self._recovery.name)
                 ensemble = detect_ensemble(owner.value) if isinstance(owner, Success) else None
                 if ensemble is not None:
                     if monitor is None or monitor.ensemble.key != ensemble.key:
-                        monitor = create_monitor(self._ports, ensemble)
-                        await stack.enter_async_context(monitor.reporting_causes(lambda text: self._say("note", text)))
+                        monitor = create_monitor(self._clients, ensemble)
+                        await stack.enter_async_context(monitor.reporting_causes(lambda text: self._emit("note", text)))
                     pods = (await monitor.poll()).get_member_pods(ensemble)
-                    if len(pods) == get_replicas(self._undo.manifest) and monitor.have_all_rejoined():
-                        self._found = replace(self._found, whole=self._since())
-                        self._say("whole", f"all {len(pods)} members serve", seconds=self._found.whole)
+                    if len(pods) == get_replicas(self._recovery.manifest) and monitor.have_all_rejoined():
+                        self._outcome = replace(self._outcome, recovered=self._get_elapsed())
+                        self._emit("whole", f"all {len(pods)} members serve", seconds=self._outcome.recovered)
                         return ensemble, tuple(sorted(pods, key=lambda pod: pod.name))
-                await self._ports.clock.sleep(STEP)
+                await self._clients.clock.sleep(POLL_INTERVAL)
         return None, ()
 
-    async def _remove_mark(self, ensemble: Ensemble, pods: tuple[Pod, ...]) -> bool:
+    async def _delete_test_znode(self, ensemble: Ensemble, pods: tuple[Pod, ...]) -> bool:
         for pod in pods:
-            reply = await self._ports.rounds.delete(ensemble, pod, self._undo.path)
+            reply = await self._clients.write_checker.delete(ensemble, pod, self._recovery.path)
             if isinstance(reply, Success):
-                self._say(written.CLEARED, f"{self._undo.path} is deleted")
+                self._emit(storage_recovery.CLEARED_EVENT, f"{self._recovery.path} is deleted")
                 return True
-        self._say("note", f"{self._undo.path} could not be deleted")
+        self._emit("note", f"{self._recovery.path} could not be deleted")
         return False
 
-    # --- small things ---------------------------------------------------------------------------------------------
+    # --- helpers ---
 
-    async def _read(self) -> Reply[Document]:
-        return await self._ports.objects.read(STATEFULSETS, self._undo.namespace, self._undo.name)
+    async def _read_statefulset(self) -> Reply[Document]:
+        return await self._clients.objects.read(STATEFULSETS, self._recovery.namespace, self._recovery.name)
 
-    async def _keep(self) -> None:
+    async def _renew_lease(self) -> None:
         if self._lease.lease is None:
             return
         try:
             await self._lease.renew()
-        except RunStartError as lost:
-            self._say("note", lost.message)  # what was begun is ended all the same
+        except RunStartError as error:
+            self._emit("note", error.message)  # a started drill is finished regardless
 
-    def _since(self) -> float:
-        return self._ports.clock.now() - self._zero
+    def _get_elapsed(self) -> float:
+        return self._clients.clock.now() - self._started_at
 
-    def _say(self, kind: str, text: str, **data: str | float | bool | None) -> None:
-        """Raises CannotBegin where it can't be kept, as long as nothing was begun."""
-        event = JournalEvent(0, self._ports.clock.timestamp(), kind, text, data=dict(data))
+    def _emit(self, kind: str, text: str, **data: str | float | bool | None) -> None:
+        """Journal an event and pass it to the callback. A journal error raises `RunStartError` only before the
+        deletion.
+        """
+        event = JournalEvent(0, self._clients.clock.timestamp(), kind, text, data=dict(data))
         try:
             event = self._journal.append(event)
         except JournalError as error:
-            if not self._begun:
+            if not self._committed:
                 raise RunStartError(str(error), "Nothing was deleted.") from error
-        self._tell(event)
+        self._on_event(event)
 
 
-def _journal(path: Path) -> FileJournal:
+def _open_journal(path: Path) -> FileJournal:
     try:
         return FileJournal(path)
     except JournalError as error:

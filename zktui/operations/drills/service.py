@@ -1,4 +1,4 @@
-"""Where drills are reviewed and begun: the one thing that front ends need of this package."""
+"""The service through which front ends review and run drills. They need nothing else from this package."""
 
 from __future__ import annotations
 
@@ -8,100 +8,122 @@ from zktui.core.interfaces import ClusterContext
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.blockers import require_acknowledged
 from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
-from zktui.operations.drills import kill_process as process
-from zktui.operations.drills import storage_review as storage
+from zktui.operations.drills import kill_process, storage_review
 from zktui.operations.drills.kill_process import ProcessDrill
-from zktui.operations.drills.model import DrillPorts, ProcessOutcome, ProcessReview, StorageOutcome, StorageReview, Tell
+from zktui.operations.drills.model import (
+    DrillClients,
+    DrillEventCallback,
+    ProcessOutcome,
+    ProcessReview,
+    StorageOutcome,
+    StorageReview,
+)
 from zktui.operations.drills.recreate_statefulset import StorageDrill
-from zktui.operations.drills.storage_recovery import Undo, unfinished
+from zktui.operations.drills.storage_recovery import DrillRecovery, list_unfinished_drills
 
 
-class Drills:
-    """Reviews drills and carries them out. Each is followed to its end before its method returns."""
+class DrillService:
+    """Reviews and runs drills. A method that runs a drill returns only when the drill has ended."""
 
     def __init__(
         self,
-        ports: DrillPorts,
+        clients: DrillClients,
         *,
-        state_folder: Path,
+        state_dir: Path,
         holder: str,
         read_only: bool,
         read_only_reason: str = READ_ONLY_REASON,
-        place: ClusterContext,
+        context: ClusterContext,
     ) -> None:
-        """`holder` is who the lease will name; what is kept of drills goes to `state_folder`/drills. `place` makes the
-        kubectl lines for this very cluster."""
-        self._ports = ports
-        self._folder = state_folder
+        """Create the service. `holder` identifies the user in the Lease, and drill files go to `state_dir`/drills.
+
+        `context` is used to build kubectl commands for this cluster.
+        """
+        self._clients = clients
+        self._state_dir = state_dir
         self._holder = holder
-        self._place = place
+        self._context = context
         self.read_only = read_only
         self.read_only_reason = read_only_reason
 
     async def review_process(self, ensemble: Ensemble, member: str) -> ProcessReview:
-        """Whether this member's server could be ended now. Changes and raises nothing."""
-        return await process.review(self._ports, ensemble, member)
+        """Check whether this member's server can be killed now. This changes nothing and never raises."""
+        return await kill_process.review_process_drill(self._clients, ensemble, member)
 
-    async def process(
-        self, reviewed: ProcessReview, typed: str, tell: Tell, *, acknowledged: frozenset[str] = frozenset()
+    async def run_process_drill(
+        self,
+        review: ProcessReview,
+        confirmation: str,
+        on_event: DrillEventCallback,
+        *,
+        acknowledged: frozenset[str] = frozenset(),
     ) -> ProcessOutcome:
-        """End it, and follow it until it is back. Every gate is asked again before; those that wait are waited for.
+        """Kill the server, and monitor it until it rejoins. The gates are checked again first, and awaited if
+        necessary.
 
-        Raises CannotBegin (nothing was done), ReadOnlyError, WordMissing when `typed` is not the review's word.
+        Raises `RunStartError` if nothing was done, `ReadOnlyError`, or `ConfirmationMissingError` if `confirmation`
+        does not match the review's.
         """
-        self._may(typed, reviewed.word)
-        require_acknowledged(reviewed.findings, acknowledged)
-        if not reviewed.go:
-            gate = next(iter(reviewed.blocked), None)
-            why = reviewed.refusals[0] if reviewed.refusals else gate.evidence if gate is not None else ""
-            raise RunStartError(f"Not now: {why}.", gate.remedy if gate is not None else "")
-        return await ProcessDrill(self._ports, reviewed, self._folder, self._holder, tell, acknowledged).carry_out()
+        self._require_allowed(confirmation, review.confirmation)
+        require_acknowledged(review.findings, acknowledged)
+        if not review.can_start:
+            gate = next(iter(review.blocked_gates), None)
+            reason = review.blockers[0] if review.blockers else gate.evidence if gate is not None else ""
+            raise RunStartError(f"Not now: {reason}.", gate.remedy if gate is not None else "")
+        return await ProcessDrill(self._clients, review, self._state_dir, self._holder, on_event, acknowledged).run()
 
     async def review_storage(
         self, ensemble: Ensemble, *, orphan: bool = True, accept_outage: bool = False
     ) -> StorageReview:
-        """Whether its StatefulSet could be deleted and applied again now. Changes and raises nothing."""
-        return await storage.review(self._ports, ensemble, orphan=orphan, accept_outage=accept_outage)
+        """Check whether the StatefulSet can be deleted and recreated now. This changes nothing and never raises."""
+        return await storage_review.review_storage_drill(
+            self._clients, ensemble, orphan=orphan, accept_outage=accept_outage
+        )
 
-    async def storage(
+    async def run_storage_drill(
         self,
-        reviewed: StorageReview,
-        typed: str,
-        tell: Tell,
+        review: StorageReview,
+        confirmation: str,
+        on_event: DrillEventCallback,
         *,
         accept_outage: bool = False,
         acknowledged: frozenset[str] = frozenset(),
     ) -> StorageOutcome:
-        """Delete it, create it again, find the data. The way back is on disk before anything is deleted, and once it is
-        deleted a cancellation waits until it is there again.
+        """Delete the StatefulSet, recreate it, and verify its data.
 
-        Raises CannotBegin (nothing was deleted), ReadOnlyError, WordMissing.
+        The recovery files are on disk before the deletion. After the deletion, a cancellation waits until the
+        StatefulSet exists again. Raises `RunStartError` if nothing was deleted, `ReadOnlyError`, or
+        `ConfirmationMissingError`.
         """
-        self._may(typed, reviewed.word)
-        if not reviewed.go:
-            raise RunStartError(f"Not now: {reviewed.refusals[0]}.", "Nothing was deleted.")
-        require_acknowledged(reviewed.findings, acknowledged)
-        key = reviewed.ensemble.key
-        other = next((u for u in self.unfinished() if (u.namespace, u.name) == (key.namespace, key.name)), None)
-        if other is not None:
-            raise RunStartError(f"An earlier drill of it was interrupted: {other.folder}.", other.finish)
-        drill = StorageDrill.prepared(self._ports, reviewed, self._folder, self._holder, self._place, tell)
-        return await drill.carry_out(reviewed, acknowledged, accept_outage=accept_outage)
+        self._require_allowed(confirmation, review.confirmation)
+        if not review.can_start:
+            raise RunStartError(f"Not now: {review.blockers[0]}.", "Nothing was deleted.")
+        require_acknowledged(review.findings, acknowledged)
+        key = review.ensemble.key
+        interrupted = next(
+            (u for u in self.list_unfinished() if (u.namespace, u.name) == (key.namespace, key.name)), None
+        )
+        if interrupted is not None:
+            raise RunStartError(
+                f"An earlier drill of it was interrupted: {interrupted.folder}.", interrupted.finish_command
+            )
+        drill = StorageDrill.from_review(self._clients, review, self._state_dir, self._holder, self._context, on_event)
+        return await drill.run(review, acknowledged, accept_outage=accept_outage)
 
-    def unfinished(self) -> tuple[Undo, ...]:
-        """Storage drills of this cluster that were cut off, oldest first. Reads the state folder; raises nothing."""
-        return unfinished(self._folder, self._place)
+    def list_unfinished(self) -> tuple[DrillRecovery, ...]:
+        """Return this cluster's interrupted storage drills from the state directory, oldest first. Never raises."""
+        return list_unfinished_drills(self._state_dir, self._context)
 
-    async def finish(self, which: Undo, tell: Tell) -> StorageOutcome:
-        """Bring one to its end: create the StatefulSet where it is not there, find the data, clear up.
+    async def finish(self, recovery: DrillRecovery, on_event: DrillEventCallback) -> StorageOutcome:
+        """Finish an interrupted drill: recreate the StatefulSet if it is missing, verify the data, and clean up.
 
-        Raises CannotBegin and ReadOnlyError.
+        Raises `RunStartError` or `ReadOnlyError`.
         """
-        self._may("", "")
-        return await StorageDrill.cut_off(self._ports, which, self._holder, tell).finish()
+        self._require_allowed("", "")
+        return await StorageDrill.from_interrupted(self._clients, recovery, self._holder, on_event).finish()
 
-    def _may(self, typed: str, word: str) -> None:
+    def _require_allowed(self, confirmation: str, expected: str) -> None:
         if self.read_only:
             raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
-        if typed != word:
-            raise ConfirmationMissingError(f"Not done: type {word}.", "Nothing was changed.")
+        if confirmation != expected:
+            raise ConfirmationMissingError(f"Not done: type {expected}.", "Nothing was changed.")

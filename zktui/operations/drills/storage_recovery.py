@@ -1,7 +1,7 @@
-"""The written way back of a storage drill: on disk before anything is deleted, in words that a person can type.
+"""The recovery files of a storage drill, which are written before the deletion and include the manual steps.
 
-A folder for each drill, `drills/ID-storage` under the state folder: statefulset.json (as it was, ready for kubectl),
-BY-HAND.txt, drill.json (for the program), the journal, and once the drill is over, `over`.
+Each drill has a directory `drills/ID-storage` in the state directory. It holds statefulset.json (the original manifest,
+ready for kubectl), BY-HAND.txt, drill.json (for zktui), the journal, and `over` once the drill has ended.
 """
 
 from __future__ import annotations
@@ -24,12 +24,18 @@ from zktui.core.kube.unstructured import Document, dump_json, get_bool, get_mapp
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
 
-MANIFEST, BY_HAND, RECORD, JOURNAL, OVER = "statefulset.json", "BY-HAND.txt", "drill.json", "journal.jsonl", "over"
-REHEARSAL = "zktui-demo"
-"""Context of the embedded cluster."""
-CLEARED = "cleared"
-"""Kind of the event by which a drill says that nothing of it is left."""
-OF_THE_SERVER = (
+MANIFEST_FILE, INSTRUCTIONS_FILE, RECORD_FILE, JOURNAL_FILE, FINISHED_FILE = (
+    "statefulset.json",
+    "BY-HAND.txt",
+    "drill.json",
+    "journal.jsonl",
+    "over",
+)
+DEMO_CONTEXT = "zktui-demo"
+"""The context name of the demo cluster."""
+CLEARED_EVENT = "cleared"
+"""The kind of the journal event that records that the drill has cleaned up."""
+SERVER_SET_METADATA = (
     "uid",
     "resourceVersion",
     "generation",
@@ -41,176 +47,177 @@ OF_THE_SERVER = (
 )
 
 
-class Undo(Struct, frozen=True):
-    """What it takes to bring a storage drill to its end."""
+class DrillRecovery(Struct, frozen=True):
+    """Everything that is needed to finish an interrupted storage drill."""
 
     folder: Path
     namespace: str
     name: str
     uid: str
-    """Of the StatefulSet that was deleted."""
+    """The UID of the deleted StatefulSet."""
     path: str
-    """The znode that was written."""
+    """The path of the test znode."""
     data: str
     container: str
     server: str
-    """The API server, so that another cluster's drill is not taken for one of this."""
+    """The API server's address, which distinguishes the drills of different clusters."""
     kubectl: tuple[str, ...]
-    """How a kubectl line for this cluster begins."""
+    """The start of a kubectl command for this cluster."""
     applied: bool
-    """Its fields were zktui's own by server-side apply, and are to be so again."""
+    """Whether zktui managed the fields through server-side apply, and must do so again."""
     manifest: Document
 
     @property
     def journal(self) -> Path:
-        return self.folder / JOURNAL
+        return self.folder / JOURNAL_FILE
 
     @property
-    def under_way(self) -> bool:
-        """A program on this machine is at it."""
+    def is_running(self) -> bool:
+        """Whether a process on this machine is running the drill."""
         return self.journal.exists() and has_live_writer(self.journal)
 
     @property
-    def reach(self) -> ConnectionFlags:
-        """The way to its cluster, as the kubectl lines take it."""
-        words = dict(itertools.pairwise(self.kubectl))
-        merged = next((word for word in self.kubectl if word.startswith("KUBECONFIG=")), "")
-        config = words.get("--kubeconfig", merged.removeprefix("KUBECONFIG="))
-        return ConnectionFlags(words.get("--context", ""), config, "")
+    def connection_flags(self) -> ConnectionFlags:
+        """The flags that reach the drill's cluster, taken from `kubectl`."""
+        flags = dict(itertools.pairwise(self.kubectl))
+        merged = next((arg for arg in self.kubectl if arg.startswith("KUBECONFIG=")), "")
+        kubeconfig = flags.get("--kubeconfig", merged.removeprefix("KUBECONFIG="))
+        return ConnectionFlags(flags.get("--context", ""), kubeconfig, "")
 
     @property
-    def finish(self) -> str:
-        """The line that ends it, from the shell that this was started in."""
+    def finish_command(self) -> str:
+        """The command that finishes the drill from the shell in which zktui was started."""
         return command_hints.format_zktui("drill", "storage", "--finish", namespace=self.namespace)
 
-    def lines(self) -> tuple[str, ...]:
-        """What a person types to end it by hand, in this order."""
+    def format_manual_commands(self) -> tuple[str, ...]:
+        """Return the commands that finish the drill manually, in order."""
         kubectl = shlex.join(self.kubectl)
         member = f"{self.name}-0 -c {self.container} --"
-        again = "apply --server-side --field-manager=zktui" if self.applied else "create --save-config=false"
+        recreate = "apply --server-side --field-manager=zktui" if self.applied else "create --save-config=false"
         return (
             f"{kubectl} get statefulset {self.name}",
-            f"{kubectl} {again} -f {shlex.quote(str(self.folder / MANIFEST))}",
+            f"{kubectl} {recreate} -f {shlex.quote(str(self.folder / MANIFEST_FILE))}",
             f"{kubectl} rollout status statefulset/{self.name}",
             f"{kubectl} exec {member} zkCli.sh get {self.path}",
             f"{kubectl} exec {member} zkCli.sh delete {self.path}",
-            f"touch {shlex.quote(str(self.folder / OVER))}",
+            f"touch {shlex.quote(str(self.folder / FINISHED_FILE))}",
         )
 
 
-def manifest_of(document: Document) -> Document:
-    """The object as it would be created: without what the server adds."""
-    metadata = {k: v for k, v in get_mapping(document, "metadata").items() if k not in OF_THE_SERVER}
-    kept = {k: v for k, v in document.items() if k != "status"}
-    return {"apiVersion": "apps/v1", "kind": "StatefulSet", **kept, "metadata": metadata}
+def to_manifest(document: Document) -> Document:
+    """Return the object as it would be created, without the fields that the API server adds."""
+    metadata = {k: v for k, v in get_mapping(document, "metadata").items() if k not in SERVER_SET_METADATA}
+    body = {k: v for k, v in document.items() if k != "status"}
+    return {"apiVersion": "apps/v1", "kind": "StatefulSet", **body, "metadata": metadata}
 
 
-def write(undo: Undo) -> None:
-    """Durably, and for the user alone. Raises CannotBegin; then nothing may be deleted."""
-    get, create, status, found, delete, over = undo.lines()
-    finish = undo.reach.format_zktui("drill", "storage", "--finish", namespace=undo.namespace)
-    by_hand = (
-        f"zktui deleted the StatefulSet {undo.namespace}/{undo.name} for a drill, to create it again at once.\n"
+def write_recovery_files(recovery: DrillRecovery) -> None:
+    """Write the files durably, readable only by the user. After a `RunStartError`, nothing may be deleted."""
+    get, create, status, read_znode, delete_znode, touch = recovery.format_manual_commands()
+    finish = recovery.connection_flags.format_zktui("drill", "storage", "--finish", namespace=recovery.namespace)
+    instructions = (
+        f"zktui deleted the StatefulSet {recovery.namespace}/{recovery.name} for a drill, to create it again at once.\n"
         f"If you read this because that drill was cut off, {finish} ends it; or by hand:\n\n"
         f"Is it there?\n  {get}\n\nIf it is not, create it again as it was:\n  {create}\n  {status}\n\n"
-        f"What was written before ({undo.data!r}), and away with it:\n  {found}\n  {delete}\n\n"
-        f"So that zktui does not remind you of it any more:\n  {over}\n"
+        f"What was written before ({recovery.data!r}), and away with it:\n  {read_znode}\n  {delete_znode}\n\n"
+        f"So that zktui does not remind you of it any more:\n  {touch}\n"
     )
     record = {
-        "namespace": undo.namespace,
-        "name": undo.name,
-        "uid": undo.uid,
-        "path": undo.path,
-        "data": undo.data,
-        "container": undo.container,
-        "server": undo.server,
-        "kubectl": list(undo.kubectl),
-        "applied": undo.applied,
+        "namespace": recovery.namespace,
+        "name": recovery.name,
+        "uid": recovery.uid,
+        "path": recovery.path,
+        "data": recovery.data,
+        "container": recovery.container,
+        "server": recovery.server,
+        "kubectl": list(recovery.kubectl),
+        "applied": recovery.applied,
     }
     try:
-        undo.folder.mkdir(parents=True, mode=0o700, exist_ok=True)
-        _durably(undo.folder / MANIFEST, dump_json(undo.manifest, indent=2) + "\n")
-        _durably(undo.folder / BY_HAND, by_hand)
-        _durably(undo.folder / RECORD, dump_json(record, indent=2) + "\n")
-        for folder in (undo.folder, undo.folder.parent):
+        recovery.folder.mkdir(parents=True, mode=0o700, exist_ok=True)
+        _write_durably(recovery.folder / MANIFEST_FILE, dump_json(recovery.manifest, indent=2) + "\n")
+        _write_durably(recovery.folder / INSTRUCTIONS_FILE, instructions)
+        _write_durably(recovery.folder / RECORD_FILE, dump_json(record, indent=2) + "\n")
+        for folder in (recovery.folder, recovery.folder.parent):
             _sync_folder(folder)
     except OSError as error:
-        why = f"The way back can't be written to {undo.folder}: {error.strerror}."
-        raise RunStartError(why, "Nothing was deleted.") from error
+        message = f"The way back can't be written to {recovery.folder}: {error.strerror}."
+        raise RunStartError(message, "Nothing was deleted.") from error
 
 
-def _durably(path: Path, words: str) -> None:
-    handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with os.fdopen(handle, "w", encoding="utf-8", errors="surrogateescape") as file:
-        file.write(words)
+def _write_durably(path: Path, text: str) -> None:
+    fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+    with os.fdopen(fd, "w", encoding="utf-8", errors="surrogateescape") as file:
+        file.write(text)
         file.flush()
-        os.fsync(handle)
+        os.fsync(fd)
 
 
 def _sync_folder(path: Path) -> None:
-    handle = os.open(path, os.O_RDONLY)
+    fd = os.open(path, os.O_RDONLY)
     try:
-        os.fsync(handle)
+        os.fsync(fd)
     finally:
-        os.close(handle)
+        os.close(fd)
 
 
-def over(undo: Undo) -> None:
-    """It needs no end any more. Where that can't be written down, it will be asked for once more."""
+def mark_finished(recovery: DrillRecovery) -> None:
+    """Mark the drill as finished. If the marker cannot be written, the drill is reported as unfinished again."""
     with contextlib.suppress(OSError):
-        (undo.folder / OVER).touch(mode=0o600)
+        (recovery.folder / FINISHED_FILE).touch(mode=0o600)
 
 
-def cleared(undo: Undo) -> bool:
-    """Its journals say that the data was found, and that nothing of the drill is left."""
-    for path in undo.folder.glob("*.jsonl"):
+def is_cleared(recovery: DrillRecovery) -> bool:
+    """Return whether the drill's journals record that the data was verified and the test znode was deleted."""
+    for path in recovery.folder.glob("*.jsonl"):
         with contextlib.suppress(JournalError):
-            if any(event.kind == CLEARED for event in read_journal(path)):
+            if any(event.kind == CLEARED_EVENT for event in read_journal(path)):
                 return True
     return False
 
 
-def unfinished(state: Path, here: ClusterContext) -> tuple[Undo, ...]:
-    """Drills of this cluster that did not come to their end, oldest first. Raises nothing; what can't be read is left
-    out."""
-    return tuple(undo for undo in _left(state) if _is_here(undo, here))
+def list_unfinished_drills(state_dir: Path, context: ClusterContext) -> tuple[DrillRecovery, ...]:
+    """Return this cluster's unfinished drills, oldest first. Never raises, and skips those that cannot be read."""
+    return tuple(recovery for recovery in _iter_unfinished(state_dir) if _is_same_cluster(recovery, context))
 
 
-def elsewhere(state: Path, here: ClusterContext) -> tuple[Undo, ...]:
-    """Those of other clusters, but for rehearsal clusters, which end with their program."""
-    return tuple(undo for undo in _left(state) if not _is_here(undo, here) and undo.reach.context != REHEARSAL)
+def list_other_cluster_drills(state_dir: Path, context: ClusterContext) -> tuple[DrillRecovery, ...]:
+    """Return the unfinished drills of other clusters, except demo clusters, which end with their process."""
+    return tuple(
+        recovery
+        for recovery in _iter_unfinished(state_dir)
+        if not _is_same_cluster(recovery, context) and recovery.connection_flags.context != DEMO_CONTEXT
+    )
 
 
-def _is_here(undo: Undo, here: ClusterContext) -> bool:
-    """The address alone does not tell: anyone who goes through tunnels may have one for several clusters."""
-    return undo.server == here.server and undo.reach.context in ("", here.context)
+def _is_same_cluster(recovery: DrillRecovery, context: ClusterContext) -> bool:
+    """Compare the context as well as the address, because tunnels can give several clusters the same address."""
+    return recovery.server == context.server and recovery.connection_flags.context in ("", context.context)
 
 
-def _left(state: Path) -> Iterator[Undo]:
-    for record in sorted((state / "drills").glob(f"*-storage/{RECORD}")):
-        undo = _read(record.parent)
-        if undo is not None:
-            yield undo
+def _iter_unfinished(state_dir: Path) -> Iterator[DrillRecovery]:
+    for record in sorted((state_dir / "drills").glob(f"*-storage/{RECORD_FILE}")):
+        recovery = _read_recovery(record.parent)
+        if recovery is not None:
+            yield recovery
 
 
-def _read(folder: Path) -> Undo | None:
-    if (folder / OVER).exists():
+def _read_recovery(folder: Path) -> DrillRecovery | None:
+    if (folder / FINISHED_FILE).exists():
         return None
     try:
-        record = _object(folder / RECORD)
-        manifest = _object(folder / MANIFEST)
+        record = _read_json_object(folder / RECORD_FILE)
+        manifest = _read_json_object(folder / MANIFEST_FILE)
     except (OSError, ValueError):
         return None
-    words = {key: get_text(record, key) for key in ("namespace", "name", "uid", "path", "data", "container", "server")}
+    fields = {key: get_text(record, key) for key in ("namespace", "name", "uid", "path", "data", "container", "server")}
     kubectl = get_nested(record, "kubectl")
-    begin = (
-        tuple(str(word) for word in cast("Sequence[object]", kubectl)) if isinstance(kubectl, list) else ("kubectl",)
-    )
-    return Undo(folder, **words, kubectl=begin, applied=get_bool(record, "applied"), manifest=manifest)
+    prefix = tuple(str(arg) for arg in cast("Sequence[object]", kubectl)) if isinstance(kubectl, list) else ("kubectl",)
+    return DrillRecovery(folder, **fields, kubectl=prefix, applied=get_bool(record, "applied"), manifest=manifest)
 
 
-def _object(path: Path) -> Document:
-    found: object = json.loads(path.read_text(encoding="utf-8"))
-    if not isinstance(found, Mapping):
+def _read_json_object(path: Path) -> Document:
+    document: object = json.loads(path.read_text(encoding="utf-8"))
+    if not isinstance(document, Mapping):
         raise ValueError("not an object")
-    return cast("Document", found)
+    return cast("Document", document)

@@ -1,7 +1,8 @@
-"""The tutorial's "Providing durable storage" as a drill, reviewed: could the StatefulSet be deleted and applied again?
+"""Checks whether a StatefulSet can be deleted and recreated, as in the tutorial's "Providing durable storage".
 
-Source: apps/v1 StatefulSet: its claims outlive it (persistentVolumeClaimRetentionPolicy Retain), orphaned pods are
-adopted by a new one whose selector matches them, and the propagation policy says whether its pods go with it.
+The checks rely on the semantics of apps/v1 StatefulSets. PVCs outlive the set (persistentVolumeClaimRetentionPolicy
+Retain), a new set adopts the orphaned pods that its selector matches, and the propagation policy decides whether the
+pods are deleted too.
 """
 
 from __future__ import annotations
@@ -25,138 +26,146 @@ from zktui.maintenance.model.run import GateName, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.checks.inventory.collect import STATEFULSETS
-from zktui.operations.drills.model import DrillPorts, StorageReview
+from zktui.operations.drills.model import DrillClients, StorageReview
 from zktui.operations.drills.monitoring import review_certificates
 
-MANAGER = "zktui"
-"""Field manager of what zktui applies."""
+FIELD_MANAGER = "zktui"
+"""The field manager for zktui's server-side applies."""
 
-TRIES, PAUSE = 10, 1.0
-"""How often it is asked whether there is a quorum, until that is known, and the seconds in between."""
-
-
-async def review(ports: DrillPorts, ensemble: Ensemble, *, orphan: bool, accept_outage: bool) -> StorageReview:
-    """Read everything fresh, and evaluate the gates and the stops. Changes and raises nothing."""
-    busy = await lease_conflict_reason(ports.cluster, ports.clock, ensemble.namespace, observations=ports.seen)
-    monitor = create_monitor(ports, ensemble)
-    reviewed = await evaluate(ports, monitor, None, orphan=orphan, accept_outage=accept_outage)
-    if not orphan:
-        reviewed = replace(reviewed, findings=(*reviewed.findings, *await review_certificates(ports, monitor)))
-    return replace(reviewed, refusals=(*reviewed.refusals, busy)) if busy else reviewed
+MAX_QUORUM_POLLS, QUORUM_POLL_INTERVAL = 10, 1.0
+"""How often the members are polled while the quorum is unknown, and the seconds between the polls."""
 
 
-async def evaluate(
-    ports: DrillPorts, monitor: MemberMonitor, lease: LeaseLock | None, *, orphan: bool, accept_outage: bool
+async def review_storage_drill(
+    clients: DrillClients, ensemble: Ensemble, *, orphan: bool, accept_outage: bool
 ) -> StorageReview:
-    """Poll the monitor and review the drill. `lease` is the drill's own, once it has taken it."""
+    """Evaluate the gates and the findings from fresh reads. This changes nothing and never raises."""
+    conflict = await lease_conflict_reason(
+        clients.cluster, clients.clock, ensemble.namespace, observations=clients.lease_observations
+    )
+    monitor = create_monitor(clients, ensemble)
+    review = await evaluate_storage_drill(clients, monitor, None, orphan=orphan, accept_outage=accept_outage)
+    if not orphan:
+        review = replace(review, findings=(*review.findings, *await review_certificates(clients, monitor)))
+    return replace(review, blockers=(*review.blockers, conflict)) if conflict else review
+
+
+async def evaluate_storage_drill(
+    clients: DrillClients, monitor: MemberMonitor, lease: LeaseLock | None, *, orphan: bool, accept_outage: bool
+) -> StorageReview:
+    """Poll the monitor and review the drill. `lease` is the drill's own Lease, once it is acquired."""
     ensemble = monitor.ensemble
-    read = await ports.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-    facts = await _facts(ports, monitor)
+    reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
+    snapshot = await _poll_until_quorum_known(clients, monitor)
     # A standalone member comes last, so that the drill's znode is written to the ensemble.
-    pods = tuple(m.pod for m in sorted(facts.list_members(ensemble), key=lambda m: m.report.separate))
-    if not isinstance(read, Success):
-        return StorageReview(ensemble, orphan, None, pods, (f"the StatefulSet can't be read: {failure_reason(read)}",))
-    document = read.value
-    standalone = () if orphan else tuple(m.pod for m in find_standalone_members(facts.list_members(ensemble)))
+    pods = tuple(m.pod for m in sorted(snapshot.list_members(ensemble), key=lambda m: m.report.separate))
+    if not isinstance(reply, Success):
+        return StorageReview(ensemble, orphan, None, pods, (f"the StatefulSet can't be read: {failure_reason(reply)}",))
+    document = reply.value
+    standalone = () if orphan else tuple(m.pod for m in find_standalone_members(snapshot.list_members(ensemble)))
     # With `orphan` no member stops. Otherwise all of them do, under --accept-outage, which waives the quorum gate.
     required = (GateName.ALONE,) if orphan else (GateName.SETTLED, GateName.ALONE)
     gates = tuple(gate for pod in pods for gate in monitor.evaluate_gates(pod, None, lease) if gate.name in required)
-    refusals = (
-        *_of_object(document, ensemble),
-        *_of_members(facts, ensemble, standalone, ports.clock.now()),
+    blockers = (
+        *_find_statefulset_blockers(document, ensemble),
+        *_find_member_blockers(snapshot, ensemble, standalone, clients.clock.now()),
         *dict.fromkeys(gate.evidence for gate in gates if gate.status is GateStatus.BLOCKED),
-        *_of_data(facts, ensemble, orphan=orphan),
+        *_find_data_blockers(snapshot, ensemble, orphan=orphan),
     )
-    remarks = _remarks(document, pods, orphan=orphan)
+    remarks = _build_remarks(document, pods, orphan=orphan)
     if not orphan and not accept_outage:
-        refusals = (*refusals, "all members stop at once: that needs --accept-outage, or --cascade orphan")
-    findings = () if orphan else check_restarts(facts, ensemble, pods)
-    return StorageReview(ensemble, orphan, document, pods, refusals, remarks, findings, gates)
+        blockers = (*blockers, "all members stop at once: that needs --accept-outage, or --cascade orphan")
+    findings = () if orphan else check_restarts(snapshot, ensemble, pods)
+    return StorageReview(ensemble, orphan, document, pods, blockers, remarks, findings, gates)
 
 
-async def _facts(ports: DrillPorts, monitor: MemberMonitor) -> ClusterSnapshot:
-    """A reading that can tell whether there is a quorum; the last one where none could."""
-    facts = await monitor.poll()
-    for _ in range(TRIES - 1):
-        if facts.evaluate_quorum(monitor.ensemble, ports.clock.now()).health is not QuorumHealth.UNKNOWN:
+async def _poll_until_quorum_known(clients: DrillClients, monitor: MemberMonitor) -> ClusterSnapshot:
+    """Return a snapshot in which the quorum is known, or the last snapshot if it stays unknown."""
+    snapshot = await monitor.poll()
+    for _ in range(MAX_QUORUM_POLLS - 1):
+        if snapshot.evaluate_quorum(monitor.ensemble, clients.clock.now()).health is not QuorumHealth.UNKNOWN:
             break
-        await ports.clock.sleep(PAUSE)
-        facts = await monitor.poll()
-    return facts
+        await clients.clock.sleep(QUORUM_POLL_INTERVAL)
+        snapshot = await monitor.poll()
+    return snapshot
 
 
-def _of_object(document: Document, ensemble: Ensemble) -> tuple[str, ...]:
-    found: list[str] = []
+def _find_statefulset_blockers(document: Document, ensemble: Ensemble) -> tuple[str, ...]:
+    blockers: list[str] = []
     if get_text(document, "metadata", "uid") != ensemble.key.uid:
-        found.append("it is another StatefulSet by now")
+        blockers.append("it is another StatefulSet by now")
     if get_nested(document, "metadata", "deletionTimestamp") is not None:
-        found.append("it is being deleted already")
+        blockers.append("it is being deleted already")
     owners = [o for o in get_objects(document, "metadata", "ownerReferences") if get_bool(o, "controller")]
-    found += [f"{get_text(o, 'kind')} {get_text(o, 'name')} owns it and would recreate it" for o in owners]
+    blockers += [f"{get_text(o, 'kind')} {get_text(o, 'name')} owns it and would recreate it" for o in owners]
     if get_text(document, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete":
-        found.append("its claims are deleted with it (persistentVolumeClaimRetentionPolicy.whenDeleted is Delete)")
-    return tuple(found)
+        blockers.append("its claims are deleted with it (persistentVolumeClaimRetentionPolicy.whenDeleted is Delete)")
+    return tuple(blockers)
 
 
-def _of_members(facts: ClusterSnapshot, ensemble: Ensemble, standalone: tuple[Pod, ...], now: float) -> tuple[str, ...]:
-    """Require every member to be up, except the `standalone` ones, which the data-loss stop covers."""
-    pods, quorum = facts.get_member_pods(ensemble), facts.evaluate_quorum(ensemble, now)
-    owner = facts.get_statefulset(ensemble).value
-    if owner is not None and (why := describe_active_update(owner, pods) or describe_paused_update(owner, pods)):
-        # Made again, it would know the newest revision only: what a partition holds back would be let go.
-        return (why,)
+def _find_member_blockers(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, standalone: tuple[Pod, ...], now: float
+) -> tuple[str, ...]:
+    """Require every member to be up, except the `standalone` ones, which the data-loss finding covers."""
+    pods, quorum = snapshot.get_member_pods(ensemble), snapshot.evaluate_quorum(ensemble, now)
+    owner = snapshot.get_statefulset(ensemble).value
+    if owner is not None and (reason := describe_active_update(owner, pods) or describe_paused_update(owner, pods)):
+        # A recreated set has only the newest revision, so pods that a partition holds back would be updated.
+        return (reason,)
     if quorum.health is not QuorumHealth.QUORUM:
         return (f"it is not whole: {quorum.reason or quorum.describe()}",)
-    wanted = owner.replicas if owner is not None else 0
-    lame = [
+    replicas = owner.replicas if owner is not None else 0
+    unhealthy = [
         m.pod.name
-        for m in facts.list_members(ensemble)
+        for m in snapshot.list_members(ensemble)
         if m.pod not in standalone and not (m.report.is_serving(now) and m.pod.ready)
     ]
-    if lame or len(pods) != wanted:
-        return (f"it is not whole: {', '.join(lame) or f'{len(pods)} of {wanted} pods'}",)
+    if unhealthy or len(pods) != replicas:
+        return (f"it is not whole: {', '.join(unhealthy) or f'{len(pods)} of {replicas} pods'}",)
     return ()
 
 
-def _of_data(facts: ClusterSnapshot, ensemble: Ensemble, *, orphan: bool) -> tuple[str, ...]:
-    """With its pods goes what is on no claim."""
+def _find_data_blockers(snapshot: ClusterSnapshot, ensemble: Ensemble, *, orphan: bool) -> tuple[str, ...]:
+    """Reject the deletion of the pods if any of their data is not on a PVC."""
     if orphan:
         return ()
-    pods = facts.get_member_pods(ensemble)
-    loose = [p.name for p in pods if not p.spec.claims or find_volatile_data(facts, ensemble, p, leaves_node=True)]
-    return (f"the data of {', '.join(loose)} is on no claim: it would be lost",) if loose else ()
+    pods = snapshot.get_member_pods(ensemble)
+    volatile = [
+        p.name for p in pods if not p.spec.claims or find_volatile_data(snapshot, ensemble, p, leaves_node=True)
+    ]
+    return (f"the data of {', '.join(volatile)} is on no claim: it would be lost",) if volatile else ()
 
 
-def _remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -> tuple[str, ...]:
-    found: list[str] = []
+def _build_remarks(document: Document, pods: tuple[Pod, ...], *, orphan: bool) -> tuple[str, ...]:
+    remarks: list[str] = []
     if orphan:
-        found.append(f"{len(pods)} pods stay as they are, and the new StatefulSet adopts them")
+        remarks.append(f"{len(pods)} pods stay as they are, and the new StatefulSet adopts them")
     else:
         grace = max((p.spec.grace_period for p in pods), default=30)
-        found.append(f"{len(pods)} members go at once: no ensemble for their grace (up to {grace} s) and their start")
-    others = {m for m in managers_of(document) if m != MANAGER}
+        remarks.append(f"{len(pods)} members go at once: no ensemble for their grace (up to {grace} s) and their start")
+    others = {m for m in list_apply_managers(document) if m != FIELD_MANAGER}
     if others:
-        who = ", ".join(sorted(others))
-        found.append(f"{who} has applied it server-side: after the drill its fields are zktui's as well")
-    return tuple(found)
+        names = ", ".join(sorted(others))
+        remarks.append(f"{names} has applied it server-side: after the drill its fields are zktui's as well")
+    return tuple(remarks)
 
 
-def managers_of(document: Document) -> tuple[str, ...]:
-    """Who has applied it by server-side apply."""
+def list_apply_managers(document: Document) -> tuple[str, ...]:
+    """Return the field managers that have changed the object through server-side apply."""
     fields = get_objects(document, "metadata", "managedFields")
     return tuple(get_text(f, "manager") for f in fields if get_text(f, "operation") == "Apply")
 
 
-def made_by_zktui(document: Document) -> bool:
-    """Its fields are zktui's own, and are to be so again."""
-    return MANAGER in managers_of(document)
+def is_applied_by_zktui(document: Document) -> bool:
+    """Return whether zktui manages the object's fields through server-side apply."""
+    return FIELD_MANAGER in list_apply_managers(document)
 
 
-def kubectl_for(place: ClusterContext, namespace: str) -> tuple[str, ...]:
-    """How a kubectl line for this very cluster and namespace begins."""
+def build_kubectl_prefix(context: ClusterContext, namespace: str) -> tuple[str, ...]:
+    """Return the start of a kubectl command for this cluster and namespace."""
     return tuple(
         shlex.split(
-            command_hints.ConnectionFlags.for_any_shell(place.context, place.kubeconfig).format_kubectl(
+            command_hints.ConnectionFlags.for_any_shell(context.context, context.kubeconfig).format_kubectl(
                 namespace=namespace
             )
         )

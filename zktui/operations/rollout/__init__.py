@@ -1,1 +1,1 @@
-"""Making and changing an ensemble's workload: deploying it, rolling updates with quorum beside them, its history."""
+"""Deploys an ensemble, updates it without losing quorum, and lists its revisions."""

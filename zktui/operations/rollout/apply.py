@@ -1,6 +1,7 @@
-"""Applying a manifest: what it would change, asked of the server by a dry run, and then the change itself.
+"""Applies a manifest, or previews the changes with a server-side dry run.
 
-Server-side apply as field manager `zktui`: the server merges, and names anyone else who owns a field that would change.
+It uses server-side apply as the field manager `zktui`. The server merges the objects, and names any other manager that
+owns a field that would change.
 """
 
 from __future__ import annotations
@@ -13,169 +14,184 @@ from typing import cast
 from msgspec import Struct
 
 from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
-from zktui.core.kube.unstructured import Document, get_mapping, get_text
-from zktui.core.kube.unstructured import get_objects as objects_in
+from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_text
 from zktui.maintenance.model.run import JsonValue
-from zktui.operations.rollout.diff import Difference, differences
+from zktui.operations.rollout.diff import Difference, diff_documents
 
-KINDS = {
+RESOURCES_BY_KIND = {
     "Service": ApiResource("/api/v1", "services"),
     "ConfigMap": ApiResource("/api/v1", "configmaps"),
     "PodDisruptionBudget": ApiResource("/apis/policy/v1", "poddisruptionbudgets"),
     "StatefulSet": ApiResource("/apis/apps/v1", "statefulsets"),
 }
-"""What the manifests are made of."""
+"""The kinds of object that the manifests contain."""
 
-OWN_UPDATE = '"zktui" using'
-"""How the server names our own earlier change of another kind (a patch), which an apply conflicts with as well."""
+OWN_PATCH_MANAGER = '"zktui" using'
+"""The prefix by which the server names zktui's own earlier patch, with which an apply also conflicts."""
 
 
-class Verdict(enum.StrEnum):
-    CREATE = "created"
-    CONFIGURE = "configured"
+class ApplyStatus(enum.StrEnum):
+    CREATED = "created"
+    CONFIGURED = "configured"
     UNCHANGED = "unchanged"
     CONFLICT = "conflict"
     """Another manager owns a field that would change."""
     REFUSED = "refused"
     UNKNOWN = "unknown"
-    """Nobody knows: no answer."""
+    """The server did not reply, so the outcome is unknown."""
 
     @property
-    def goes(self) -> bool:
-        return self in (Verdict.CREATE, Verdict.CONFIGURE, Verdict.UNCHANGED)
+    def is_accepted(self) -> bool:
+        return self in (ApplyStatus.CREATED, ApplyStatus.CONFIGURED, ApplyStatus.UNCHANGED)
 
 
-class Conflict(Struct, frozen=True):
-    """A field that another manager owns, and has set to another value than ours."""
+class FieldConflict(Struct, frozen=True):
+    """A field that another manager owns and has set to a different value."""
 
     manager: str
-    """As the server names it: `"kubectl-edit" using apps/v1`."""
+    """The manager as the server names it, such as `"kubectl-edit" using apps/v1`."""
     field: str
-    """`.spec.replicas`; empty where the server does not tell."""
+    """The field's path, such as `.spec.replicas`, or "" if the server does not name it."""
 
     @property
-    def ours(self) -> bool:
-        """It was zktui itself, by a patch: set-resources for one."""
-        return self.manager.startswith(OWN_UPDATE)
+    def is_own(self) -> bool:
+        """Whether the other manager is an earlier patch by zktui itself, such as set-resources."""
+        return self.manager.startswith(OWN_PATCH_MANAGER)
 
     @property
-    def words(self) -> str:
-        return f"{self.field} is set otherwise by {'an earlier change of zktui' if self.ours else self.manager}"
+    def message(self) -> str:
+        return f"{self.field} is set otherwise by {'an earlier change of zktui' if self.is_own else self.manager}"
 
 
-class Outcome(Struct, frozen=True):
-    """What applying one object does (in a dry run: would do)."""
+class ApplyResult(Struct, frozen=True):
+    """The result of applying one object, or of its dry run."""
 
     title: str
-    """As kubectl names it: `statefulset.apps/zk`."""
+    """The object's name as kubectl prints it, such as `statefulset.apps/zk`."""
     document: Document
-    verdict: Verdict
+    status: ApplyStatus
     differences: tuple[Difference, ...] = ()
-    """From what is there to what would be there after it."""
-    conflicts: tuple[Conflict, ...] = ()
-    why: str = ""
-    """In the server's words, when it does not go."""
+    """The differences between the live object and the applied one."""
+    conflicts: tuple[FieldConflict, ...] = ()
+    error: str = ""
+    """The server's message if the object was not accepted."""
     forbidden: bool = False
     before: Document | None = None
     after: Document | None = None
-    rolls: bool = False
-    """The template of a StatefulSet that has pods changes: its members are replaced."""
+    replaces_members: bool = False
+    """Whether the template of an existing StatefulSet changes, so that its members are replaced."""
 
     @property
-    def words(self) -> str:
-        """`service/zk-hs created`, as kubectl apply prints it; with the reason where it did not go."""
-        return f"{self.title} {self.verdict.value}" + ("" if self.verdict.goes else f": {self.why}")
+    def summary(self) -> str:
+        """The line that kubectl apply prints, such as `service/zk-hs created`, with the error if there is one."""
+        return f"{self.title} {self.status.value}" + ("" if self.status.is_accepted else f": {self.error}")
 
     @property
-    def against(self) -> tuple[str, ...]:
-        """Why it does not go."""
-        return tuple(c.words for c in self.conflicts) or (() if self.verdict.goes else (self.why,))
+    def rejection_reasons(self) -> tuple[str, ...]:
+        """The reasons why the object was not accepted."""
+        return tuple(c.message for c in self.conflicts) or (() if self.status.is_accepted else (self.error,))
 
 
-def where_of(document: Document) -> ApiResource:
-    """Raises KeyError for a kind that is not one of the manifests'."""
-    return KINDS[get_text(document, "kind")]
+def get_api_resource(document: Document) -> ApiResource:
+    """Return the document's API resource. Raises `KeyError` for a kind that the manifests do not use."""
+    return RESOURCES_BY_KIND[get_text(document, "kind")]
 
 
-def title(document: Document) -> str:
-    """`service/zk-hs`, `statefulset.apps/zk`: kind, group and name as kubectl prints them."""
+def format_title(document: Document) -> str:
+    """Return the kind, group and name as kubectl prints them: `service/zk-hs`, `statefulset.apps/zk`."""
     group = get_text(document, "apiVersion").rpartition("/")[0]
     kind = get_text(document, "kind").lower()
     return f"{kind}{f'.{group}' if group else ''}/{get_text(document, 'metadata', 'name')}"
 
 
-async def preview(objects: DynamicClient, documents: Sequence[Document], *, force: bool = False) -> tuple[Outcome, ...]:
-    """What applying each would do, by a dry run. Changes nothing."""
-    return tuple(await asyncio.gather(*(_one(objects, document, force=force, dry=True) for document in documents)))
+async def preview(
+    client: DynamicClient, documents: Sequence[Document], *, force: bool = False
+) -> tuple[ApplyResult, ...]:
+    """Return the result of a dry run for each document. Changes nothing."""
+    return tuple(
+        await asyncio.gather(*(_apply_one(client, document, force=force, dry_run=True) for document in documents))
+    )
 
 
-async def apply(objects: DynamicClient, document: Document, *, force: bool = False) -> Outcome:
-    """Apply one object, once. Where the outcome is unknown, applying it again is safe and tells."""
-    return await _one(objects, document, force=force, dry=False)
+async def apply(client: DynamicClient, document: Document, *, force: bool = False) -> ApplyResult:
+    """Apply one object once. If the outcome is unknown, applying it again is safe and shows the state."""
+    return await _apply_one(client, document, force=force, dry_run=False)
 
 
-async def _one(objects: DynamicClient, document: Document, *, force: bool, dry: bool) -> Outcome:
-    where = where_of(document)
-    space, name = get_text(document, "metadata", "namespace"), get_text(document, "metadata", "name")
-    read = await objects.read(where, space, name)
-    if not isinstance(read, Success) and not (isinstance(read, Rejection) and read.is_not_found):
-        return _failed(document, read)
-    before = read.value if isinstance(read, Success) else None
-    sent = document if before is None else keeping_claims(document, before)
-    reply = await objects.apply(where, sent, force=force, dry_run=dry)
+async def _apply_one(client: DynamicClient, document: Document, *, force: bool, dry_run: bool) -> ApplyResult:
+    resource = get_api_resource(document)
+    namespace, name = get_text(document, "metadata", "namespace"), get_text(document, "metadata", "name")
+    live_reply = await client.read(resource, namespace, name)
+    if not isinstance(live_reply, Success) and not (isinstance(live_reply, Rejection) and live_reply.is_not_found):
+        return _build_failure(document, live_reply)
+    before = live_reply.value if isinstance(live_reply, Success) else None
+    body = document if before is None else with_live_claim_templates(document, before)
+    reply = await client.apply(resource, body, force=force, dry_run=dry_run)
     if not isinstance(reply, Success):
-        return _failed(document, reply)
-    changes = differences(before, reply.value)
-    verdict = Verdict.CREATE if before is None else Verdict.CONFIGURE if changes else Verdict.UNCHANGED
-    rolls = before is not None and any(d.path.startswith(".spec.template") for d in changes)
-    return Outcome(title(document), document, verdict, changes, before=before, after=reply.value, rolls=rolls)
+        return _build_failure(document, reply)
+    changes = diff_documents(before, reply.value)
+    status = ApplyStatus.CREATED if before is None else ApplyStatus.CONFIGURED if changes else ApplyStatus.UNCHANGED
+    replaces_members = before is not None and any(d.path.startswith(".spec.template") for d in changes)
+    return ApplyResult(
+        format_title(document),
+        document,
+        status,
+        changes,
+        before=before,
+        after=reply.value,
+        replaces_members=replaces_members,
+    )
 
 
-def keeping_claims(document: Document, live: Document) -> Document:
-    """The document with the claim templates that are there, where they are what it asks for and the server's defaults.
+def with_live_claim_templates(document: Document, live: Document) -> Document:
+    """Return the document with the live PVC templates if they differ from its own only by the server's defaults.
 
-    The list is owned as a whole, and can't be changed: without its defaults it would look like another one.
+    The list is immutable and owned as a whole, so without the defaults it would look like a change.
     """
     path = ("spec", "volumeClaimTemplates")
-    asked, there = objects_in(document, *path), objects_in(live, *path)
-    if not asked or len(asked) != len(there) or not all(map(_within, asked, there)):
+    desired, existing = get_objects(document, *path), get_objects(live, *path)
+    if not desired or len(desired) != len(existing) or not all(map(_is_subset, desired, existing)):
         return document
-    return {**document, "spec": {**get_mapping(document, "spec"), "volumeClaimTemplates": [*there]}}
+    return {**document, "spec": {**get_mapping(document, "spec"), "volumeClaimTemplates": [*existing]}}
 
 
-def _within(part: object, whole: object) -> bool:
-    """Whether everything in `part` is in `whole` as well."""
+def _is_subset(part: object, whole: object) -> bool:
+    """Return whether everything in `part` is also in `whole`."""
     if isinstance(part, dict) and isinstance(whole, dict):
-        mine, theirs = cast("Document", part), cast("Document", whole)
-        return all(key in theirs and _within(value, theirs[key]) for key, value in mine.items())
+        subset, superset = cast("Document", part), cast("Document", whole)
+        return all(key in superset and _is_subset(value, superset[key]) for key, value in subset.items())
     return part == whole
 
 
-def _failed(document: Document, reply: Reply[Document]) -> Outcome:
+def _build_failure(document: Document, reply: Reply[Document]) -> ApplyResult:
     match reply:
-        case Rejection(code=409) if found := conflicts_in(reply):
-            return Outcome(title(document), document, Verdict.CONFLICT, conflicts=found, why=reply.message)
+        case Rejection(code=409) if conflicts := parse_conflicts(reply):
+            return ApplyResult(
+                format_title(document), document, ApplyStatus.CONFLICT, conflicts=conflicts, error=reply.message
+            )
         case Rejection():
-            return Outcome(title(document), document, Verdict.REFUSED, why=reply.message, forbidden=reply.is_forbidden)
+            return ApplyResult(
+                format_title(document), document, ApplyStatus.REFUSED, error=reply.message, forbidden=reply.is_forbidden
+            )
         case Success():
             raise AssertionError("an answer is no failure")
         case _:
-            return Outcome(title(document), document, Verdict.UNKNOWN, why=reply.error)
+            return ApplyResult(format_title(document), document, ApplyStatus.UNKNOWN, error=reply.error)
 
 
-def conflicts_in(refused: Rejection) -> tuple[Conflict, ...]:
-    """Who owns what, of a 409 that an apply got; none for a 409 for another reason."""
-    causes = [cause for cause in refused.causes if cause.reason == "FieldManagerConflict"]
-    return tuple(Conflict(cause.message.removeprefix("conflict with "), cause.field) for cause in causes)
+def parse_conflicts(rejection: Rejection) -> tuple[FieldConflict, ...]:
+    """Return the field conflicts in a 409 reply to an apply. A 409 for another reason has none."""
+    causes = [cause for cause in rejection.causes if cause.reason == "FieldManagerConflict"]
+    return tuple(FieldConflict(cause.message.removeprefix("conflict with "), cause.field) for cause in causes)
 
 
-def as_json(outcome: Outcome) -> dict[str, JsonValue]:
-    """For programs; keys are stable."""
+def to_json(result: ApplyResult) -> dict[str, JsonValue]:
+    """Return the result as JSON. The keys are stable."""
     return {
-        "object": outcome.title,
-        "outcome": outcome.verdict.value,
-        "changes": [{"path": d.path, "before": d.before, "after": d.after} for d in outcome.differences],
-        "conflicts": [{"manager": c.manager, "field": c.field} for c in outcome.conflicts],
-        "message": outcome.why or None,
-        "replacesMembers": outcome.rolls,
+        "object": result.title,
+        "outcome": result.status.value,
+        "changes": [{"path": d.path, "before": d.before, "after": d.after} for d in result.differences],
+        "conflicts": [{"manager": c.manager, "field": c.field} for c in result.conflicts],
+        "message": result.error or None,
+        "replacesMembers": result.replaces_members,
     }

@@ -1,4 +1,4 @@
-"""A deployment as a whole: what the manifest would do to what is there, the applying, and the members after it."""
+"""Plans a deploy against the live objects, applies the manifest, and waits for the members."""
 
 from __future__ import annotations
 
@@ -13,202 +13,240 @@ from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Finding
-from zktui.operations.rollout.apply import Outcome, Verdict, apply, preview
+from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, apply, preview
 from zktui.operations.rollout.findings import review_replacements
-from zktui.operations.rollout.manifest import Wanted, manifest
-from zktui.operations.rollout.partition import holding
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Code, Obstacle, Waivers, obstacles, unread
-from zktui.operations.rollout.rolling_update import MEMBER_TIMEOUT, STATEFULSETS, End, Rolling, Told, hold_of
-from zktui.operations.rollout.snapshot import Ports, Snapshot, read_steady
-from zktui.operations.rollout.wait import hindrances, is_whole, until_whole
+from zktui.operations.rollout.manifest import DeploySpec, render_manifest
+from zktui.operations.rollout.partition import build_hold_patch
+from zktui.operations.rollout.preconditions import (
+    NO_WAIVERS,
+    Obstacle,
+    ObstacleCode,
+    Waivers,
+    find_obstacles,
+    obstacle_from_reply,
+)
+from zktui.operations.rollout.rolling_update import (
+    MEMBER_TIMEOUT,
+    STATEFULSETS,
+    ProgressEvent,
+    RollingUpdate,
+    RolloutResult,
+    create_lease_lock,
+)
+from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
+from zktui.operations.rollout.wait import is_ensemble_healthy, list_unready_reasons, wait_until_healthy
 from zktui.util.text import format_count
 
 
-class Deployment(Struct, frozen=True):
-    """What a deployment would do, and what stands in its way."""
+class DeployPlan(Struct, frozen=True):
+    """The changes that a deploy would make, and its obstacles."""
 
-    wanted: Wanted
-    """With the size of the ensemble that is there."""
-    there: Ensemble | None = None
-    """What is there under this name."""
-    outcomes: tuple[Outcome, ...] = ()
-    """Of each object, by a dry run."""
+    spec: DeploySpec
+    """The requested spec, with the size of the existing ensemble if there is one."""
+    existing: Ensemble | None = None
+    """The ensemble that already has this name."""
+    results: tuple[ApplyResult, ...] = ()
+    """The dry-run result of each object."""
     obstacles: tuple[Obstacle, ...] = ()
     force: bool = False
     findings: tuple[Finding, ...] = ()
     """Warnings, and the stops that have to be acknowledged by their codes."""
 
     @property
-    def rolls(self) -> bool:
-        """The members are replaced for it."""
-        return any(outcome.rolls for outcome in self.outcomes)
+    def replaces_members(self) -> bool:
+        return any(result.replaces_members for result in self.results)
 
     @property
-    def changes(self) -> int:
-        """How many objects are created or changed."""
-        return sum(outcome.verdict is not Verdict.UNCHANGED for outcome in self.outcomes)
+    def change_count(self) -> int:
+        """The number of objects that are created or changed."""
+        return sum(result.status is not ApplyStatus.UNCHANGED for result in self.results)
 
     @property
-    def final(self) -> Obstacle | None:
-        return next((o for o in self.obstacles if o.final), None)
+    def fatal_obstacle(self) -> Obstacle | None:
+        return next((o for o in self.obstacles if o.is_fatal), None)
 
     @property
-    def word(self) -> str:
-        """To be typed before it begins; empty where nothing stands in its way."""
-        return self.wanted.name if self.obstacles else ""
+    def confirmation(self) -> str:
+        """The text that the user must type to override the obstacles, or "" if there are none."""
+        return self.spec.name if self.obstacles else ""
 
 
-class Deployed(Struct, frozen=True):
-    """How a deployment ended."""
+class DeployResult(Struct, frozen=True):
+    """The result of a deploy."""
 
-    outcomes: tuple[Outcome, ...]
-    """Of the objects that were sent, in order; the last one may not have gone."""
+    results: tuple[ApplyResult, ...]
+    """The results of the objects that were sent, in order. The last one may have been rejected."""
     stopped: bool = False
-    end: End | None = None
-    """Where the members were replaced."""
-    reading: Snapshot | None = None
-    """Where they were waited for."""
-    waits_for: tuple[str, ...] = ()
-    why: str = ""
-    """Why the members could not be looked at after all was applied."""
+    rollout: RolloutResult | None = None
+    """The result of the rolling update, if the members were replaced."""
+    snapshot: RolloutSnapshot | None = None
+    """The last snapshot, if the deploy waited for the members."""
+    unready_reasons: tuple[str, ...] = ()
+    error: str = ""
+    """The reason why the members could not be read after everything was applied."""
 
     @property
-    def refused(self) -> Outcome | None:
-        """The object that did not go: nothing was sent after it."""
-        return next((o for o in self.outcomes if not o.verdict.goes), None)
+    def rejected(self) -> ApplyResult | None:
+        """The result of the object that was not accepted. Nothing was sent after it."""
+        return next((o for o in self.results if not o.status.is_accepted), None)
 
     @property
-    def whole(self) -> bool:
-        return self.reading is not None and is_whole(self.reading)
+    def is_healthy(self) -> bool:
+        return self.snapshot is not None and is_ensemble_healthy(self.snapshot)
 
     @property
-    def unread_by_members(self) -> bool:
-        """A ConfigMap alone was changed: the members read it when they start, and none was started for it."""
-        return self.end is None and any(
-            o.verdict is Verdict.CONFIGURE and o.document.get("kind") == "ConfigMap" for o in self.outcomes
+    def needs_restart(self) -> bool:
+        """Whether a ConfigMap changed without a rollout. The members read it only at startup."""
+        return self.rollout is None and any(
+            o.status is ApplyStatus.CONFIGURED and o.document.get("kind") == "ConfigMap" for o in self.results
         )
 
 
-async def review(
-    ports: Ports, wanted: Wanted, tell: Callable[[str], object], *, force: bool, only_look: bool
-) -> Deployment:
-    """By dry runs. `only_look`: it will not be carried out, so that the members are not asked for it."""
-    found = await ports.cluster.get_statefulset(wanted.namespace, wanted.name)
-    if not isinstance(found, Success) and not (isinstance(found, Rejection) and found.is_not_found):
-        return Deployment(wanted, obstacles=(unread(found, f"StatefulSet {wanted.name}"),))
-    there = found.value if isinstance(found, Success) else None
-    ensemble = detect_ensemble(there) if there is not None else None
-    if there is not None and ensemble is None:
-        text = f"StatefulSet {wanted.name} exists and does not run ZooKeeper: choose another name"
-        return Deployment(wanted, obstacles=(Obstacle(Code.CONFLICT, text),))
-    if why := another_size(wanted, there):
-        return Deployment(wanted, ensemble, obstacles=(why,))
-    wanted = replace(wanted, members=wanted.members if there is None else there.replicas)
-    outcomes = await preview(ports.objects, manifest(wanted), force=force)
-    planned = Deployment(wanted, ensemble, outcomes, tuple(_not_taken(outcomes)), force)
-    if only_look or planned.obstacles or not planned.rolls or ensemble is None:
-        return planned
-    reading = await read_steady(ensemble, ports)
-    against = await obstacles(reading, ports, tell)
-    return replace(planned, obstacles=against, findings=await review_replacements(ports, reading, partition=0))
+async def plan_deploy(
+    clients: RolloutClients, spec: DeploySpec, on_progress: Callable[[str], object], *, force: bool, preview_only: bool
+) -> DeployPlan:
+    """Plan a deploy with dry runs. With `preview_only` it will not be executed, so the members are not queried."""
+    reply = await clients.cluster.get_statefulset(spec.namespace, spec.name)
+    if not isinstance(reply, Success) and not (isinstance(reply, Rejection) and reply.is_not_found):
+        return DeployPlan(spec, obstacles=(obstacle_from_reply(reply, f"StatefulSet {spec.name}"),))
+    existing = reply.value if isinstance(reply, Success) else None
+    ensemble = detect_ensemble(existing) if existing is not None else None
+    if existing is not None and ensemble is None:
+        text = f"StatefulSet {spec.name} exists and does not run ZooKeeper: choose another name"
+        return DeployPlan(spec, obstacles=(Obstacle(ObstacleCode.CONFLICT, text),))
+    if obstacle := find_size_conflict(spec, existing):
+        return DeployPlan(spec, ensemble, obstacles=(obstacle,))
+    spec = replace(spec, members=spec.members if existing is None else existing.replicas)
+    results = await preview(clients.objects, render_manifest(spec), force=force)
+    plan = DeployPlan(spec, ensemble, results, tuple(_list_rejections(results)), force)
+    if preview_only or plan.obstacles or not plan.replaces_members or ensemble is None:
+        return plan
+    snapshot = await read_stable_snapshot(ensemble, clients)
+    blocking = await find_obstacles(snapshot, clients, on_progress)
+    return replace(plan, obstacles=blocking, findings=await review_replacements(clients, snapshot, partition=0))
 
 
-def another_size(wanted: Wanted, there: StatefulSet | None) -> Obstacle | None:
-    """An ensemble that exists keeps its size: another takes a change of every member's configuration at once."""
-    if there is None or wanted.members in (None, there.replicas):
+def find_size_conflict(spec: DeploySpec, existing: StatefulSet | None) -> Obstacle | None:
+    """Return an obstacle if the spec would resize an existing ensemble.
+
+    Resizing requires changing every member's configuration at once.
+    """
+    if existing is None or spec.members in (None, existing.replicas):
         return None
-    size = f"{wanted.name} has {format_count(there.replicas, 'member')}, not {wanted.members}"
+    size = f"{spec.name} has {format_count(existing.replicas, 'member')}, not {spec.members}"
     hint = "Leave the number of members out; to grow an ensemble, see ZooKeeper's guide on reconfiguration."
-    return Obstacle(Code.CONFLICT, f"{size}: deploy does not change how many vote", hint)
+    return Obstacle(ObstacleCode.CONFLICT, f"{size}: deploy does not change how many vote", hint)
 
 
-def _not_taken(outcomes: Sequence[Outcome]) -> list[Obstacle]:
-    bad = [outcome for outcome in outcomes if not outcome.verdict.goes]
-    code = Code.FORBIDDEN if all(outcome.forbidden for outcome in bad) else Code.CONFLICT
-    return [Obstacle(code, f"{outcome.title}: {why}") for outcome in bad for why in outcome.against]
+def _list_rejections(results: Sequence[ApplyResult]) -> list[Obstacle]:
+    rejected = [result for result in results if not result.status.is_accepted]
+    code = ObstacleCode.FORBIDDEN if all(result.forbidden for result in rejected) else ObstacleCode.CONFLICT
+    return [Obstacle(code, f"{result.title}: {reason}") for result in rejected for reason in result.rejection_reasons]
 
 
-async def carry_out(
-    ports: Ports,
-    planned: Deployment,
-    applied: Callable[[Outcome], object],
-    tell: Callable[[Told], None],
-    stopped: Callable[[], bool],
+async def execute_deploy(
+    clients: RolloutClients,
+    plan: DeployPlan,
+    on_applied: Callable[[ApplyResult], object],
+    on_progress: Callable[[ProgressEvent], None],
+    should_stop: Callable[[], bool],
     *,
     timeout: float = MEMBER_TIMEOUT,
     dwell: float | None = None,
     waivers: Waivers = NO_WAIVERS,
-) -> Deployed:
-    """Where members are replaced for it, with the lease from before anything is held until after the last of them.
+) -> DeployResult:
+    """Apply the plan, then roll the members or wait for them.
 
-    Raises CannotBegin: nothing was applied.
+    If members are replaced, the Lease is held from before the update is paused until the last one has rejoined. Raises
+    `RunStartError` if nothing was applied.
     """
-    if not planned.rolls or planned.there is None:
-        done = await _apply_each(ports, planned, applied, stopped)
-        return await _watched(ports, planned.wanted, done, tell, stopped, timeout)
-    lease = hold_of(ports, planned.there, lambda words: tell(Told(ports.clock.timestamp(), words)))
+    if not plan.replaces_members or plan.existing is None:
+        result = await _apply_objects(clients, plan, on_applied, should_stop)
+        return await _wait_for_members(clients, plan.spec, result, on_progress, should_stop, timeout)
+    lease = create_lease_lock(
+        clients, plan.existing, lambda message: on_progress(ProgressEvent(clients.clock.timestamp(), message))
+    )
     try:
         await lease.acquire()
-    except RunStartError as busy:
-        raise type(busy)(f"{busy.message} Nothing was applied.", busy.hint) from busy
+    except RunStartError as error:
+        raise type(error)(f"{error.message} Nothing was applied.", error.hint) from error
     try:
-        await _hold(ports, planned.there)
-        done = await _apply_each(ports, planned, applied, stopped)
-        if done.stopped or done.refused is not None:
-            return done
-        after = await ports.cluster.get_statefulset(planned.wanted.namespace, planned.wanted.name)
-        ensemble = (detect_ensemble(after.value) if isinstance(after, Success) else None) or planned.there
-        rolling = Rolling(
-            ensemble, ports, tell, timeout=timeout, dwell=dwell, lease=lease, stopped=stopped, waivers=waivers
+        await _hold_update(clients, plan.existing)
+        result = await _apply_objects(clients, plan, on_applied, should_stop)
+        if result.stopped or result.rejected is not None:
+            return result
+        reply = await clients.cluster.get_statefulset(plan.spec.namespace, plan.spec.name)
+        ensemble = (detect_ensemble(reply.value) if isinstance(reply, Success) else None) or plan.existing
+        rollout = RollingUpdate(
+            ensemble,
+            clients,
+            on_progress,
+            timeout=timeout,
+            dwell=dwell,
+            lease=lease,
+            should_stop=should_stop,
+            waivers=waivers,
         )
-        return replace(done, end=await rolling.run(None))
+        return replace(result, rollout=await rollout.run(None))
     finally:
         await lease.release()
 
 
-async def _apply_each(
-    ports: Ports, planned: Deployment, applied: Callable[[Outcome], object], stopped: Callable[[], bool]
-) -> Deployed:
-    """One after another, until one does not go."""
-    done: list[Outcome] = []
-    for each in planned.outcomes:
-        if stopped():
-            return Deployed(tuple(done), stopped=True)
-        outcome = await apply(ports.objects, each.document, force=planned.force)
-        done.append(outcome)
-        applied(outcome)
-        if not outcome.verdict.goes:
+async def _apply_objects(
+    clients: RolloutClients,
+    plan: DeployPlan,
+    on_applied: Callable[[ApplyResult], object],
+    should_stop: Callable[[], bool],
+) -> DeployResult:
+    """Apply the objects in order, and stop at the first one that is not accepted."""
+    results: list[ApplyResult] = []
+    for dry_run in plan.results:
+        if should_stop():
+            return DeployResult(tuple(results), stopped=True)
+        result = await apply(clients.objects, dry_run.document, force=plan.force)
+        results.append(result)
+        on_applied(result)
+        if not result.status.is_accepted:
             break
-    return Deployed(tuple(done))
+    return DeployResult(tuple(results))
 
 
-async def _hold(ports: Ports, ensemble: Ensemble) -> None:
-    """Before the template changes: the update that follows is let go member by member. Raises CannotBegin."""
-    found = await ports.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-    if not isinstance(found, Success):
-        raise RunStartError(f"{unread(found, f'StatefulSet {ensemble.name}').text}. Nothing was applied.")
+async def _hold_update(clients: RolloutClients, ensemble: Ensemble) -> None:
+    """Raise the partition before the template changes, so that members are released singly. Raises `RunStartError`."""
+    live_reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
+    if not isinstance(live_reply, Success):
+        raise RunStartError(
+            f"{obstacle_from_reply(live_reply, f'StatefulSet {ensemble.name}').text}. Nothing was applied."
+        )
     if ensemble.statefulset.update_strategy == "OnDelete":
         return
-    reply = await ports.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, holding(found.value))
+    reply = await clients.objects.patch(
+        STATEFULSETS, ensemble.namespace, ensemble.name, build_hold_patch(live_reply.value)
+    )
     if not isinstance(reply, Success):
         raise RunStartError(f"The update could not be held: {failure_reason(reply)}. Nothing was applied.")
 
 
-async def _watched(
-    ports: Ports,
-    wanted: Wanted,
-    done: Deployed,
-    tell: Callable[[Told], None],
-    stopped: Callable[[], bool],
+async def _wait_for_members(
+    clients: RolloutClients,
+    spec: DeploySpec,
+    result: DeployResult,
+    on_progress: Callable[[ProgressEvent], None],
+    should_stop: Callable[[], bool],
     timeout: float,
-) -> Deployed:
-    """Until all members are in quorum."""
-    if done.stopped or done.refused is not None:
-        return done
-    found = await ports.cluster.get_statefulset(wanted.namespace, wanted.name)
-    ensemble = detect_ensemble(found.value) if isinstance(found, Success) else None
+) -> DeployResult:
+    """Wait until all members are in quorum."""
+    if result.stopped or result.rejected is not None:
+        return result
+    reply = await clients.cluster.get_statefulset(spec.namespace, spec.name)
+    ensemble = detect_ensemble(reply.value) if isinstance(reply, Success) else None
     if ensemble is None:
-        return replace(done, why=f"StatefulSet {wanted.name}: {failure_reason(found) or 'it does not run ZooKeeper'}")
-    reading = await until_whole(ensemble, ports, tell, timeout, stopped)
-    waits_for = () if is_whole(reading) else await hindrances(reading, ports)
-    return replace(done, reading=reading, waits_for=waits_for, stopped=stopped() and not is_whole(reading))
+        return replace(result, error=f"StatefulSet {spec.name}: {failure_reason(reply) or 'it does not run ZooKeeper'}")
+    snapshot = await wait_until_healthy(ensemble, clients, on_progress, timeout, should_stop)
+    unready_reasons = () if is_ensemble_healthy(snapshot) else await list_unready_reasons(snapshot, clients)
+    return replace(
+        result,
+        snapshot=snapshot,
+        unready_reasons=unready_reasons,
+        stopped=should_stop() and not is_ensemble_healthy(snapshot),
+    )

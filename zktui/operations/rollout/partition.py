@@ -1,86 +1,87 @@
-"""Holding an update by its partition: patches of a StatefulSet, and what its document tells."""
+"""Patches that hold and release a StatefulSet's update through its partition, and functions that read that state."""
 
 from __future__ import annotations
 
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_nested, get_replicas, get_text
 
 HELD_ANNOTATION = "zktui/partition"
-"""On a StatefulSet whose update is held: the partition that it had before, or `NONE`."""
+"""The annotation on a held StatefulSet. Its value is the original partition, or `NO_PARTITION`."""
 
-NONE = "none"
-"""It had no `rollingUpdate` at all: the server fills a partition in only where there is one, or no strategy's type.
+NO_PARTITION = "none"
+"""Marks a StatefulSet that had no `rollingUpdate` at all.
 
-`kubectl rollout status` speaks of a partitioned roll out wherever it finds one, be it 0.
+The server fills in a partition only if `rollingUpdate` exists or the strategy has no type. The difference matters
+because `kubectl rollout status` reports a partitioned rollout for any partition, even 0.
 """
 
-FILLED_IN: Document = {"maxUnavailable": 1}
-"""What Kubernetes 1.37 fills into a `rollingUpdate` beside the partition, and means where there is none."""
+ROLLING_UPDATE_DEFAULTS: Document = {"maxUnavailable": 1}
+"""The fields that Kubernetes 1.37 adds to a `rollingUpdate` besides the partition, and assumes without one."""
 
 
-def partition_of(document: Document) -> int:
+def get_partition(document: Document) -> int:
     return get_int(document, "spec", "updateStrategy", "rollingUpdate", "partition") or 0
 
 
 def is_held(document: Document) -> bool:
-    """zktui holds its update by the partition."""
+    """Return whether zktui is holding the update through the partition."""
     return HELD_ANNOTATION in get_mapping(document, "metadata", "annotations")
 
 
-def original_partition(document: Document) -> int:
-    """The partition that is its own: what it was before zktui held the update."""
-    kept = get_text(document, "metadata", "annotations", HELD_ANNOTATION)
-    return 0 if kept == NONE else int(kept) if kept.isdecimal() else partition_of(document)
+def get_original_partition(document: Document) -> int:
+    """Return the partition that the StatefulSet had before zktui held the update."""
+    saved = get_text(document, "metadata", "annotations", HELD_ANNOTATION)
+    return 0 if saved == NO_PARTITION else int(saved) if saved.isdecimal() else get_partition(document)
 
 
-def partitioned(partition: int) -> Document:
-    """A patch that keeps members below this place as they are."""
+def build_partition_patch(partition: int) -> Document:
+    """Return a patch that keeps the members below this partition unchanged."""
     return {"spec": {"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": partition}}}}
 
 
-def holding(document: Document) -> Document:
-    """A patch that keeps every member as it is, and notes down what was there before, if that is not noted already."""
+def build_hold_patch(document: Document) -> Document:
+    """Return a patch that keeps all members unchanged, and saves the original partition unless it is already saved."""
     if is_held(document):
-        note = get_text(document, "metadata", "annotations", HELD_ANNOTATION)
+        saved = get_text(document, "metadata", "annotations", HELD_ANNOTATION)
     else:
-        bare = not get_mapping(document, "spec", "updateStrategy", "rollingUpdate")
-        note = NONE if bare else str(partition_of(document))
-    return {"metadata": _of(document, note), **partitioned(get_replicas(document))}
+        unset = not get_mapping(document, "spec", "updateStrategy", "rollingUpdate")
+        saved = NO_PARTITION if unset else str(get_partition(document))
+    return {"metadata": _build_metadata(document, saved), **build_partition_patch(get_replicas(document))}
 
 
-def released(document: Document) -> Document:
-    """A patch that puts back what was there before it was held; what others set beside the partition stays."""
-    rolling: Document | None = {"partition": original_partition(document)}
-    if get_text(document, "metadata", "annotations", HELD_ANNOTATION) == NONE:
-        beside = {**get_mapping(document, "spec", "updateStrategy", "rollingUpdate")}
-        beside.pop("partition", None)
-        rolling = {"partition": None} if beside.items() - FILLED_IN.items() else None
-    strategy = {"type": "RollingUpdate", "rollingUpdate": rolling}
-    return {"metadata": _of(document, None), "spec": {"updateStrategy": strategy}}
+def build_release_patch(document: Document) -> Document:
+    """Return a patch that restores the original partition. Other `rollingUpdate` fields set since then are kept."""
+    rolling_update: Document | None = {"partition": get_original_partition(document)}
+    if get_text(document, "metadata", "annotations", HELD_ANNOTATION) == NO_PARTITION:
+        other_fields = {**get_mapping(document, "spec", "updateStrategy", "rollingUpdate")}
+        other_fields.pop("partition", None)
+        rolling_update = {"partition": None} if other_fields.items() - ROLLING_UPDATE_DEFAULTS.items() else None
+    strategy = {"type": "RollingUpdate", "rollingUpdate": rolling_update}
+    return {"metadata": _build_metadata(document, None), "spec": {"updateStrategy": strategy}}
 
 
-def _of(document: Document, note: str | None) -> Document:
-    """With its UID the server refuses the patch where the StatefulSet was recreated under the same name."""
+def _build_metadata(document: Document, saved: str | None) -> Document:
+    """Return a patch's metadata. The UID makes the server reject the patch if the StatefulSet was recreated."""
     uid = get_text(document, "metadata", "uid")
-    return {**({"uid": uid} if uid else {}), "annotations": {HELD_ANNOTATION: note}}
+    return {**({"uid": uid} if uid else {}), "annotations": {HELD_ANNOTATION: saved}}
 
 
-def carried_out(patch: Document, before: Document, now: Document) -> bool:
-    """Whether `now` shows that this patch of the partition was carried out on `before`.
+def is_patch_applied(patch: Document, before: Document, after: Document) -> bool:
+    """Return whether `after` shows that this partition patch was applied to `before`.
 
-    A template that it changes shows by the generation, which the server counts up with each change of the spec.
+    A template change is detected by the generation, which the server increments with each change of the spec.
     """
-    if not get_mapping(patch, "spec", "updateStrategy") or partition_of(now) != partition_of(patch):
+    if not get_mapping(patch, "spec", "updateStrategy") or get_partition(after) != get_partition(patch):
         return False
-    notes = get_mapping(patch, "metadata", "annotations")
-    noted = all(get_nested(now, "metadata", "annotations", key) == value for key, value in notes.items())
-    changed = (get_int(now, "metadata", "generation") or 0) > (get_int(before, "metadata", "generation") or 0)
-    return noted and (changed or not get_mapping(patch, "spec", "template"))
+    annotations = get_mapping(patch, "metadata", "annotations")
+    annotated = all(get_nested(after, "metadata", "annotations", key) == value for key, value in annotations.items())
+    changed = (get_int(after, "metadata", "generation") or 0) > (get_int(before, "metadata", "generation") or 0)
+    return annotated and (changed or not get_mapping(patch, "spec", "template"))
 
 
-def merged(one: Document, other: Document) -> Document:
-    """Both in one patch; `other` wins."""
-    found: dict[str, object] = {**one}
-    for key, value in other.items():
-        mine, theirs = get_mapping(one, key), get_mapping(other, key)
-        found[key] = merged(mine, theirs) if mine and theirs else value
-    return found
+def merge_patches(base: Document, override: Document) -> Document:
+    """Merge two patches. `override` wins on conflicts."""
+    merged: dict[str, object] = {**base}
+    for key, value in override.items():
+        base_child, override_child = get_mapping(base, key), get_mapping(override, key)
+        merged[key] = merge_patches(base_child, override_child) if base_child and override_child else value
+    return merged

@@ -1,4 +1,4 @@
-"""What stands in the way of a change of the workload."""
+"""The obstacles that prevent a change of the workload from starting."""
 
 from __future__ import annotations
 
@@ -12,53 +12,62 @@ from zktui.core.zookeeper.quorum import QuorumHealth, is_indispensable
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
 from zktui.maintenance.state.lease_lock import wait_until_free
-from zktui.operations.rollout.snapshot import Ports, Snapshot, read_steady
+from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
 from zktui.util.text import format_count
 
-LOOKED_LATELY = 10.0
-"""Seconds after which it is read again, where finding out who else is at work has taken that long."""
+SNAPSHOT_MAX_AGE = 10.0
+"""Seconds after which the snapshot is read again, if waiting for the Lease took that long."""
 
 
-class Code(enum.StrEnum):
-    NOTHING = "nothing"
-    """There is nothing to do: it is as it was asked for."""
-    REQUEST = "request"
-    """Nobody could do what was asked for."""
+class ObstacleCode(enum.StrEnum):
+    NO_CHANGE = "nothing"
+    """The workload is already in the requested state."""
+    INVALID_REQUEST = "request"
     READ_ONLY = "read-only"
     MISSING = "missing"
     FORBIDDEN = "forbidden"
-    UNREAD = "unread"
-    """What has to be known can't be read."""
+    READ_FAILED = "unread"
+    """Required information could not be read."""
     CONFLICT = "conflict"
-    """Something else is there under the same name, or the API server does not take an object."""
+    """Another workload has the same name, or the API server rejects an object."""
     MAINTENANCE = "maintenance"
-    """Somebody else moves members, by the lease."""
+    """Another run holds the Lease."""
     UNKNOWN = "unknown"
     QUORUM = "quorum"
     MEMBERS = "members"
     OUTAGE = "outage"
-    UPDATE = "update"
+    UPDATE_IN_PROGRESS = "update"
     HELD = "held"
     DISRUPTED = "disrupted"
     """Another program is disrupting a member or its node, which closes the alone gate."""
 
 
-ACCEPTABLE = frozenset({Code.UNKNOWN, Code.QUORUM, Code.MEMBERS, Code.OUTAGE, Code.UPDATE, Code.HELD, Code.DISRUPTED})
-"""What the ensemble's name, typed, goes past."""
+OVERRIDABLE_CODES = frozenset(
+    {
+        ObstacleCode.UNKNOWN,
+        ObstacleCode.QUORUM,
+        ObstacleCode.MEMBERS,
+        ObstacleCode.OUTAGE,
+        ObstacleCode.UPDATE_IN_PROGRESS,
+        ObstacleCode.HELD,
+        ObstacleCode.DISRUPTED,
+    }
+)
+"""The obstacles that the user can override by typing the ensemble's name."""
 
 
 class Obstacle(Struct, frozen=True):
-    """Why a change of the workload may not begin."""
+    """A reason why a change of the workload may not begin."""
 
-    code: Code
+    code: ObstacleCode
     text: str
-    """Without a full stop."""
+    """The message, without a final period."""
     hint: str = ""
 
     @property
-    def final(self) -> bool:
-        """No typed word goes past it."""
-        return self.code not in ACCEPTABLE
+    def is_fatal(self) -> bool:
+        """Whether no confirmation can override this obstacle."""
+        return self.code not in OVERRIDABLE_CODES
 
 
 class Waivers(Struct, frozen=True):
@@ -75,65 +84,75 @@ class Waivers(Struct, frozen=True):
 NO_WAIVERS = Waivers()
 
 
-def unread(reply: Rejection | NoResponse, what: str) -> Obstacle:
-    """What could not be read, as the obstacle that it is."""
+def obstacle_from_reply(reply: Rejection | NoResponse, subject: str) -> Obstacle:
+    """Return the obstacle for a failed read of `subject`."""
     if isinstance(reply, Rejection) and reply.is_not_found:
-        return Obstacle(Code.MISSING, f"There is no {what}", "Look elsewhere with --namespace.")
+        return Obstacle(ObstacleCode.MISSING, f"There is no {subject}", "Look elsewhere with --namespace.")
     if isinstance(reply, Rejection) and reply.is_forbidden:
-        return Obstacle(Code.FORBIDDEN, reply.message)
-    return Obstacle(Code.UNREAD, f"{what} can't be read: {failure_reason(reply)}")
+        return Obstacle(ObstacleCode.FORBIDDEN, reply.message)
+    return Obstacle(ObstacleCode.READ_FAILED, f"{subject} can't be read: {failure_reason(reply)}")
 
 
-async def obstacles(
-    reading: Snapshot, ports: Ports, tell: Callable[[str], object] = lambda _: None, *, update_may_be_open: bool = False
+async def find_obstacles(
+    snapshot: RolloutSnapshot,
+    clients: RolloutClients,
+    on_progress: Callable[[str], object] = lambda _: None,
+    *,
+    allow_open_update: bool = False,
 ) -> tuple[Obstacle, ...]:
-    """What stands in the way of stopping members of this ensemble one after another; nothing when it is whole.
+    """Return the obstacles to restarting the ensemble's members one by one. A healthy ensemble has none.
 
-    `update_may_be_open`: the change is the one that ends an update (undo, resume), so that an open one is no obstacle.
-    Somebody else who is at work by the lease is the only one named; `tell` hears why finding that out takes a while.
+    Set `allow_open_update` for a change that finishes an update (undo, resume). If another run holds the Lease, that is
+    the only obstacle returned. `on_progress` receives the reason for any wait on the Lease.
     """
-    if reading.failed:  # Without the pods no stop can be checked, so this cannot be overridden.
-        return (Obstacle(Code.UNREAD, reading.why),)
+    if snapshot.failed:  # Without the pods no stop can be checked, so this cannot be overridden.
+        return (Obstacle(ObstacleCode.READ_FAILED, snapshot.error),)
     try:
         await wait_until_free(
-            ports.cluster, ports.clock, reading.ensemble.namespace, on_progress=tell, observations=ports.seen
+            clients.cluster,
+            clients.clock,
+            snapshot.ensemble.namespace,
+            on_progress=on_progress,
+            observations=clients.lease_observations,
         )
-    except RunStartError as busy:
-        code = Code.FORBIDDEN if isinstance(busy, LeaseDeniedError) else Code.MAINTENANCE
-        return (Obstacle(code, busy.message.rstrip("."), busy.hint),)
-    if ports.clock.now() - reading.at > LOOKED_LATELY:
-        reading = await read_steady(reading.ensemble, ports)
-    return tuple(_of_the_ensemble(reading, update_may_be_open=update_may_be_open))
+    except RunStartError as error:
+        code = ObstacleCode.FORBIDDEN if isinstance(error, LeaseDeniedError) else ObstacleCode.MAINTENANCE
+        return (Obstacle(code, error.message.rstrip("."), error.hint),)
+    if clients.clock.now() - snapshot.at > SNAPSHOT_MAX_AGE:
+        snapshot = await read_stable_snapshot(snapshot.ensemble, clients)
+    return tuple(_iter_ensemble_obstacles(snapshot, allow_open_update=allow_open_update))
 
 
-def _of_the_ensemble(reading: Snapshot, *, update_may_be_open: bool) -> Iterator[Obstacle]:
-    sts, quorum = reading.statefulset, reading.quorum
-    for disruption in find_foreign_disruptions(reading.facts, reading.ensemble, frozenset()):
-        yield Obstacle(Code.DISRUPTED, disruption.text)
-    if reading.why:
-        yield Obstacle(Code.UNKNOWN, reading.why)
+def _iter_ensemble_obstacles(snapshot: RolloutSnapshot, *, allow_open_update: bool) -> Iterator[Obstacle]:
+    sts, quorum = snapshot.statefulset, snapshot.quorum
+    for disruption in find_foreign_disruptions(snapshot.cluster_snapshot, snapshot.ensemble, frozenset()):
+        yield Obstacle(ObstacleCode.DISRUPTED, disruption.text)
+    if snapshot.error:
+        yield Obstacle(ObstacleCode.UNKNOWN, snapshot.error)
         if sts.replicas == 1:
-            yield Obstacle(Code.OUTAGE, "with a single server, stopping it is an outage")
+            yield Obstacle(ObstacleCode.OUTAGE, "with a single server, stopping it is an outage")
         return
     if quorum.health is not QuorumHealth.QUORUM:
-        yield Obstacle(Code.QUORUM, f"{quorum.health.value}: {quorum.reason}")
+        yield Obstacle(ObstacleCode.QUORUM, f"{quorum.health.value}: {quorum.reason}")
     elif quorum.serving < quorum.voters:
-        yield Obstacle(Code.MEMBERS, f"{quorum.serving} of {quorum.voters} voters serve")
-    for member in reading.members:
-        if not reading.serving(member):
+        yield Obstacle(ObstacleCode.MEMBERS, f"{quorum.serving} of {quorum.voters} voters serve")
+    for member in snapshot.members:
+        if not snapshot.is_serving(member):
             yield Obstacle(
-                Code.MEMBERS, f"{member.pod.name} does not serve: {member.report.error or member.role.value}"
+                ObstacleCode.MEMBERS, f"{member.pod.name} does not serve: {member.report.error or member.role.value}"
             )
         elif not member.pod.ready:
-            yield Obstacle(Code.MEMBERS, f"{member.pod.name} is not Ready")
-    if len(reading.members) < sts.replicas:
-        yield Obstacle(Code.MEMBERS, f"{len(reading.members)} of {sts.replicas} pods exist")
+            yield Obstacle(ObstacleCode.MEMBERS, f"{member.pod.name} is not Ready")
+    if len(snapshot.members) < sts.replicas:
+        yield Obstacle(ObstacleCode.MEMBERS, f"{len(snapshot.members)} of {sts.replicas} pods exist")
     if 0 < quorum.voters < 3:
-        yield Obstacle(Code.OUTAGE, f"with {format_count(quorum.voters, 'voter')}, stopping one is an outage")
-    elif (config := reading.config) is not None and config.is_hierarchical:
-        for name in (m.pod.name for m in reading.members if is_indispensable(config, m.myid)):
-            yield Obstacle(Code.OUTAGE, f"by groups and weights, stopping {name} is an outage")
-    if not update_may_be_open and (sts.is_updating or any(reading.old(m) for m in reading.members)):
-        how = f", held at partition {sts.partition}" if sts.partition else ""
-        undo = "" if sts.update_revision == sts.current_revision else " or undo it"
-        yield Obstacle(Code.UPDATE, f"an update is not finished{how}: resume it{undo} first")
+        yield Obstacle(ObstacleCode.OUTAGE, f"with {format_count(quorum.voters, 'voter')}, stopping one is an outage")
+    elif (config := snapshot.config) is not None and config.is_hierarchical:
+        for name in (m.pod.name for m in snapshot.members if is_indispensable(config, m.myid)):
+            yield Obstacle(ObstacleCode.OUTAGE, f"by groups and weights, stopping {name} is an outage")
+    if not allow_open_update and (sts.is_updating or any(snapshot.is_outdated(m) for m in snapshot.members)):
+        held_note = f", held at partition {sts.partition}" if sts.partition else ""
+        undo_hint = "" if sts.update_revision == sts.current_revision else " or undo it"
+        yield Obstacle(
+            ObstacleCode.UPDATE_IN_PROGRESS, f"an update is not finished{held_note}: resume it{undo_hint} first"
+        )

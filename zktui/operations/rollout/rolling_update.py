@@ -1,10 +1,11 @@
 """A rolling update that never stops a member while the ensemble needs it.
 
-The StatefulSet controller asks no budget when it replaces pods, and under Parallel it deletes every old pod that is
-not Ready at once (seen on Kubernetes 1.37). So the update is held by its partition from the start, and let go by one
-ordinal at a time, each only while the shared quorum, settled and alone gates are open (`maintenance.gates`).
-Under OnDelete the members are evicted here, one after another, the leader last. All the while the lease is held, by
-which nobody else moves members.
+The StatefulSet controller ignores PDBs when it replaces pods, and under Parallel it deletes all old pods that are not
+Ready at once (seen on Kubernetes 1.37). The update is therefore held by its partition from the start, and released one
+ordinal at a time, only while the shared quorum, settled and alone gates are open (`maintenance.gates`).
+
+Under OnDelete this module evicts the members one by one, the leader last. The Lease is held throughout, so that no
+other run moves members.
 """
 
 from __future__ import annotations
@@ -33,69 +34,76 @@ from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.rollout.member_order import (
     describe_order,
     find_member_to_repair,
-    gone,
-    order,
-    seen_by_controller,
-    targets,
+    is_pod_deleted,
+    is_spec_observed,
+    list_outdated,
+    plan_order,
 )
-from zktui.operations.rollout.partition import carried_out, holding, merged, original_partition, partitioned, released
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Code, Waivers
-from zktui.operations.rollout.progress import Progress
-from zktui.operations.rollout.snapshot import Ports, Snapshot, take_snapshot
+from zktui.operations.rollout.partition import (
+    build_hold_patch,
+    build_partition_patch,
+    build_release_patch,
+    get_original_partition,
+    is_patch_applied,
+    merge_patches,
+)
+from zktui.operations.rollout.preconditions import NO_WAIVERS, ObstacleCode, Waivers
+from zktui.operations.rollout.progress import RolloutProgress
+from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, take_snapshot
 from zktui.util.text import format_count, join_names
 
 STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")
-LOOK_EVERY = 1.0
+POLL_INTERVAL = 1.0
 MEMBER_TIMEOUT = 300.0
-"""Seconds for one member to be gone and back, and for the ensemble to become fit for the next."""
+"""Seconds for one member to be deleted and rejoin, and for the ensemble to become ready for the next."""
 
 
-class Status(enum.StrEnum):
+class RolloutStatus(enum.StrEnum):
     DONE = "done"
     STOPPED = "stopped"
-    """On request; what was not replaced yet is held."""
+    """Stopped on request. The members that were not replaced yet stay held."""
     BLOCKED = "blocked"
-    """A gate stayed closed, or a member did not come back; what was not replaced yet is held."""
+    """A gate stayed closed, or a member did not rejoin. The members that were not replaced yet stay held."""
     FAILED = "failed"
 
 
-class Told(Struct, frozen=True):
-    """One line of what goes on. `member` empty: about the whole."""
+class ProgressEvent(Struct, frozen=True):
+    """One line of progress. `member` is "" if the line concerns the whole ensemble."""
 
-    wall: float
+    timestamp: float
     text: str
     member: str = ""
 
 
-class End(Struct, frozen=True):
-    """How it ended; figures are of the readings, about one each second."""
+class RolloutResult(Struct, frozen=True):
+    """The result of a rollout. The statistics come from polls about one second apart."""
 
-    status: Status
+    status: RolloutStatus
     message: str
     seconds: float
     replaced: tuple[str, ...] = ()
-    left: tuple[str, ...] = ()
-    """Members that still run the old template."""
+    outdated: tuple[str, ...] = ()
+    """The members that still run the old template."""
     elections: int = 0
-    lowest: int | None = None
-    """The fewest voters that were known to serve at any reading; None when none was complete."""
+    min_serving: int | None = None
+    """The fewest voters that were known to be serving in any poll, or None if no poll was complete."""
     forbidden: bool = False
-    unreached: bool = False
-    """It was that low only while running members could not be asked: more may have served."""
+    min_serving_uncertain: bool = False
+    """Whether the minimum occurred only while running members were unreachable, so that more may have been serving."""
     rollback: bool = False
-    """The update went back to an earlier template, so an undo would restore the rejected one."""
+    """Whether the update restored an earlier template, so that an undo would bring back the rejected one."""
 
     @property
-    def figures(self) -> str:
-        """`46 s, 2 elections, 2 voters serving at worst`."""
-        worst = "" if self.lowest is None else f", {format_count(self.lowest, 'voter')} serving at worst"
-        if self.lowest is not None and self.unreached:
-            worst = f", {format_count(self.lowest, 'voter')} known to serve at worst (not all could be reached)"
+    def stats_summary(self) -> str:
+        """The statistics as text, such as `46 s, 2 elections, 2 voters serving at worst`."""
+        worst = "" if self.min_serving is None else f", {format_count(self.min_serving, 'voter')} serving at worst"
+        if self.min_serving is not None and self.min_serving_uncertain:
+            worst = f", {format_count(self.min_serving, 'voter')} known to serve at worst (not all could be reached)"
         return f"{self.seconds:.0f} s, {format_count(self.elections, 'election')}{worst}"
 
 
-class _Ended(Exception):
-    def __init__(self, status: Status, message: str, *, forbidden: bool = False) -> None:
+class _RolloutAbortedError(Exception):
+    def __init__(self, status: RolloutStatus, message: str, *, forbidden: bool = False) -> None:
         super().__init__(message)
         self.status = status
         self.forbidden = forbidden
@@ -107,390 +115,424 @@ class _Attempt:
 
     pod: PodKey | None = None
     """The pod that was released or evicted."""
-    place: int | None = None
+    partition: int | None = None
     """The partition that releases this pod, once it has been set."""
     may_evict: bool = True
     watermark: Watermark | None = None
     """How much data the member held last, if no other voter holds a copy."""
     status: str = ""
-    """What the attempt is waiting for."""
+    """The condition that the attempt is waiting for."""
     topic: str = ""
 
 
-class Rolling:
-    """One rolling update. `run` once."""
+class RollingUpdate:
+    """One rolling update. Call `run` only once."""
 
     def __init__(
         self,
         ensemble: Ensemble,
-        ports: Ports,
-        tell: Callable[[Told], None],
+        clients: RolloutClients,
+        on_progress: Callable[[ProgressEvent], None],
         *,
         timeout: float = MEMBER_TIMEOUT,
         dwell: float | None = None,
         lease: LeaseLock | None = None,
-        stopped: Callable[[], bool] = lambda: False,
+        should_stop: Callable[[], bool] = lambda: False,
         waivers: Waivers = NO_WAIVERS,
         rollback: bool = False,
     ) -> None:
-        """`timeout` seconds for each member; `dwell` seconds for which it has to serve before the next one goes.
+        """Prepare the update.
 
-        `lease` where it is held already. Once `stopped`, it ends after what is in flight. `rollback` says that the
-        update goes back to an earlier template.
+        `timeout` is the seconds allowed for each member. `dwell` is the stabilization period, for which a member must
+        serve before the next is replaced. Pass `lease` if it is already held. Once `should_stop` returns True, the
+        update ends after the step in progress. `rollback` marks an update to an earlier template.
         """
         self._ensemble = ensemble
-        self._ports = ports
-        self._tell = tell
+        self._clients = clients
+        self._on_progress = on_progress
         self._timeout = timeout
-        self._chosen_dwell = dwell
+        self._dwell_override = dwell
         self._waivers = waivers
         self._rollback = rollback
-        self._monitor = create_monitor(ports, ensemble)
-        self._stopped = stopped
-        self._lease = lease or hold_of(ports, ensemble, self._say)
-        self._sure = False
-        """The lease was renewed for the last reading: a change may follow it."""
-        self._held: int | None = None
+        self._monitor = create_monitor(clients, ensemble)
+        self._should_stop = should_stop
+        self._lease = lease or create_lease_lock(clients, ensemble, self._emit)
+        self._lease_valid = False
+        """Whether the Lease was renewed for the last snapshot, so that a change may be based on it."""
+        self._partition: int | None = None
         self._document: Document = {}
-        """The StatefulSet as the server told it last: in the answer to a patch, too."""
-        self._progress = Progress(self._say)
+        """The StatefulSet as the server last returned it, including in replies to patches."""
+        self._progress = RolloutProgress(self._emit)
         self._replaced: list[str] = []
         self._moved: set[str] = set()
         """Names of the pods that were deleted, including those that a repair recreated at an older revision."""
         self._evicted: set[str] = set()
         """UIDs of the pods for which an eviction was sent."""
-        self._lowest = 0
+        self._min_ordinal = 0
         """The lowest ordinal to replace. The StatefulSet's own partition keeps those below it."""
 
     @property
-    def _dwell(self) -> float:
-        return self._monitor.ensemble.stabilization_period if self._chosen_dwell is None else self._chosen_dwell
+    def _stabilization_seconds(self) -> float:
+        return self._monitor.ensemble.stabilization_period if self._dwell_override is None else self._dwell_override
 
-    async def run(self, change: Document | None) -> End:
-        """Send `change` (a strategic merge patch of the StatefulSet; None: the update that is open) and roll it out.
+    async def run(self, change: Document | None) -> RolloutResult:
+        """Apply a strategic merge patch to the StatefulSet and roll it out. With None, continue the open update.
 
-        The gates before it are the caller's (`reading.obstacles`). Never raises.
+        The caller must check the preconditions first (`find_obstacles`). Never raises.
         """
-        begun = self._ports.clock.now()
+        started_at = self._clients.clock.now()
         try:
-            message = await self._alone(change or {})
-            status, forbidden = Status.DONE, False
-        except _Ended as ended:
-            message, status, forbidden = str(ended), ended.status, ended.forbidden
-            if status is Status.BLOCKED:
+            message = await self._run_with_lease(change or {})
+            status, forbidden = RolloutStatus.DONE, False
+        except _RolloutAbortedError as aborted:
+            message, status, forbidden = str(aborted), aborted.status, aborted.forbidden
+            if status is RolloutStatus.BLOCKED:
                 message = self._monitor.add_causes(message)
         last = self._progress.latest
-        left = tuple(m.pod.name for m in last.members if last.old(m)) if last is not None else ()
-        seconds = self._ports.clock.now() - begun
-        lowest, unreached = self._progress.lowest or (None, False)
-        return End(
+        outdated = tuple(m.pod.name for m in last.members if last.is_outdated(m)) if last is not None else ()
+        seconds = self._clients.clock.now() - started_at
+        min_serving, uncertain = self._progress.min_serving or (None, False)
+        return RolloutResult(
             status,
             message,
             seconds,
             tuple(self._replaced),
-            left,
+            outdated,
             self._progress.elections,
-            lowest,
+            min_serving,
             forbidden,
-            unreached,
+            uncertain,
             self._rollback,
         )
 
-    async def _alone(self, change: Document) -> str:
-        """With the lease, from before the first change until after the last."""
+    async def _run_with_lease(self, change: Document) -> str:
+        """Run the update, holding the Lease from before the first change until after the last."""
         try:
             await self._lease.acquire()
-        except RunStartError as busy:
-            denied = isinstance(busy, LeaseDeniedError)
-            raise _Ended(Status.BLOCKED, f"{busy.message} Nothing was changed", forbidden=denied) from busy
+        except RunStartError as error:
+            denied = isinstance(error, LeaseDeniedError)
+            raise _RolloutAbortedError(
+                RolloutStatus.BLOCKED, f"{error.message} Nothing was changed", forbidden=denied
+            ) from error
         try:
-            if self._stopped():
-                raise _Ended(Status.STOPPED, "stopped on request: nothing was changed")
-            async with self._monitor.reporting_causes(self._say):
-                return await self._run(change)
+            if self._should_stop():
+                raise _RolloutAbortedError(RolloutStatus.STOPPED, "stopped on request: nothing was changed")
+            async with self._monitor.reporting_causes(self._emit):
+                return await self._roll_out(change)
         finally:
             await self._lease.release()
 
-    async def _run(self, change: Document) -> str:
-        ensemble, ports = self._ensemble, self._ports
-        found = await ports.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-        if not isinstance(found, Success):
-            raise _Ended(
-                Status.FAILED,
-                f"StatefulSet {ensemble.name} could not be read: {failure_reason(found)}. It is as it was",
+    async def _roll_out(self, change: Document) -> str:
+        ensemble, clients = self._ensemble, self._clients
+        reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
+        if not isinstance(reply, Success):
+            raise _RolloutAbortedError(
+                RolloutStatus.FAILED,
+                f"StatefulSet {ensemble.name} could not be read: {failure_reason(reply)}. It is as it was",
             )
-        self._document = found.value
-        by_hand = get_text(found.value, "spec", "updateStrategy", "type") == "OnDelete"
-        kept = original_partition(found.value)
-        if by_hand:
+        self._document = reply.value
+        on_delete = get_text(reply.value, "spec", "updateStrategy", "type") == "OnDelete"
+        original_partition = get_original_partition(reply.value)
+        if on_delete:
             if change:
                 await self._patch(change)
         else:
-            await self._patch(merged(change, holding(found.value)))
-            self._held = get_replicas(found.value)
-        reading = await self._until("the controller to see the change", _is_current)
-        self._lowest = reading.statefulset.first_ordinal + (0 if by_hand else kept)
-        if outdated := targets(reading, self._lowest):
-            self._say(describe_order(reading, outdated, rollback=self._rollback))
+            await self._patch(merge_patches(change, build_hold_patch(reply.value)))
+            self._partition = get_replicas(reply.value)
+        snapshot = await self._wait_until("the controller to see the change", _is_current)
+        self._min_ordinal = snapshot.statefulset.first_ordinal + (0 if on_delete else original_partition)
+        if outdated := list_outdated(snapshot, self._min_ordinal):
+            self._emit(describe_order(snapshot, outdated, rollback=self._rollback))
         while await self._replace_next():
             pass
-        if not by_hand:
-            await self._patch(released(self._document))
-        names = format_count(len(self._replaced), "member was replaced", "members were replaced")
-        return f"{names}." if self._replaced else "No member had to be replaced."
+        if not on_delete:
+            await self._patch(build_release_patch(self._document))
+        summary = format_count(len(self._replaced), "member was replaced", "members were replaced")
+        return f"{summary}." if self._replaced else "No member had to be replaced."
 
     async def _replace_next(self) -> bool:
-        """Replace the next outdated member, and wait until it is back. Return False when none is left.
+        """Replace the next outdated member, and wait until it has rejoined. Return False when none is left.
 
         Until a pod is really deleted, the choice and the gates are evaluated again at each poll. When a gate closes,
         the update is held again.
         """
-        started, attempt = self._ports.clock.now(), _Attempt()
+        started_at, attempt = self._clients.clock.now(), _Attempt()
         while True:
-            reading = await self._look()
-            if attempt.pod is not None and gone(reading, attempt.pod.name, attempt.pod.uid):
-                await self._release_again(reading, attempt)
+            snapshot = await self._poll()
+            if attempt.pod is not None and is_pod_deleted(snapshot, attempt.pod.name, attempt.pod.uid):
+                await self._release_again(snapshot, attempt)
                 self._moved.add(attempt.pod.name)
-                await self._wait_until_back(attempt.pod, attempt.watermark)
+                await self._wait_for_rejoin(attempt.pod, attempt.watermark)
                 return True
-            if _is_current(reading) and not targets(reading, self._lowest):
+            if _is_current(snapshot) and not list_outdated(snapshot, self._min_ordinal):
                 return False
-            timeout = self._timeout + self._dwell + reading.statefulset.min_ready_seconds
-            if self._stopped() or self._ports.clock.now() - started > timeout:
+            timeout = self._timeout + self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
+            if self._should_stop() or self._clients.clock.now() - started_at > timeout:
                 await self._hold_again(attempt)
-                if self._stopped():
-                    raise _Ended(Status.STOPPED, "stopped on request")
-                raise _Ended(Status.BLOCKED, f"gave up after {timeout:.0f} s: {attempt.status}")
+                if self._should_stop():
+                    raise _RolloutAbortedError(RolloutStatus.STOPPED, "stopped on request")
+                raise _RolloutAbortedError(RolloutStatus.BLOCKED, f"gave up after {timeout:.0f} s: {attempt.status}")
             if attempt.pod is None or attempt.pod.uid not in self._evicted:
-                await self._advance(reading, attempt)
-            await self._ports.clock.sleep(LOOK_EVERY)
+                await self._advance(snapshot, attempt)
+            await self._clients.clock.sleep(POLL_INTERVAL)
 
     async def _hold_again(self, attempt: _Attempt) -> None:
         """Take back the release of a pod that still runs, so that the controller cannot delete it later, ungated."""
-        if attempt.place is not None and attempt.place == self._held:
-            await self._hold_at(attempt.place + 1)
+        if attempt.partition is not None and attempt.partition == self._partition:
+            await self._set_partition(attempt.partition + 1)
 
-    async def _release_again(self, reading: Snapshot, attempt: _Attempt) -> None:
+    async def _release_again(self, snapshot: RolloutSnapshot, attempt: _Attempt) -> None:
         """Lower the partition again if the controller deleted the pod just before the update was held.
 
         Otherwise the pod would be recreated with the old template, and restarted twice.
         """
-        if attempt.pod is None or attempt.place is None or attempt.place == self._held:
+        if attempt.pod is None or attempt.partition is None or attempt.partition == self._partition:
             return
-        member = reading.member(attempt.pod.name)
-        if member is None or member.pod.is_terminating or not reading.old(member):
-            await self._hold_at(attempt.place)
+        member = snapshot.find_member(attempt.pod.name)
+        if member is None or member.pod.is_terminating or not snapshot.is_outdated(member):
+            await self._set_partition(attempt.partition)
 
-    async def _advance(self, reading: Snapshot, attempt: _Attempt) -> None:
+    async def _advance(self, snapshot: RolloutSnapshot, attempt: _Attempt) -> None:
         """Act on one poll: release or evict the next member if its gates are open, and hold the update if not."""
-        member = self._choose(reading)
-        gate = self._find_closed_gate(reading, member) if member is not None else None
+        member = self._choose_next(snapshot)
+        gate = self._find_closed_gate(snapshot, member) if member is not None else None
         if member is None or member.pod.key != attempt.pod or gate is not None:
             await self._hold_again(attempt)
         if member is not None and gate is not None:
             remedy = f"; it needs: {gate.remedy}" if gate.remedy else ""
             message = f"{member.pod.name} waits for the {gate.name} gate: {gate.evidence}{remedy}"
-            self._report(attempt, message, member.pod.name, topic=f"{member.pod.name} {gate.name} {gate.status}")
-        elif member is not None and _is_current(reading):
-            await self._move(reading, member, attempt)
+            self._report_waiting(
+                attempt, message, member.pod.name, topic=f"{member.pod.name} {gate.name} {gate.status}"
+            )
+        elif member is not None and _is_current(snapshot):
+            await self._release_member(snapshot, member, attempt)
         else:
-            attempt.status = reading.why or "the controller has not seen the change"
+            attempt.status = snapshot.error or "the controller has not seen the change"
 
-    async def _move(self, reading: Snapshot, member: Member, attempt: _Attempt) -> None:
-        """Have a member that has just passed the gates deleted."""
-        pod, sts = member.pod, reading.statefulset
-        on_delete = self._held is None
-        repair = not on_delete and member is not targets(reading, self._lowest)[0]
+    async def _release_member(self, snapshot: RolloutSnapshot, member: Member, attempt: _Attempt) -> None:
+        """Release or evict a member that has just passed the gates."""
+        pod, sts = member.pod, snapshot.statefulset
+        on_delete = self._partition is None
+        repair = not on_delete and member is not list_outdated(snapshot, self._min_ordinal)[0]
         if attempt.pod != pod.key:
-            attempt.pod, attempt.place, attempt.may_evict, attempt.watermark = pod.key, None, True, None
-            how = f"is down, so it is recreated first, at {sts.current_revision}" if repair else "is being replaced"
-            self._say(f"{pod.name} {how}.", pod.name)
-        if is_only_copy(reading.facts, reading.ensemble, pod):
+            attempt.pod, attempt.partition, attempt.may_evict, attempt.watermark = pod.key, None, True, None
+            action = f"is down, so it is recreated first, at {sts.current_revision}" if repair else "is being replaced"
+            self._emit(f"{pod.name} {action}.", pod.name)
+        if is_only_copy(snapshot.cluster_snapshot, snapshot.ensemble, pod):
             attempt.watermark = take_watermark(member.report, attempt.watermark)
         if attempt.may_evict:
             attempt.status = f"{pod.name} was not deleted"
-        if not (on_delete or repair or attempt.place == self._held):
-            attempt.place = parse_ordinal(pod.name) - sts.first_ordinal
-            await self._hold_at(attempt.place)
+        if not (on_delete or repair or attempt.partition == self._partition):
+            attempt.partition = parse_ordinal(pod.name) - sts.first_ordinal
+            await self._set_partition(attempt.partition)
             return
         # Under OrderedReady the controller waits for an unready pod, even for the one that it has to replace.
         stuck = sts.pod_management == "OrderedReady" and not pod.ready
         if on_delete or repair or stuck:
             if attempt.may_evict and not pod.is_terminating:
                 await self._evict(pod, attempt)
-        elif unready := [m.pod.name for m in reading.members if m is not member and not m.pod.ready]:
+        elif unready := [m.pod.name for m in snapshot.members if m is not member and not m.pod.ready]:
             message = f"the StatefulSet controller does not replace {pod.name} while {join_names(unready)} is not Ready"
-            self._report(attempt, message, pod.name, topic=message)
+            self._report_waiting(attempt, message, pod.name, topic=message)
 
-    def _choose(self, reading: Snapshot) -> Member | None:
+    def _choose_next(self, snapshot: RolloutSnapshot) -> Member | None:
         """Return the outdated member to replace next."""
-        outdated = targets(reading, self._lowest)
+        outdated = list_outdated(snapshot, self._min_ordinal)
         if not outdated:
             return None
-        if self._held is None:
-            return reading.member(order(reading, outdated, by_hand=True)[0][0])
+        if self._partition is None:
+            return snapshot.find_member(plan_order(snapshot, outdated, on_delete=True)[0][0])
         highest, *lower = outdated
         untried = [member for member in lower if member.pod.name not in self._moved]
-        return find_member_to_repair(reading, untried, rollback=self._rollback) or highest
+        return find_member_to_repair(snapshot, untried, rollback=self._rollback) or highest
 
-    def _find_closed_gate(self, reading: Snapshot, member: Member) -> Gate | None:
-        """Return the first gate that keeps this member from being replaced now. Raises _Ended at a data-loss stop."""
+    def _find_closed_gate(self, snapshot: RolloutSnapshot, member: Member) -> Gate | None:
+        """Return the first gate that keeps this member from being replaced now.
+
+        Raises `_RolloutAbortedError` at a data-loss stop that was not acknowledged.
+        """
         pod, waivers = member.pod, self._waivers
-        if not self._sure:
-            return Gate(GateName.ALONE, GateStatus.WAITING, "the lease can't be renewed", reading.at)
-        accept_outage = any(obstacle.code is Code.OUTAGE for obstacle in waivers.overridden)
+        if not self._lease_valid:
+            return Gate(GateName.ALONE, GateStatus.WAITING, "the lease can't be renewed", snapshot.at)
+        accept_outage = any(obstacle.code is ObstacleCode.OUTAGE for obstacle in waivers.overridden)
         gates = self._monitor.evaluate_gates(
             pod,
-            Options(accept_outage=accept_outage, spare=waivers.spare, dwell=self._dwell),
+            Options(accept_outage=accept_outage, spare=waivers.spare, dwell=self._stabilization_seconds),
             self._lease,
             # A member that does not come up on the new template keeps that template from reaching healthy members.
-            moved=self._list_updated(reading) if reading.well(member) else (),
+            moved=self._list_updated(snapshot) if snapshot.is_healthy(member) else (),
             evicted=frozenset(self._evicted),
-            accepted_disruptions=frozenset(o.text for o in waivers.overridden if o.code is Code.DISRUPTED),
+            accepted_disruptions=frozenset(o.text for o in waivers.overridden if o.code is ObstacleCode.DISRUPTED),
         )
         if closed := next((gate for gate in gates if not gate.is_open), None):
             return closed
         # The controller would wait for such a member, and then act on a decision as old as that wait.
-        if unavailable := describe_not_yet_available(reading.statefulset, [m.pod for m in reading.members], pod.uid):
-            return Gate(GateName.RECOVERY, GateStatus.WAITING, unavailable, reading.at)
+        if unavailable := describe_not_yet_available(snapshot.statefulset, [m.pod for m in snapshot.members], pod.uid):
+            return Gate(GateName.RECOVERY, GateStatus.WAITING, unavailable, snapshot.at)
         try:
-            require_acknowledged(check_restarts(reading.facts, reading.ensemble, (pod,)), waivers.acknowledged)
-        except UnacknowledgedFindingError as stop:
-            raise _Ended(Status.BLOCKED, f"{stop.message} {stop.hint}".rstrip(".")) from stop
+            require_acknowledged(
+                check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (pod,)), waivers.acknowledged
+            )
+        except UnacknowledgedFindingError as error:
+            raise _RolloutAbortedError(RolloutStatus.BLOCKED, f"{error.message} {error.hint}".rstrip(".")) from error
         return None
 
-    def _list_updated(self, reading: Snapshot) -> tuple[MovedMember, ...]:
+    def _list_updated(self, snapshot: RolloutSnapshot) -> tuple[MovedMember, ...]:
         """Return the members that have the new template, in the form that the settled gate takes."""
-        pods = [m.pod for m in reading.members if not reading.old(m)]
+        pods = [m.pod for m in snapshot.members if not snapshot.is_outdated(m)]
         steps = {True: PodStep.REJOINED, False: PodStep.SCHEDULED}
         return tuple(
-            MovedMember(p.name, reading.ensemble.key.uid, steps[self._monitor.has_rejoined(p)], p.uid) for p in pods
+            MovedMember(p.name, snapshot.ensemble.key.uid, steps[self._monitor.has_rejoined(p)], p.uid) for p in pods
         )
 
-    async def _hold_at(self, place: int) -> None:
-        self._held = place
-        await self._patch(partitioned(place))
+    async def _set_partition(self, partition: int) -> None:
+        self._partition = partition
+        await self._patch(build_partition_patch(partition))
 
     async def _evict(self, pod: Pod, attempt: _Attempt) -> None:
-        """Send one eviction. One whose answer is lost is not sent again, because the next polls show its outcome."""
-        reply = await self._ports.cluster.evict(pod.key)
+        """Send one eviction. It is not repeated if its reply is lost, because the next polls show the outcome."""
+        reply = await self._clients.cluster.evict(pod.key)
         if not isinstance(reply, Rejection) or reply.is_not_found:
             self._evicted.add(pod.uid)
             if isinstance(reply, NoResponse):
-                self._report(attempt, f"whether {pod.name} was evicted is not known: {reply.error}", pod.name)
+                self._report_waiting(attempt, f"whether {pod.name} was evicted is not known: {reply.error}", pod.name)
             return
-        delete = command_hints.format_kubectl("delete", "pod", pod.name, namespace=pod.namespace)
-        refusal = reply.message.rstrip(".") + ("" if self._held is None else f". To delete it by hand: {delete}")
+        delete_command = command_hints.format_kubectl("delete", "pod", pod.name, namespace=pod.namespace)
+        rejection = reply.message.rstrip(".") + (
+            "" if self._partition is None else f". To delete it by hand: {delete_command}"
+        )
         if reply.code == 429:
-            self._report(attempt, f"{pod.name} may not go yet: {refusal}", pod.name)
-            await self._ports.clock.sleep(max(0.0, (reply.retry_after or 0.0) - LOOK_EVERY))
-        elif reply.is_forbidden and self._held is not None:  # A RollingUpdate does not require the right to evict.
+            self._report_waiting(attempt, f"{pod.name} may not go yet: {rejection}", pod.name)
+            await self._clients.clock.sleep(max(0.0, (reply.retry_after or 0.0) - POLL_INTERVAL))
+        elif (
+            reply.is_forbidden and self._partition is not None
+        ):  # A RollingUpdate does not require permission to evict.
             attempt.may_evict = False
-            self._report(attempt, f"{pod.name} was not evicted: {refusal}", pod.name)
+            self._report_waiting(attempt, f"{pod.name} was not evicted: {rejection}", pod.name)
         else:
-            raise _Ended(Status.BLOCKED, f"{pod.name} was not evicted: {refusal}", forbidden=reply.is_forbidden)
+            raise _RolloutAbortedError(
+                RolloutStatus.BLOCKED, f"{pod.name} was not evicted: {rejection}", forbidden=reply.is_forbidden
+            )
 
-    def _report(self, attempt: _Attempt, status: str, member: str, *, topic: str = "") -> None:
+    def _report_waiting(self, attempt: _Attempt, status: str, member: str, *, topic: str = "") -> None:
         """Record what the attempt waits for, and print it unless the last line had the same `topic`."""
         if not topic or topic != attempt.topic:
-            self._say(f"{status}.", member)
+            self._emit(f"{status}.", member)
         attempt.status, attempt.topic = status, topic
 
-    async def _wait_until_back(self, old: PodKey, watermark: Watermark | None) -> None:
+    async def _wait_for_rejoin(self, old: PodKey, watermark: Watermark | None) -> None:
         """Wait until the pod's successor passes the rejoin check, and the controller counts it as available."""
-        name, started = old.name, self._ports.clock.now()
+        name, started_at = old.name, self._clients.clock.now()
         while True:
-            reading = await self._look()
-            member = reading.member(name)
+            snapshot = await self._poll()
+            member = snapshot.find_member(name)
             pod = member.pod if member is not None and member.pod.uid != old.uid else None
             if member is not None and pod and watermark is not None and (returned := take_watermark(member.report)):
                 self._check_data(old, compare_watermarks(watermark, returned))
                 watermark = None
-            unavailable = find_pods_not_yet_available(reading.statefulset, [m.pod for m in reading.members])
-            if member is not None and pod and self._monitor.has_rejoined(pod, self._dwell) and pod not in unavailable:
-                if not reading.old(member):
+            unavailable = find_pods_not_yet_available(snapshot.statefulset, [m.pod for m in snapshot.members])
+            if (
+                member is not None
+                and pod
+                and self._monitor.has_rejoined(pod, self._stabilization_seconds)
+                and pod not in unavailable
+            ):
+                if not snapshot.is_outdated(member):
                     self._replaced.append(name)
                 return
             timeout = self._timeout
             if pod is not None and self._monitor.has_rejoined(pod):
-                timeout += self._dwell + reading.statefulset.min_ready_seconds
-            if self._ports.clock.now() - started > timeout:
-                state = reading.why or ("not recreated" if pod is None else self._monitor.describe_absence(pod))
-                raise _Ended(Status.BLOCKED, f"waited {timeout:.0f} s in vain for {name} to be back: {state}")
-            await self._pause()
+                timeout += self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
+            if self._clients.clock.now() - started_at > timeout:
+                state = snapshot.error or ("not recreated" if pod is None else self._monitor.describe_absence(pod))
+                raise _RolloutAbortedError(
+                    RolloutStatus.BLOCKED, f"waited {timeout:.0f} s in vain for {name} to be back: {state}"
+                )
+            await self._sleep_or_stop()
 
     def _check_data(self, pod: PodKey, check: DataCheck) -> None:
-        """Report what the only copy of the data has lost. Raises _Ended unless that loss was acknowledged."""
+        """Report any loss from the only copy of the data. Aborts the rollout unless that loss was acknowledged."""
         if check.warning:
-            self._say(f"Warning: {pod.name} may have lost data: {check.warning}.", pod.name)
+            self._emit(f"Warning: {pod.name} may have lost data: {check.warning}.", pod.name)
         if check.loss and format_data_loss_code(pod) not in self._waivers.acknowledged:
-            raise _Ended(Status.FAILED, f"{pod.name} has lost data: {check.loss}. Restore it from a backup")
-        if check.loss:
-            self._say(f"{pod.name} has lost data, as acknowledged: {check.loss}.", pod.name)
-
-    async def _until(self, what: str, holds: Callable[[Snapshot], bool]) -> Snapshot:
-        end = self._ports.clock.now() + self._timeout
-        while not holds(reading := await self._look()):
-            if self._ports.clock.now() > end:
-                detail = f" ({reading.why})" if reading.why else ""
-                raise _Ended(Status.BLOCKED, f"waited {self._timeout:.0f} s in vain for {what}{detail}")
-            await self._pause()
-        return reading
-
-    async def _pause(self) -> None:
-        if self._stopped():
-            raise _Ended(Status.STOPPED, "stopped on request")
-        await self._ports.clock.sleep(LOOK_EVERY)
-
-    async def _look(self) -> Snapshot:
-        """Renew the lease, read, and tell what has changed since the last reading."""
-        try:
-            self._sure = await self._lease.renew()
-        except RunStartError as lost:
-            raise _Ended(Status.BLOCKED, lost.message.rstrip(".")) from lost
-        reading = await take_snapshot(self._monitor, self._ports.clock)
-        if reading.replaced:
-            raise _Ended(Status.FAILED, reading.why)
-        partition = reading.statefulset.partition
-        settled = reading.members and seen_by_controller(reading.statefulset)
-        if self._held is not None and settled and partition != self._held:
-            raise _Ended(
-                Status.STOPPED, f"someone else has set the partition to {partition}: the update is left to them"
+            raise _RolloutAbortedError(
+                RolloutStatus.FAILED, f"{pod.name} has lost data: {check.loss}. Restore it from a backup"
             )
-        self._progress.record(reading, self._ports.clock.now())
-        return reading
+        if check.loss:
+            self._emit(f"{pod.name} has lost data, as acknowledged: {check.loss}.", pod.name)
 
-    def _say(self, words: str, member: str = "") -> None:
-        self._tell(Told(self._ports.clock.timestamp(), words, member))
+    async def _wait_until(self, description: str, condition: Callable[[RolloutSnapshot], bool]) -> RolloutSnapshot:
+        deadline = self._clients.clock.now() + self._timeout
+        while not condition(snapshot := await self._poll()):
+            if self._clients.clock.now() > deadline:
+                detail = f" ({snapshot.error})" if snapshot.error else ""
+                raise _RolloutAbortedError(
+                    RolloutStatus.BLOCKED, f"waited {self._timeout:.0f} s in vain for {description}{detail}"
+                )
+            await self._sleep_or_stop()
+        return snapshot
+
+    async def _sleep_or_stop(self) -> None:
+        if self._should_stop():
+            raise _RolloutAbortedError(RolloutStatus.STOPPED, "stopped on request")
+        await self._clients.clock.sleep(POLL_INTERVAL)
+
+    async def _poll(self) -> RolloutSnapshot:
+        """Renew the Lease, read a snapshot, and report the changes since the previous one."""
+        try:
+            self._lease_valid = await self._lease.renew()
+        except RunStartError as error:
+            raise _RolloutAbortedError(RolloutStatus.BLOCKED, error.message.rstrip(".")) from error
+        snapshot = await take_snapshot(self._monitor, self._clients.clock)
+        if snapshot.recreated:
+            raise _RolloutAbortedError(RolloutStatus.FAILED, snapshot.error)
+        partition = snapshot.statefulset.partition
+        observed = snapshot.members and is_spec_observed(snapshot.statefulset)
+        if self._partition is not None and observed and partition != self._partition:
+            raise _RolloutAbortedError(
+                RolloutStatus.STOPPED, f"someone else has set the partition to {partition}: the update is left to them"
+            )
+        self._progress.record(snapshot, self._clients.clock.now())
+        return snapshot
+
+    def _emit(self, message: str, member: str = "") -> None:
+        self._on_progress(ProgressEvent(self._clients.clock.timestamp(), message, member))
 
     async def _patch(self, patch: Document) -> None:
-        """Of this very StatefulSet. Where the answer is lost, a reading shows whether it was carried out."""
-        ensemble, objects = self._ensemble, self._ports.objects
-        body = merged(patch, {"metadata": {"uid": ensemble.statefulset.uid}})
-        reply = await objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, body)
+        """Patch the StatefulSet, with its UID as a precondition.
+
+        If the reply is lost, read the StatefulSet to see whether the patch was applied.
+        """
+        ensemble, client = self._ensemble, self._clients.objects
+        body = merge_patches(patch, {"metadata": {"uid": ensemble.statefulset.uid}})
+        reply = await client.patch(STATEFULSETS, ensemble.namespace, ensemble.name, body)
         if isinstance(reply, Rejection):
-            so_far = ". Nothing was changed" if self._held is None else ""
-            why = f"The change was refused: {reply.message.rstrip('.')}{so_far}"
-            raise _Ended(Status.FAILED, why, forbidden=reply.is_forbidden)
+            unchanged_note = ". Nothing was changed" if self._partition is None else ""
+            message = f"The change was refused: {reply.message.rstrip('.')}{unchanged_note}"
+            raise _RolloutAbortedError(RolloutStatus.FAILED, message, forbidden=reply.is_forbidden)
         if not isinstance(reply, Success):
-            found = await objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-            if not isinstance(found, Success) or not carried_out(patch, self._document, found.value):
-                status = command_hints.format_zktui("rollout", "status", ensemble.name, namespace=ensemble.namespace)
-                why = f"Whether the change was carried out is not known: {reply.error}. See {status}"
-                raise _Ended(Status.FAILED, why)
-            reply = found
+            read_reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
+            if not isinstance(read_reply, Success) or not is_patch_applied(patch, self._document, read_reply.value):
+                status_command = command_hints.format_zktui(
+                    "rollout", "status", ensemble.name, namespace=ensemble.namespace
+                )
+                message = f"Whether the change was carried out is not known: {reply.error}. See {status_command}"
+                raise _RolloutAbortedError(RolloutStatus.FAILED, message)
+            reply = read_reply
         self._document = reply.value
 
 
-def _is_current(reading: Snapshot) -> bool:
-    """Whether the read succeeded and the controller has observed the latest change.
+def _is_current(snapshot: RolloutSnapshot) -> bool:
+    """Return whether the read succeeded and the controller has observed the latest change.
 
     Only such a read shows which pods are outdated, and so whether the partition may be released.
     """
-    return not reading.failed and seen_by_controller(reading.statefulset)
+    return not snapshot.failed and is_spec_observed(snapshot.statefulset)
 
 
-def hold_of(ports: Ports, ensemble: Ensemble, tell: Callable[[str], object]) -> LeaseLock:
-    """The lease for one rolling update; `tell` hears why taking it takes a while."""
-    mine = format_holder(ports.who, OperationKind.ROLLOUT, generate_run_id(ports.clock.timestamp()))
-    return LeaseLock(ports.cluster, ports.clock, ensemble.namespace, mine, tell, ports.seen)
+def create_lease_lock(clients: RolloutClients, ensemble: Ensemble, on_progress: Callable[[str], object]) -> LeaseLock:
+    """Return the Lease lock for one rolling update. `on_progress` receives the reason for any wait to acquire it."""
+    holder = format_holder(clients.identity, OperationKind.ROLLOUT, generate_run_id(clients.clock.timestamp()))
+    return LeaseLock(
+        clients.cluster, clients.clock, ensemble.namespace, holder, on_progress, clients.lease_observations
+    )

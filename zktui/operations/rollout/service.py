@@ -1,4 +1,4 @@
-"""Where changes of a workload are reviewed and carried out: what front ends need of this package to make one."""
+"""The service through which front ends plan and execute changes of a workload."""
 
 from __future__ import annotations
 
@@ -13,165 +13,196 @@ from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.blockers import require_acknowledged
 from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
-from zktui.operations.rollout import deploy as deploying
-from zktui.operations.rollout.apply import Outcome
-from zktui.operations.rollout.deploy import Deployed, Deployment
+from zktui.operations.rollout import deploy as deploy
+from zktui.operations.rollout.apply import ApplyResult
+from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.findings import review_replacements
-from zktui.operations.rollout.manifest import Wanted
-from zktui.operations.rollout.partition import is_held, original_partition
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Code, Obstacle, Waivers, obstacles, unread
-from zktui.operations.rollout.revisions import Revision, history
-from zktui.operations.rollout.rolling_update import MEMBER_TIMEOUT, STATEFULSETS, End, Rolling, Status, Told
-from zktui.operations.rollout.snapshot import Ports, Snapshot, read_steady
-from zktui.operations.rollout.template_change import Review, Update, Verb, is_open, would
+from zktui.operations.rollout.manifest import DeploySpec
+from zktui.operations.rollout.partition import get_original_partition, is_held
+from zktui.operations.rollout.preconditions import (
+    NO_WAIVERS,
+    Obstacle,
+    ObstacleCode,
+    Waivers,
+    find_obstacles,
+    obstacle_from_reply,
+)
+from zktui.operations.rollout.revisions import Revision, list_revisions
+from zktui.operations.rollout.rolling_update import (
+    MEMBER_TIMEOUT,
+    STATEFULSETS,
+    ProgressEvent,
+    RollingUpdate,
+    RolloutResult,
+    RolloutStatus,
+)
+from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
+from zktui.operations.rollout.template_change import (
+    UpdateAction,
+    UpdatePlan,
+    UpdateRequest,
+    build_update_plan,
+    is_update_open,
+)
 
 
-class Look(Struct, frozen=True):
-    """How the members are, and what their template was before."""
+class RolloutOverview(Struct, frozen=True):
+    """The members' current state and the StatefulSet's revision history."""
 
-    reading: Snapshot
-    past: Reply[tuple[Revision, ...]]
+    snapshot: RolloutSnapshot
+    revisions: Reply[tuple[Revision, ...]]
 
 
-def _never() -> bool:
+def _never_stop() -> bool:
     return False
 
 
-class Workloads:
-    """Reviews changes of a workload, and carries them out. What is reviewed here changes nothing and raises nothing."""
+class RolloutService:
+    """Plans changes of a workload, and executes them. Planning changes nothing and never raises."""
 
-    def __init__(self, ports: Ports, *, read_only: bool, read_only_reason: str = READ_ONLY_REASON) -> None:
-        self.ports = ports
+    def __init__(self, clients: RolloutClients, *, read_only: bool, read_only_reason: str = READ_ONLY_REASON) -> None:
+        self.clients = clients
         self.read_only = read_only
         self.read_only_reason = read_only_reason
-        self._read_only_obstacle = Obstacle(Code.READ_ONLY, read_only_reason.removesuffix("."))
+        self._read_only_obstacle = Obstacle(ObstacleCode.READ_ONLY, read_only_reason.removesuffix("."))
 
-    async def look(self, ensemble: Ensemble) -> Look:
-        reading, past = await asyncio.gather(
-            read_steady(ensemble, self.ports), history(self.ports.objects, ensemble.statefulset)
+    async def read_overview(self, ensemble: Ensemble) -> RolloutOverview:
+        snapshot, revisions = await asyncio.gather(
+            read_stable_snapshot(ensemble, self.clients), list_revisions(self.clients.objects, ensemble.statefulset)
         )
-        return Look(reading, past)
+        return RolloutOverview(snapshot, revisions)
 
-    async def review(
+    async def plan_update(
         self,
         ensemble: Ensemble,
-        update: Update,
-        tell: Callable[[str], object] = lambda _: None,
-        look: Look | None = None,
-    ) -> Review:
-        """What it would do, and every gate before it. `look` where there is a new one; `tell` hears why it takes a
-        while to find out who else is at work."""
-        objects, verb = self.ports.objects, update.verb
-        found = await objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-        if not isinstance(found, Success):
-            return Review(ensemble, update, obstacles=(unread(found, f"StatefulSet {ensemble.name}"),))
-        past = look.past if look is not None else None
-        ends_update = verb in (Verb.UNDO, Verb.RESUME)
-        if past is None and ends_update:
-            past = await history(objects, ensemble.statefulset)
-        reading = look.reading if look is not None else None
-        if reading is None and verb is not Verb.PAUSE:
-            reading = await read_steady(ensemble, self.ports)
-        planned = would(update, ensemble, found.value, reading, past, self.ports.clock.timestamp())
-        if planned.final is not None:
-            return planned
-        if self.read_only:
-            return replace(planned, obstacles=(self._read_only_obstacle,))
-        if reading is None or verb is Verb.PAUSE:
-            return planned  # it only keeps members from being stopped
-        against = await obstacles(reading, self.ports, tell, update_may_be_open=ends_update)
-        if is_held(found.value) and not ends_update and not is_open(reading):
-            resume = command_hints.format_zktui("rollout", "resume", ensemble.name, namespace=ensemble.namespace)
-            against = (*against, Obstacle(Code.HELD, f"its updates are held: resume them first, with {resume}"))
-        findings = await review_replacements(self.ports, reading, original_partition(found.value), planned.revision)
-        return replace(planned, obstacles=against, findings=findings)
+        request: UpdateRequest,
+        on_progress: Callable[[str], object] = lambda _: None,
+        overview: RolloutOverview | None = None,
+    ) -> UpdatePlan:
+        """Return the update's steps and obstacles.
 
-    async def carry_out(
+        Pass `overview` to reuse a fresh read. `on_progress` receives the reason for any wait on the Lease.
+        """
+        client, action = self.clients.objects, request.action
+        reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
+        if not isinstance(reply, Success):
+            return UpdatePlan(
+                ensemble, request, obstacles=(obstacle_from_reply(reply, f"StatefulSet {ensemble.name}"),)
+            )
+        revisions = overview.revisions if overview is not None else None
+        ends_update = action in (UpdateAction.UNDO, UpdateAction.RESUME)
+        if revisions is None and ends_update:
+            revisions = await list_revisions(client, ensemble.statefulset)
+        snapshot = overview.snapshot if overview is not None else None
+        if snapshot is None and action is not UpdateAction.PAUSE:
+            snapshot = await read_stable_snapshot(ensemble, self.clients)
+        plan = build_update_plan(request, ensemble, reply.value, snapshot, revisions, self.clients.clock.timestamp())
+        if plan.fatal_obstacle is not None:
+            return plan
+        if self.read_only:
+            return replace(plan, obstacles=(self._read_only_obstacle,))
+        if snapshot is None or action is UpdateAction.PAUSE:
+            return plan  # A pause only keeps members from being stopped.
+        blocking = await find_obstacles(snapshot, self.clients, on_progress, allow_open_update=ends_update)
+        if is_held(reply.value) and not ends_update and not is_update_open(snapshot):
+            resume_command = command_hints.format_zktui(
+                "rollout", "resume", ensemble.name, namespace=ensemble.namespace
+            )
+            blocking = (
+                *blocking,
+                Obstacle(ObstacleCode.HELD, f"its updates are held: resume them first, with {resume_command}"),
+            )
+        findings = await review_replacements(self.clients, snapshot, get_original_partition(reply.value), plan.revision)
+        return replace(plan, obstacles=blocking, findings=findings)
+
+    async def execute_update(
         self,
-        reviewed: Review,
-        typed: str,
-        tell: Callable[[Told], None],
-        stopped: Callable[[], bool] = _never,
+        plan: UpdatePlan,
+        confirmation: str,
+        on_progress: Callable[[ProgressEvent], None],
+        should_stop: Callable[[], bool] = _never_stop,
         *,
         timeout: float = MEMBER_TIMEOUT,
         dwell: float | None = None,
         waivers: Waivers = NO_WAIVERS,
-    ) -> End:
-        """Member by member, until all are back; what is left once it was `stopped` stays held.
+    ) -> RolloutResult:
+        """Replace the members one by one until all have rejoined. After a stop, the remaining members stay held.
 
-        Raises CannotBegin where nothing was begun: WordMissing when `typed` is not the review's word, and
-        Unacknowledged when `waivers` lacks the code of a stop.
+        Raises `RunStartError` if nothing was started: `ConfirmationMissingError` if `confirmation` does not match the
+        plan's, and `UnacknowledgedFindingError` if `waivers` lacks the code of a stop.
         """
-        self._may(reviewed.final, typed, reviewed.word)
-        require_acknowledged(reviewed.findings, waivers.acknowledged)
-        if reviewed.update.verb is Verb.PAUSE:
-            # Never cancelled: a change that is on its way is awaited.
-            return await asyncio.shield(self._pause(reviewed))
-        rolling = Rolling(
-            reviewed.ensemble,
-            self.ports,
-            tell,
+        self._check_allowed(plan.fatal_obstacle, confirmation, plan.confirmation)
+        require_acknowledged(plan.findings, waivers.acknowledged)
+        if plan.request.action is UpdateAction.PAUSE:
+            # Never cancel a change that is in flight.
+            return await asyncio.shield(self._pause(plan))
+        rollout = RollingUpdate(
+            plan.ensemble,
+            self.clients,
+            on_progress,
             timeout=timeout,
             dwell=dwell,
-            stopped=stopped,
-            waivers=replace(waivers, overridden=reviewed.obstacles),
-            rollback=reviewed.rollback,
+            should_stop=should_stop,
+            waivers=replace(waivers, overridden=plan.obstacles),
+            rollback=plan.rollback,
         )
-        return await rolling.run(reviewed.change)
+        return await rollout.run(plan.patch)
 
-    async def _pause(self, reviewed: Review) -> End:
-        ensemble, begun = reviewed.ensemble, self.ports.clock.now()
-        change = reviewed.change or {}
-        reply = await self.ports.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, change)
-        seconds = self.ports.clock.now() - begun
+    async def _pause(self, plan: UpdatePlan) -> RolloutResult:
+        ensemble, started_at = plan.ensemble, self.clients.clock.now()
+        change = plan.patch or {}
+        reply = await self.clients.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, change)
+        seconds = self.clients.clock.now() - started_at
         if isinstance(reply, Success):
-            where = f"{ensemble.name} is held at partition {reviewed.replicas}"
-            return End(Status.DONE, f"{where}: no member is replaced by an update.", seconds)
+            held_message = f"{ensemble.name} is held at partition {plan.replicas}"
+            return RolloutResult(RolloutStatus.DONE, f"{held_message}: no member is replaced by an update.", seconds)
         if isinstance(reply, Rejection):
-            return End(Status.FAILED, reply.message, seconds, forbidden=reply.is_forbidden)
-        return End(Status.FAILED, f"whether it is held is not known: {failure_reason(reply)}", seconds)
+            return RolloutResult(RolloutStatus.FAILED, reply.message, seconds, forbidden=reply.is_forbidden)
+        return RolloutResult(RolloutStatus.FAILED, f"whether it is held is not known: {failure_reason(reply)}", seconds)
 
-    async def review_deployment(
+    async def plan_deploy(
         self,
-        wanted: Wanted,
-        tell: Callable[[str], object] = lambda _: None,
+        spec: DeploySpec,
+        on_progress: Callable[[str], object] = lambda _: None,
         *,
         force: bool = False,
-        only_look: bool = False,
-    ) -> Deployment:
-        """What applying the manifest would do, by dry runs. `only_look`: nothing will follow, so no gate is asked."""
-        planned = await deploying.review(self.ports, wanted, tell, force=force, only_look=only_look or self.read_only)
-        if self.read_only and not only_look and planned.final is None:
-            return replace(planned, obstacles=(self._read_only_obstacle,))
-        return planned
+        preview_only: bool = False,
+    ) -> DeployPlan:
+        """Plan a deploy with dry runs. With `preview_only` it will not be executed, so no gate is checked."""
+        plan = await deploy.plan_deploy(
+            self.clients, spec, on_progress, force=force, preview_only=preview_only or self.read_only
+        )
+        if self.read_only and not preview_only and plan.fatal_obstacle is None:
+            return replace(plan, obstacles=(self._read_only_obstacle,))
+        return plan
 
-    async def deploy(
+    async def execute_deploy(
         self,
-        reviewed: Deployment,
-        typed: str,
-        applied: Callable[[Outcome], object],
-        tell: Callable[[Told], None],
-        stopped: Callable[[], bool] = _never,
+        plan: DeployPlan,
+        confirmation: str,
+        on_applied: Callable[[ApplyResult], object],
+        on_progress: Callable[[ProgressEvent], None],
+        should_stop: Callable[[], bool] = _never_stop,
         *,
         timeout: float = MEMBER_TIMEOUT,
         dwell: float | None = None,
         waivers: Waivers = NO_WAIVERS,
-    ) -> Deployed:
-        """Apply each object, and follow the members until they are in quorum. `applied` learns of each object.
+    ) -> DeployResult:
+        """Apply each object, and wait until the members are in quorum. `on_applied` receives each object's result.
 
-        Raises as `carry_out` does.
+        Raises as `execute_update` does.
         """
-        self._may(reviewed.final, typed, reviewed.word)
-        require_acknowledged(reviewed.findings, waivers.acknowledged)
-        waivers = replace(waivers, overridden=reviewed.obstacles)
-        return await deploying.carry_out(
-            self.ports, reviewed, applied, tell, stopped, timeout=timeout, dwell=dwell, waivers=waivers
+        self._check_allowed(plan.fatal_obstacle, confirmation, plan.confirmation)
+        require_acknowledged(plan.findings, waivers.acknowledged)
+        waivers = replace(waivers, overridden=plan.obstacles)
+        return await deploy.execute_deploy(
+            self.clients, plan, on_applied, on_progress, should_stop, timeout=timeout, dwell=dwell, waivers=waivers
         )
 
-    def _may(self, final: Obstacle | None, typed: str, word: str) -> None:
+    def _check_allowed(self, fatal_obstacle: Obstacle | None, confirmation: str, expected: str) -> None:
         if self.read_only:
             raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
-        if final is not None:
-            raise RunStartError(f"{final.text}. Nothing was changed.", final.hint)
-        if typed != word:
-            raise ConfirmationMissingError(f"Not begun: type {word}.", "Nothing was changed.")
+        if fatal_obstacle is not None:
+            raise RunStartError(f"{fatal_obstacle.text}. Nothing was changed.", fatal_obstacle.hint)
+        if confirmation != expected:
+            raise ConfirmationMissingError(f"Not begun: type {expected}.", "Nothing was changed.")

@@ -1,4 +1,4 @@
-"""One fresh reading of an ensemble: its StatefulSet, its pods, and what every member says of itself."""
+"""A fresh snapshot of an ensemble: its StatefulSet, its pods, and each member's report."""
 
 from __future__ import annotations
 
@@ -14,39 +14,43 @@ from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.lease import LeaseObservations
 
-LOOKS, LOOK_AGAIN = 3, 0.5
-"""How often an ensemble is asked before it counts as not whole, and the seconds between."""
+READ_ATTEMPTS, READ_RETRY_DELAY = 3, 0.5
+"""How often an ensemble is read before it counts as unhealthy, and the seconds between attempts."""
 
 
-class Ports(Struct, frozen=True):
-    """What changing a workload needs."""
+class RolloutClients(Struct, frozen=True):
+    """The clients and the identity that changing a workload requires."""
 
     cluster: KubeClient
     members: MemberClient
     objects: DynamicClient
     clock: Clock
-    who: str
-    """Whom the lease names: `ann@laptop/1`."""
-    seen: LeaseObservations = {}
-    """Others' leases that were watched."""
+    identity: str
+    """The holder's name in the Lease, such as `ann@laptop/1`."""
+    lease_observations: LeaseObservations = {}
+    """Earlier observations of other holders' Leases."""
     logs: LogSource | None = None
     executor: PodExecutor | None = None
 
 
-class Snapshot(Struct, frozen=True):
-    """`at` is monotonic, before the first question. `why` says what could not be read; the rest is then incomplete."""
+class RolloutSnapshot(Struct, frozen=True):
+    """One ensemble's state at one time.
+
+    `at` is the monotonic time before the first request. If `error` is set, something could not be read, and the other
+    fields are incomplete.
+    """
 
     at: float
     ensemble: Ensemble
     members: tuple[Member, ...]
-    """By ordinal; terminating pods included."""
+    """The members by ordinal, including terminating pods."""
     quorum: QuorumStatus
-    facts: ClusterSnapshot
-    """The survey that this summarises."""
-    why: str = ""
+    cluster_snapshot: ClusterSnapshot
+    """The full snapshot that this one summarizes."""
+    error: str = ""
     config: EnsembleConfig | None = None
-    replaced: bool = False
-    """Another StatefulSet has its name now."""
+    recreated: bool = False
+    """Whether another StatefulSet has taken the name."""
     failed: bool = False
     """The StatefulSet or its pods could not be read, so `members` is empty and `statefulset` may be out of date."""
 
@@ -54,65 +58,78 @@ class Snapshot(Struct, frozen=True):
     def statefulset(self) -> StatefulSet:
         return self.ensemble.statefulset
 
-    def member(self, name: str) -> Member | None:
+    def find_member(self, name: str) -> Member | None:
         return next((m for m in self.members if m.pod.name == name), None)
 
-    def serving(self, member: Member) -> bool:
+    def is_serving(self, member: Member) -> bool:
         return member.report.has_serving_role and not member.pod.is_terminating
 
-    def well(self, member: Member) -> bool:
-        """Ready, and serving by its own answer."""
-        return member.pod.ready and self.serving(member)
+    def is_healthy(self, member: Member) -> bool:
+        """Return whether the member is Ready and reports that it is serving."""
+        return member.pod.ready and self.is_serving(member)
 
-    def old(self, member: Member) -> bool:
-        """Its pod was made from another template than the newest."""
+    def is_outdated(self, member: Member) -> bool:
+        """Return whether the member's pod was created from a template other than the newest."""
         newest = self.statefulset.update_revision
         return bool(newest) and member.pod.revision != newest
 
 
-async def read(ensemble: Ensemble, ports: Ports) -> Snapshot:
-    """Survey the ensemble once. Never raises."""
-    return await take_snapshot(create_monitor(ports, ensemble), ports.clock)
+async def read_snapshot(ensemble: Ensemble, clients: RolloutClients) -> RolloutSnapshot:
+    """Read the ensemble once. Never raises."""
+    return await take_snapshot(create_monitor(clients, ensemble), clients.clock)
 
 
-async def take_snapshot(monitor: MemberMonitor, clock: Clock) -> Snapshot:
-    """Poll the monitor, and summarise its survey. Never raises."""
-    facts = await monitor.poll()
+async def take_snapshot(monitor: MemberMonitor, clock: Clock) -> RolloutSnapshot:
+    """Poll the monitor, and summarize its snapshot. Never raises."""
+    cluster_snapshot = await monitor.poll()
     ensemble, now = monitor.ensemble, clock.now()
-    statefulset, pods = facts.get_statefulset(ensemble), facts.pods[ensemble.key]
-    if any(s.name == ensemble.name for s in facts.statefulsets[ensemble.namespace].value or ()) and statefulset.absent:
+    statefulset, pods = cluster_snapshot.get_statefulset(ensemble), cluster_snapshot.pods[ensemble.key]
+    if (
+        any(s.name == ensemble.name for s in cluster_snapshot.statefulsets[ensemble.namespace].value or ())
+        and statefulset.absent
+    ):
         return replace(
-            _nothing(facts, ensemble, f"StatefulSet {ensemble.name} was deleted and created again"), replaced=True
+            _build_failed_snapshot(
+                cluster_snapshot, ensemble, f"StatefulSet {ensemble.name} was deleted and created again"
+            ),
+            recreated=True,
         )
     if statefulset.value is None or pods.value is None:
-        return _nothing(facts, ensemble, statefulset.reason or pods.reason)
-    members = tuple(sorted(facts.list_members(ensemble), key=lambda member: parse_ordinal(member.pod.name)))
-    config, quorum = facts.get_config(ensemble), facts.evaluate_quorum(ensemble, now)
+        return _build_failed_snapshot(cluster_snapshot, ensemble, statefulset.reason or pods.reason)
+    members = tuple(sorted(cluster_snapshot.list_members(ensemble), key=lambda member: parse_ordinal(member.pod.name)))
+    config, quorum = cluster_snapshot.get_config(ensemble), cluster_snapshot.evaluate_quorum(ensemble, now)
     # A single standalone server has no configuration to report.
     error = (
         ""
         if config is not None or quorum.voters
-        else describe_separate_servers(members) or facts.configs[ensemble.key].reason
+        else describe_separate_servers(members) or cluster_snapshot.configs[ensemble.key].reason
     )
-    return Snapshot(facts.at, ensemble, members, quorum, facts, error, config)
+    return RolloutSnapshot(cluster_snapshot.at, ensemble, members, quorum, cluster_snapshot, error, config)
 
 
-async def read_steady(ensemble: Ensemble, ports: Ports) -> Snapshot:
-    """A reading in which every voter serves, or else the last of a few; never raises.
+async def read_stable_snapshot(ensemble: Ensemble, clients: RolloutClients) -> RolloutSnapshot:
+    """Return a snapshot in which every voter is serving, or else the last of a few attempts. Never raises.
 
-    One answer that comes late makes a member silent, and another one old: a change is refused for what stays so.
+    A single late reply makes one member look unresponsive and another's report stale. A change is refused only if that
+    persists.
     """
-    reading = await read(ensemble, ports)
-    for _ in range(LOOKS - 1):
-        quorum = reading.quorum
-        if not reading.why and quorum.is_fully_serving:
+    snapshot = await read_snapshot(ensemble, clients)
+    for _ in range(READ_ATTEMPTS - 1):
+        quorum = snapshot.quorum
+        if not snapshot.error and quorum.is_fully_serving:
             break
-        await ports.clock.sleep(LOOK_AGAIN)
-        reading = await read(ensemble, ports)
-    return reading
+        await clients.clock.sleep(READ_RETRY_DELAY)
+        snapshot = await read_snapshot(ensemble, clients)
+    return snapshot
 
 
-def _nothing(facts: ClusterSnapshot, ensemble: Ensemble, why: str) -> Snapshot:
-    return Snapshot(
-        facts.at, ensemble, (), QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason=why), facts, why, failed=True
+def _build_failed_snapshot(cluster_snapshot: ClusterSnapshot, ensemble: Ensemble, error: str) -> RolloutSnapshot:
+    return RolloutSnapshot(
+        cluster_snapshot.at,
+        ensemble,
+        (),
+        QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason=error),
+        cluster_snapshot,
+        error,
+        failed=True,
     )

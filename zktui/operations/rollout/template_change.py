@@ -1,4 +1,4 @@
-"""What a change of the members' template would do: restart, undo, pause, resume, and other resources."""
+"""Plans the changes to the members' template: restart, undo, pause, resume and set-resources."""
 
 from __future__ import annotations
 
@@ -13,164 +13,183 @@ from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.unstructured import Document, get_mapping, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import Finding
-from zktui.operations.rollout.diff import differences
+from zktui.operations.rollout.diff import diff_documents
 from zktui.operations.rollout.member_order import describe_order
-from zktui.operations.rollout.partition import holding, is_held, partition_of
-from zktui.operations.rollout.preconditions import Code, Obstacle, unread
-from zktui.operations.rollout.resources import Wish, find_template_container, objection, patch
-from zktui.operations.rollout.revisions import Revision, chosen, is_rollback
-from zktui.operations.rollout.snapshot import Snapshot
+from zktui.operations.rollout.partition import build_hold_patch, get_partition, is_held
+from zktui.operations.rollout.preconditions import Obstacle, ObstacleCode, obstacle_from_reply
+from zktui.operations.rollout.resources import (
+    ResourceRequirements,
+    build_resources_patch,
+    find_resources_error,
+    find_template_container,
+)
+from zktui.operations.rollout.revisions import Revision, is_rollback, select_undo_target
+from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.util.text import format_rfc3339
 
-RESTARTED = "kubectl.kubernetes.io/restartedAt"
-"""The template's annotation that kubectl rollout restart sets as well."""
+RESTARTED_AT_ANNOTATION = "kubectl.kubernetes.io/restartedAt"
+"""The template annotation that kubectl rollout restart also sets."""
 
 
-class Verb(enum.StrEnum):
-    """As `zktui rollout` and `zktui` itself spell them."""
+class UpdateAction(enum.StrEnum):
+    """The kinds of update. The values are the names of the commands."""
 
     RESTART = "restart"
     UNDO = "undo"
     RESUME = "resume"
     PAUSE = "pause"
-    RESOURCES = "set-resources"
+    SET_RESOURCES = "set-resources"
 
 
-class Update(Struct, frozen=True):
-    """What is asked for."""
+class UpdateRequest(Struct, frozen=True):
+    """The update that the user requested."""
 
-    verb: Verb
+    action: UpdateAction
     revision: int | None = None
-    """UNDO: the one to go back to; None: the one before the newest."""
-    wish: Wish = Wish()
-    """RESOURCES."""
+    """For UNDO, the revision to restore. None means the one before the newest."""
+    resources: ResourceRequirements = ResourceRequirements()
+    """For SET_RESOURCES, the requests and limits to set."""
     container: str = ""
-    """RESOURCES; empty: ZooKeeper's."""
+    """For SET_RESOURCES, the container's name. "" means the ZooKeeper container."""
 
 
-class Review(Struct, frozen=True):
-    """What a change would do, and what stands in its way."""
+class UpdatePlan(Struct, frozen=True):
+    """The changes that an update would make, and its obstacles."""
 
     ensemble: Ensemble
-    update: Update
+    request: UpdateRequest
     steps: tuple[str, ...] = ()
-    """What would be changed; a line that belongs to the one before it begins with blanks."""
-    change: Document | None = None
-    """The strategic merge patch of the StatefulSet; None: an update that is open is let go."""
+    """The changes as lines of text. A continuation line is indented."""
+    patch: Document | None = None
+    """The strategic merge patch for the StatefulSet, or None to release an update that is already open."""
     obstacles: tuple[Obstacle, ...] = ()
     order: str = ""
-    """The order in which the members are replaced."""
-    reading: Snapshot | None = None
-    """The members, as they were asked for it."""
+    """A sentence that gives the order in which the members are replaced."""
+    snapshot: RolloutSnapshot | None = None
+    """The snapshot on which the plan is based."""
     replicas: int = 0
     revision: str = ""
     """The name of the revision that the members get; empty if the change creates a new one."""
     rollback: bool = False
-    """The update goes back to an earlier template."""
+    """Whether the update restores an earlier template."""
     findings: tuple[Finding, ...] = ()
     """Warnings, and the stops that have to be acknowledged by their codes."""
 
     @property
-    def final(self) -> Obstacle | None:
-        """What no typed word goes past."""
-        return next((o for o in self.obstacles if o.final), None)
+    def fatal_obstacle(self) -> Obstacle | None:
+        """The first obstacle that no confirmation can override."""
+        return next((o for o in self.obstacles if o.is_fatal), None)
 
     @property
-    def word(self) -> str:
-        """To be typed before it begins; empty where nothing stands in its way."""
+    def confirmation(self) -> str:
+        """The text that the user must type to override the obstacles, or "" if there are none."""
         return self.ensemble.name if self.obstacles else ""
 
 
-def is_open(reading: Snapshot) -> bool:
-    """Members still run an older template."""
-    return reading.statefulset.is_updating or any(reading.old(m) for m in reading.members)
+def is_update_open(snapshot: RolloutSnapshot) -> bool:
+    """Return whether members still run an older template."""
+    return snapshot.statefulset.is_updating or any(snapshot.is_outdated(m) for m in snapshot.members)
 
 
-def would(
-    update: Update,
+def build_update_plan(
+    request: UpdateRequest,
     ensemble: Ensemble,
     document: Document,
-    reading: Snapshot | None,
-    past: Reply[tuple[Revision, ...]] | None,
-    wall: float,
-) -> Review:
-    """What `update` would do to the StatefulSet that is `document`, by itself alone.
+    snapshot: RolloutSnapshot | None,
+    history: Reply[tuple[Revision, ...]] | None,
+    timestamp: float,
+) -> UpdatePlan:
+    """Return what the request would do to the StatefulSet `document`, without checking the ensemble's health.
 
-    PAUSE needs no reading, and only UNDO and RESUME use the revisions.
+    PAUSE needs no snapshot, and only UNDO and RESUME use the revisions.
     """
-    match update.verb:
-        case Verb.RESTART:
-            stamp = format_rfc3339(wall)
-            template = {"metadata": {"annotations": {RESTARTED: stamp}}}
+    match request.action:
+        case UpdateAction.RESTART:
+            restarted_at = format_rfc3339(timestamp)
+            template = {"metadata": {"annotations": {RESTARTED_AT_ANNOTATION: restarted_at}}}
             steps = ("Each member is replaced by one of the same template, one after another.",)
-            found = Review(ensemble, update, steps, {"spec": {"template": template}})
-        case Verb.RESUME:
+            plan = UpdatePlan(ensemble, request, steps, {"spec": {"template": template}})
+        case UpdateAction.RESUME:
             steps = ("The members that still have the old template are replaced, one after another.",)
-            unheld = reading is not None and not is_open(reading) and not is_held(document)
-            nothing = (Obstacle(Code.NOTHING, "No update is open"),) if unheld else ()
-            sts = reading.statefulset if reading is not None else ensemble.statefulset
-            rollback = is_rollback(sts, past.value if isinstance(past, Success) else ())
-            found = Review(ensemble, update, steps, obstacles=nothing, revision=sts.update_revision, rollback=rollback)
-        case Verb.UNDO:
-            found = _undo(update, ensemble, past)
-        case Verb.PAUSE:
-            return _pause(update, ensemble, document)
-        case Verb.RESOURCES:
-            found = _resources(update, ensemble, document)
-    return found if reading is None else _ordered(found, reading)
+            up_to_date = snapshot is not None and not is_update_open(snapshot) and not is_held(document)
+            obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "No update is open"),) if up_to_date else ()
+            sts = snapshot.statefulset if snapshot is not None else ensemble.statefulset
+            rollback = is_rollback(sts, history.value if isinstance(history, Success) else ())
+            plan = UpdatePlan(
+                ensemble, request, steps, obstacles=obstacles, revision=sts.update_revision, rollback=rollback
+            )
+        case UpdateAction.UNDO:
+            plan = _plan_undo(request, ensemble, history)
+        case UpdateAction.PAUSE:
+            return _plan_pause(request, ensemble, document)
+        case UpdateAction.SET_RESOURCES:
+            plan = _plan_resources(request, ensemble, document)
+    return plan if snapshot is None else _with_order(plan, snapshot)
 
 
-def _ordered(found: Review, reading: Snapshot) -> Review:
-    outdated = [m for m in reversed(reading.members) if not found.revision or m.pod.revision != found.revision]
-    return replace(found, order=describe_order(reading, outdated, rollback=found.rollback), reading=reading)
+def _with_order(plan: UpdatePlan, snapshot: RolloutSnapshot) -> UpdatePlan:
+    outdated = [m for m in reversed(snapshot.members) if not plan.revision or m.pod.revision != plan.revision]
+    return replace(plan, order=describe_order(snapshot, outdated, rollback=plan.rollback), snapshot=snapshot)
 
 
-def _undo(update: Update, ensemble: Ensemble, past: Reply[tuple[Revision, ...]] | None) -> Review:
-    if not isinstance(past, Success):
-        why = Obstacle(Code.UNREAD, "The revisions were not read") if past is None else unread(past, "the revisions")
-        return Review(ensemble, update, obstacles=(why,))
-    one = chosen(past.value, update.revision)
-    if isinstance(one, Rejection):
-        see = command_hints.format_zktui("rollout", "history", ensemble.name, namespace=ensemble.namespace)
-        return Review(ensemble, update, obstacles=(Obstacle(Code.CONFLICT, one.message, f"See {see}"),))
-    if one is past.value[-1]:
-        same = f"The template is that of revision {one.number} already"
-        return Review(ensemble, update, obstacles=(Obstacle(Code.NOTHING, same),))
-    steps = (f"Back to revision {one.number} ({one.name}):", *_changes(past.value, one))
-    return Review(ensemble, update, steps, one.data, revision=one.name, rollback=True)
+def _plan_undo(request: UpdateRequest, ensemble: Ensemble, history: Reply[tuple[Revision, ...]] | None) -> UpdatePlan:
+    if not isinstance(history, Success):
+        obstacle = (
+            Obstacle(ObstacleCode.READ_FAILED, "The revisions were not read")
+            if history is None
+            else obstacle_from_reply(history, "the revisions")
+        )
+        return UpdatePlan(ensemble, request, obstacles=(obstacle,))
+    target = select_undo_target(history.value, request.revision)
+    if isinstance(target, Rejection):
+        history_command = command_hints.format_zktui("rollout", "history", ensemble.name, namespace=ensemble.namespace)
+        return UpdatePlan(
+            ensemble, request, obstacles=(Obstacle(ObstacleCode.CONFLICT, target.message, f"See {history_command}"),)
+        )
+    if target is history.value[-1]:
+        message = f"The template is that of revision {target.number} already"
+        return UpdatePlan(ensemble, request, obstacles=(Obstacle(ObstacleCode.NO_CHANGE, message),))
+    steps = (f"Back to revision {target.number} ({target.name}):", *_describe_changes(history.value, target))
+    return UpdatePlan(ensemble, request, steps, target.data, revision=target.name, rollback=True)
 
 
-def _changes(revisions: Sequence[Revision], one: Revision) -> Iterator[str]:
-    for difference in differences(revisions[-1].template, one.template):
-        yield from (f"    {line}" for line in difference.lines())
+def _describe_changes(revisions: Sequence[Revision], target: Revision) -> Iterator[str]:
+    for difference in diff_documents(revisions[-1].template, target.template):
+        yield from (f"    {line}" for line in difference.format_lines())
 
 
-def _pause(update: Update, ensemble: Ensemble, document: Document) -> Review:
-    nothing = ""
+def _plan_pause(request: UpdateRequest, ensemble: Ensemble, document: Document) -> UpdatePlan:
+    no_change_reason = ""
     if get_text(document, "spec", "updateStrategy", "type") == "OnDelete":
-        nothing = "Under OnDelete no member is replaced automatically"
-    elif partition_of(document) >= get_replicas(document):
-        nothing = f"It is held already, at partition {partition_of(document)}"
-    against = (Obstacle(Code.NOTHING, nothing),) if nothing else ()
+        no_change_reason = "Under OnDelete no member is replaced automatically"
+    elif get_partition(document) >= get_replicas(document):
+        no_change_reason = f"It is held already, at partition {get_partition(document)}"
+    obstacles = (Obstacle(ObstacleCode.NO_CHANGE, no_change_reason),) if no_change_reason else ()
     steps = ("No member is replaced by an update until it is resumed.",)
-    return Review(ensemble, update, steps, holding(document), against, replicas=get_replicas(document))
+    return UpdatePlan(ensemble, request, steps, build_hold_patch(document), obstacles, replicas=get_replicas(document))
 
 
-def _resources(update: Update, ensemble: Ensemble, document: Document) -> Review:
-    name, wish = update.container or ensemble.container, update.wish
+def _plan_resources(request: UpdateRequest, ensemble: Ensemble, document: Document) -> UpdatePlan:
+    name, requirements = request.container or ensemble.container, request.resources
     container = find_template_container(document, name)
-    if not wish:
-        why = Obstacle(Code.REQUEST, "Nothing was asked for", "Give requests or limits, such as cpu=300m")
-        return Review(ensemble, update, obstacles=(why,))
+    if not requirements:
+        obstacle = Obstacle(
+            ObstacleCode.INVALID_REQUEST, "Nothing was asked for", "Give requests or limits, such as cpu=300m"
+        )
+        return UpdatePlan(ensemble, request, obstacles=(obstacle,))
     if container is None:
-        return Review(ensemble, update, obstacles=(Obstacle(Code.REQUEST, f"There is no container {name}"),))
-    present = get_mapping(container, "resources")
-    parts = (("requests", wish.requests), ("limits", wish.limits))
-    asked = [(kind, key, value) for kind, part in parts for key, value in part.items()]
-    steps = tuple(f"{kind} {key}: {get_text(present, kind, key) or 'not set'} -> {value}" for kind, key, value in asked)
-    against: tuple[Obstacle, ...] = ()
-    if words := objection(container, wish):
-        against = (Obstacle(Code.CONFLICT, words, "Choose amounts that fit each other and the heap."),)
-    elif all(get_mapping(present, kind).get(key) == value for kind, key, value in asked):
-        against = (Obstacle(Code.NOTHING, "The members have these resources already"),)
-    return Review(ensemble, update, steps, patch(name, wish), against)
+        return UpdatePlan(
+            ensemble, request, obstacles=(Obstacle(ObstacleCode.INVALID_REQUEST, f"There is no container {name}"),)
+        )
+    current = get_mapping(container, "resources")
+    parts = (("requests", requirements.requests), ("limits", requirements.limits))
+    requested = [(kind, key, value) for kind, part in parts for key, value in part.items()]
+    steps = tuple(
+        f"{kind} {key}: {get_text(current, kind, key) or 'not set'} -> {value}" for kind, key, value in requested
+    )
+    obstacles: tuple[Obstacle, ...] = ()
+    if error := find_resources_error(container, requirements):
+        obstacles = (Obstacle(ObstacleCode.CONFLICT, error, "Choose amounts that fit each other and the heap."),)
+    elif all(get_mapping(current, kind).get(key) == value for kind, key, value in requested):
+        obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "The members have these resources already"),)
+    return UpdatePlan(ensemble, request, steps, build_resources_patch(name, requirements), obstacles)

@@ -1,4 +1,4 @@
-"""Waiting until an ensemble that was just deployed is in quorum, and saying what keeps it from that."""
+"""Waits until a newly deployed ensemble is in quorum, and explains what prevents that."""
 
 from __future__ import annotations
 
@@ -8,78 +8,88 @@ from zktui.core.interfaces import ApiResource, Success
 from zktui.core.kube.unstructured import Document, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.engine.monitor import create_monitor
-from zktui.operations.rollout.member_order import quorum_words
-from zktui.operations.rollout.rolling_update import LOOK_EVERY, Told
-from zktui.operations.rollout.snapshot import Ports, Snapshot, take_snapshot
+from zktui.operations.rollout.member_order import describe_quorum
+from zktui.operations.rollout.rolling_update import POLL_INTERVAL, ProgressEvent
+from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, take_snapshot
 from zktui.util.text import format_count
 
 PODS = ApiResource("/api/v1", "pods")
 
 
-def is_whole(reading: Snapshot) -> bool:
-    """Every pod that is wanted is Ready and serves, and every voter of the configuration is among them."""
-    quorum = reading.quorum
-    counted = quorum.is_fully_serving
-    return counted and len(reading.members) == reading.statefulset.replicas and all(map(reading.well, reading.members))
+def is_ensemble_healthy(snapshot: RolloutSnapshot) -> bool:
+    """Return whether all desired pods are Ready and serving, and include every voter of the configuration."""
+    quorum = snapshot.quorum
+    all_voters_serving = quorum.is_fully_serving
+    return (
+        all_voters_serving
+        and len(snapshot.members) == snapshot.statefulset.replicas
+        and all(map(snapshot.is_healthy, snapshot.members))
+    )
 
 
-async def until_whole(
+async def wait_until_healthy(
     ensemble: Ensemble,
-    ports: Ports,
-    tell: Callable[[Told], None],
+    clients: RolloutClients,
+    on_progress: Callable[[ProgressEvent], None],
     timeout: float,
-    stopped: Callable[[], bool] = lambda: False,
-) -> Snapshot:
-    """The first reading in which it is whole, or the last one, after `timeout` seconds or once `stopped`. Never raises.
+    should_stop: Callable[[], bool] = lambda: False,
+) -> RolloutSnapshot:
+    """Return the first healthy snapshot, or the last one after `timeout` seconds or a stop request. Never raises.
 
-    Each change of a member is told as `kubectl get pods -w` would show it, with its role.
+    Each change of a member is reported as `kubectl get pods -w` would show it, with its role.
     """
-    end = ports.clock.now() + timeout
-    seen: dict[str, str] = {}
-    said = ""
-    monitor = create_monitor(ports, ensemble)
-    async with monitor.reporting_causes(lambda cause: tell(Told(ports.clock.timestamp(), cause))):
+    deadline = clients.clock.now() + timeout
+    last_states: dict[str, str] = {}
+    last_summary = ""
+    monitor = create_monitor(clients, ensemble)
+    async with monitor.reporting_causes(lambda cause: on_progress(ProgressEvent(clients.clock.timestamp(), cause))):
         while True:
-            reading = await take_snapshot(monitor, ports.clock)
-            for member in reading.members:
-                words = pod_words(member)
-                if seen.get(member.pod.name) != words:
-                    seen[member.pod.name] = words
-                    tell(Told(ports.clock.timestamp(), f"{member.pod.name}  {words}", member.pod.name))
-            now = quorum_words(reading) if reading.quorum.voters else ""
-            if now and now != said:
-                tell(Told(ports.clock.timestamp(), now))
-                said = now
-            if (is_whole(reading) and monitor.have_all_rejoined()) or stopped() or ports.clock.now() > end:
-                return reading
-            await ports.clock.sleep(LOOK_EVERY)
+            snapshot = await take_snapshot(monitor, clients.clock)
+            for member in snapshot.members:
+                state = describe_pod(member)
+                if last_states.get(member.pod.name) != state:
+                    last_states[member.pod.name] = state
+                    on_progress(
+                        ProgressEvent(clients.clock.timestamp(), f"{member.pod.name}  {state}", member.pod.name)
+                    )
+            summary = describe_quorum(snapshot) if snapshot.quorum.voters else ""
+            if summary and summary != last_summary:
+                on_progress(ProgressEvent(clients.clock.timestamp(), summary))
+                last_summary = summary
+            if (
+                (is_ensemble_healthy(snapshot) and monitor.have_all_rejoined())
+                or should_stop()
+                or clients.clock.now() > deadline
+            ):
+                return snapshot
+            await clients.clock.sleep(POLL_INTERVAL)
 
 
-def pod_words(member: Member) -> str:
-    """`1/1 Running leader`; a role only once it has one."""
+def describe_pod(member: Member) -> str:
+    """Return a pod's state, such as `1/1 Running leader`. The role appears only once the member is serving."""
     ready = "1/1" if member.pod.ready else "0/1"
     role = f"  {member.role.value}" if member.role.is_serving else ""
     return f"{ready}  {member.pod.status}{role}"
 
 
-async def hindrances(reading: Snapshot, ports: Ports) -> tuple[str, ...]:
-    """What each member that is not well waits for, in the API server's words where it has any."""
-    if reading.why and not reading.members:
-        return (reading.why,)
-    found: list[str] = []
-    for member in reading.members:
-        if not reading.well(member):
-            pod = await ports.objects.read(PODS, member.pod.namespace, member.pod.name)
-            told = waiting_for(pod.value) if isinstance(pod, Success) else ""
-            found.append(f"{member.pod.name}: {told or member.report.error or member.pod.status}")
-    missing = reading.statefulset.replicas - len(reading.members)
+async def list_unready_reasons(snapshot: RolloutSnapshot, clients: RolloutClients) -> tuple[str, ...]:
+    """Return what each unhealthy member is waiting for, using the API server's message if there is one."""
+    if snapshot.error and not snapshot.members:
+        return (snapshot.error,)
+    reasons: list[str] = []
+    for member in snapshot.members:
+        if not snapshot.is_healthy(member):
+            reply = await clients.objects.read(PODS, member.pod.namespace, member.pod.name)
+            reason = pod_waiting_reason(reply.value) if isinstance(reply, Success) else ""
+            reasons.append(f"{member.pod.name}: {reason or member.report.error or member.pod.status}")
+    missing = snapshot.statefulset.replicas - len(snapshot.members)
     if missing > 0:
-        found.append(f"{format_count(missing, 'pod')} of {reading.statefulset.replicas} not made yet")
-    return tuple(found) or (reading.quorum.reason or reading.why or "not every voter serves",)
+        reasons.append(f"{format_count(missing, 'pod')} of {snapshot.statefulset.replicas} not made yet")
+    return tuple(reasons) or (snapshot.quorum.reason or snapshot.error or "not every voter serves",)
 
 
-def waiting_for(pod: Document) -> str:
-    """Why a pod is not running, as its status has it: not scheduled, its image, its last end."""
+def pod_waiting_reason(pod: Document) -> str:
+    """Return why a pod is not running according to its status, such as a scheduling failure, image error or crash."""
     for condition in get_objects(pod, "status", "conditions"):
         if get_text(condition, "type") == "PodScheduled" and get_text(condition, "status") == "False":
             return get_text(condition, "message") or get_text(condition, "reason")

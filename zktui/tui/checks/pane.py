@@ -15,7 +15,7 @@ from textual.message import Message
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.operations.checks.model import Chapter, Check, Skipped
+from zktui.operations.checks.model import Chapter, Check, SkippedCheck
 from zktui.session import Session
 from zktui.tui.checks import text as words
 from zktui.tui.support.app_access import app_of
@@ -172,7 +172,7 @@ class ChecksPane(Fed, Horizontal):
         return next((check for check in words.every(self.findings) if check.code == uid), None)
 
     @property
-    def _skipped(self) -> Skipped | None:
+    def _skipped(self) -> SkippedCheck | None:
         uid = self._grid.cursor_uid
         return next((item for looked in self.findings.values() for item in looked.skipped if item.code == uid), None)
 
@@ -254,7 +254,7 @@ class ChecksPane(Fed, Horizontal):
         text = words.to_copy(check) if check is not None else ""
         if check is not None and text:
             app_of(self).copy_to_clipboard(text)
-            self.notify(f"Copied the {'fix' if check.patch else 'manual command'}", markup=False, timeout=2)
+            self.notify(f"Copied the {'fix' if check.fix_commands else 'manual command'}", markup=False, timeout=2)
 
     def action_whole(self) -> None:
         """The detail in the whole pane; again, the list beside it."""

@@ -8,7 +8,15 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from zktui.core import command_hints
-from zktui.operations.checks.model import Chapter, Check, Evidence, Report, Result, Skipped, next_step
+from zktui.operations.checks.model import (
+    Chapter,
+    Check,
+    CheckEvidence,
+    CheckReport,
+    CheckResult,
+    SkippedCheck,
+    take_next_commands,
+)
 from zktui.tui.support.text import Piece, fit, sanitize, width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
@@ -38,12 +46,12 @@ TABLE = TableLayout[_Entry](
     (Column("CODE", 10, 30, priority=1), lambda entry: cell(entry.code, Tone.DIM)),
 )
 SIGNS = {
-    Result.PASS: ("✓", Tone.SAFE),
-    Result.WARN: ("!", Tone.WAITING),
-    Result.FAIL: ("✗", Tone.BLOCKED),
-    Result.UNKNOWN: ("?", Tone.STALE),
+    CheckResult.PASS: ("✓", Tone.SAFE),
+    CheckResult.WARN: ("!", Tone.WAITING),
+    CheckResult.FAIL: ("✗", Tone.BLOCKED),
+    CheckResult.UNKNOWN: ("?", Tone.STALE),
 }
-WORST_FIRST = (Result.FAIL, Result.UNKNOWN, Result.WARN, Result.PASS)
+WORST_FIRST = (CheckResult.FAIL, CheckResult.UNKNOWN, CheckResult.WARN, CheckResult.PASS)
 VERBS = {
     Chapter.DEPLOY: ("deploy --diff", "deploy"),
     Chapter.STORAGE: ("drill storage",),
@@ -62,21 +70,23 @@ class Looked(Struct, frozen=True):
 
     checks: tuple[Check, ...]
     at: float
-    skipped: tuple[Skipped, ...] = ()
+    skipped: tuple[SkippedCheck, ...] = ()
 
     @property
-    def result(self) -> Result | None:
+    def result(self) -> CheckResult | None:
         """The worst; None where there is nothing to check."""
-        return max((c.result for c in self.checks), key=lambda r: r.rank, default=None)
+        return max((c.result for c in self.checks), key=lambda r: r.severity, default=None)
 
 
 Findings = Mapping[Chapter, Looked]
 """Of one ensemble, by chapter; a chapter that was never looked at is not in it."""
 
 
-def merged(known: Findings, report: Report, asked: Collection[Chapter], now: float) -> Findings:
+def merged(known: Findings, report: CheckReport, asked: Collection[Chapter], now: float) -> Findings:
     """With the chapters that were asked for (all when none was named) as they are now."""
-    looked = {chapter: Looked(report.of(chapter), now, report.skipped_of(chapter)) for chapter in asked or Chapter}
+    looked = {
+        chapter: Looked(report.list_checks(chapter), now, report.list_skipped(chapter)) for chapter in asked or Chapter
+    }
     return {**known, **looked}
 
 
@@ -87,7 +97,7 @@ def every(findings: Findings) -> tuple[Check, ...]:
 def nothing_told(findings: Findings) -> str:
     """Why, where not one check could be told; else empty."""
     checks = every(findings)
-    if not checks or any(check.result is not Result.UNKNOWN for check in checks):
+    if not checks or any(check.result is not CheckResult.UNKNOWN for check in checks):
         return ""
     return next((seen.text for check in checks for seen in check.evidence), "no reason given")
 
@@ -99,7 +109,7 @@ def ago(seconds: float) -> str:
 # -- the list
 
 
-def sign(result: Result) -> Piece:
+def sign(result: CheckResult) -> Piece:
     """The sign and the word, in the colour of the result."""
     mark, tone = SIGNS[result]
     return Piece(f"{mark} {result.value}", tone)
@@ -114,7 +124,7 @@ def list_rows(findings: Findings, now: float, *, passed: bool = True) -> list[ta
     lines: list[table.Row] = []
     for chapter in Chapter:
         looked = findings.get(chapter)
-        wanted = [c for c in looked.checks if passed or c.result is not Result.PASS] if looked else []
+        wanted = [c for c in looked.checks if passed or c.result is not CheckResult.PASS] if looked else []
         if passed or wanted:
             lines.append(_heading(chapter, looked, now))
             lines += [_line(check) for check in wanted]
@@ -139,12 +149,12 @@ def _line(check: Check) -> table.Row:
     return TABLE.build_row(check.code, _Entry(sign(check.result), title, check.code))
 
 
-def _skipped_line(item: Skipped) -> table.Row:
+def _skipped_line(item: SkippedCheck) -> table.Row:
     title = Cell((Piece("  "), Piece(item.title, Tone.DIM)))
     return TABLE.build_row(item.code, _Entry(Piece(_left(item), Tone.DIM), title, item.code))
 
 
-def _left(item: Skipped) -> str:
+def _left(item: SkippedCheck) -> str:
     return "– n/a" if not item.applies else "– skipped"
 
 
@@ -177,17 +187,17 @@ def check_rows(check: Check, looked: Looked, now: float) -> list[Row]:
         BLANK,
         *_evidence(check.evidence),
     ]
-    if check.advice and check.result is not Result.PASS:
+    if check.advice and check.result is not CheckResult.PASS:
         lines += [BLANK, _title("What to know"), row("   ", check.advice)]
-    if check.patch:
-        key = "y copies" if next_step(check.patch) == check.patch else "y copies the first step"
-        lines += [BLANK, _title("Fix", key), *(_command(line, Tone.STRONG) for line in check.patch)]
-    if check.by_hand:
-        lines += [BLANK, _title("By hand"), _command(check.by_hand, Tone.DIM)]
+    if check.fix_commands:
+        key = "y copies" if take_next_commands(check.fix_commands) == check.fix_commands else "y copies the first step"
+        lines += [BLANK, _title("Fix", key), *(_command(line, Tone.STRONG) for line in check.fix_commands)]
+    if check.manual_command:
+        lines += [BLANK, _title("By hand"), _command(check.manual_command, Tone.DIM)]
     return lines
 
 
-def skipped_rows(item: Skipped) -> list[Row]:
+def skipped_rows(item: SkippedCheck) -> list[Row]:
     """A check that was not made."""
     lines = [
         row(" ", [Piece(f"{_left(item)}  ", Tone.DIM), Piece(item.title, Tone.STRONG)]),
@@ -195,10 +205,10 @@ def skipped_rows(item: Skipped) -> list[Row]:
         BLANK,
     ]
     if not item.applies:
-        return [*lines, row(" ", f"It {item.why}.")]
+        return [*lines, row(" ", f"It {item.reason}.")]
     return [
         *lines,
-        row(" ", f"This check was not run: {item.why}."),
+        row(" ", f"This check was not run: {item.reason}."),
         row(" ", [Piece("c runs this chapter", Tone.KEY), Piece(", and asks before anything is written.", Tone.DIM)]),
     ]
 
@@ -211,14 +221,14 @@ def _command(line: str, tone: Tone) -> Row:
     return row([Piece("   $ ", Tone.DIM)], [Piece(line, tone)])
 
 
-def _evidence(evidence: Sequence[Evidence]) -> list[Row]:
+def _evidence(evidence: Sequence[CheckEvidence]) -> list[Row]:
     """One line for each; the members' names as one column."""
     names = max((width(sanitize(seen.member)) for seen in evidence), default=0)
     lines: list[Row] = []
     for seen in evidence:
         mark, tone = SIGNS[seen.result]
         name = [Piece(fit(seen.member, names)), Piece("  ")] if seen.member else []
-        told = tone if seen.result in (Result.WARN, Result.FAIL) else Tone.PLAIN
+        told = tone if seen.result in (CheckResult.WARN, CheckResult.FAIL) else Tone.PLAIN
         lines.append(row([Piece(f" {mark} ", tone), *name], [Piece(seen.text, told)]))
     return lines
 
@@ -242,7 +252,7 @@ def chapter_rows(chapter: Chapter, looked: Looked | None, now: float) -> list[Ro
 
 
 def _wrong(checks: Sequence[Check]) -> list[Row]:
-    wrong = [check for check in checks if check.result is not Result.PASS]
+    wrong = [check for check in checks if check.result is not CheckResult.PASS]
     if not wrong:
         return [row(" ", [Piece(f"{format_count(len(checks), 'check')}, and all of them pass.", Tone.SAFE)])]
     lines: list[Row] = []
@@ -253,10 +263,13 @@ def _wrong(checks: Sequence[Check]) -> list[Row]:
     return lines
 
 
-def _said(seen: Evidence) -> str:
+def _said(seen: CheckEvidence) -> str:
     return f"{seen.member}: {seen.text}" if seen.member else seen.text
 
 
 def to_copy(check: Check) -> str:
     """What `y` copies: the next lines that repair it, else the tutorial's own. One line each, nothing hidden."""
-    return "\n".join(sanitize(line) for line in next_step(check.patch) or ([check.by_hand] if check.by_hand else []))
+    return "\n".join(
+        sanitize(line)
+        for line in take_next_commands(check.fix_commands) or ([check.manual_command] if check.manual_command else [])
+    )

@@ -9,8 +9,8 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Gate, GateStatus, JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
-from zktui.operations.drills.service import Drills
-from zktui.operations.drills.storage_recovery import Undo
+from zktui.operations.drills.service import DrillService
+from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.tui.operations.task import Ending, Prepared, Tell, list_stop_codes
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
@@ -29,7 +29,7 @@ class _Drill:
 
     stoppable = False
 
-    def __init__(self, drills: Drills, title: str, verb: str) -> None:
+    def __init__(self, drills: DrillService, title: str, verb: str) -> None:
         self._drills = drills
         self.title = title
         self.verb = verb
@@ -44,7 +44,7 @@ class _Drill:
 class ProcessWork(_Drill):
     """Ends the server of one member, and follows it."""
 
-    def __init__(self, drills: Drills, ensemble: Ensemble, member: str) -> None:
+    def __init__(self, drills: DrillService, ensemble: Ensemble, member: str) -> None:
         super().__init__(drills, f"Process drill on {member}", "end its server")
         self._ensemble = ensemble
         self._member = member
@@ -52,7 +52,7 @@ class ProcessWork(_Drill):
 
     async def prepare(self) -> Prepared:
         self._review = found = await self._drills.review_process(self._ensemble, self._member)
-        role = "It leads: an election follows." if found.leads else "It does not lead."
+        role = "It leads: an election follows." if found.is_leader else "It does not lead."
         rows = [build_heading("What would be done")]
         if found.process is not None:
             rows.append(
@@ -60,10 +60,14 @@ class ProcessWork(_Drill):
             )
         rows.append(build_indented_row("Restart, election and return are followed to the end and timed."))
         rows += [row(), build_heading("Gates"), *map(_gate, found.gates)]
-        against = (*found.refusals, *(f"{gate.name.value}: {gate.evidence}" for gate in found.blocked))
+        against = (*found.blockers, *(f"{gate.name.value}: {gate.evidence}" for gate in found.blocked_gates))
         against += self._list_read_only_obstacles()
         return Prepared(
-            tuple(rows), against, found.word, found.go and not self._drills.read_only, findings=found.findings
+            tuple(rows),
+            against,
+            found.confirmation,
+            found.can_start and not self._drills.read_only,
+            findings=found.findings,
         )
 
     async def carry_out(self, typed: str, tell: Tell) -> Ending:
@@ -71,14 +75,14 @@ class ProcessWork(_Drill):
         assert found is not None, "it was prepared"
         codes = list_stop_codes(found.findings)
         return await _told(
-            lambda: self._drills.process(found, typed, _teller(tell), acknowledged=codes), _process_ended
+            lambda: self._drills.run_process_drill(found, typed, _teller(tell), acknowledged=codes), _process_ended
         )
 
 
 class StorageWork(_Drill):
     """Deletes the StatefulSet, applies it again as it was, and finds the data."""
 
-    def __init__(self, drills: Drills, ensemble: Ensemble, *, orphan: bool) -> None:
+    def __init__(self, drills: DrillService, ensemble: Ensemble, *, orphan: bool) -> None:
         """`orphan`: its pods stay; else all of them go, and that is an outage."""
         kept = "its pods kept" if orphan else "with its pods, an outage"
         super().__init__(drills, f"Storage drill on {ensemble.name}, {kept}", "delete it")
@@ -102,9 +106,13 @@ class StorageWork(_Drill):
             build_indented_row("All members stop at once: clients have no ZooKeeper until they are back.", Tone.WAITING)
         ] * outage
         rows += [build_indented_row(remark) for remark in found.remarks]
-        against = (*found.refusals, *self._list_read_only_obstacles())
+        against = (*found.blockers, *self._list_read_only_obstacles())
         return Prepared(
-            tuple(rows), against, found.word, found.go and not self._drills.read_only, findings=found.findings
+            tuple(rows),
+            against,
+            found.confirmation,
+            found.can_start and not self._drills.read_only,
+            findings=found.findings,
         )
 
     async def carry_out(self, typed: str, tell: Tell) -> Ending:
@@ -112,7 +120,9 @@ class StorageWork(_Drill):
         assert found is not None, "it was prepared"
         outage, codes = not self._orphan, list_stop_codes(found.findings)
         return await _told(
-            lambda: self._drills.storage(found, typed, _teller(tell), accept_outage=outage, acknowledged=codes),
+            lambda: self._drills.run_storage_drill(
+                found, typed, _teller(tell), accept_outage=outage, acknowledged=codes
+            ),
             _storage_ended,
         )
 
@@ -120,7 +130,7 @@ class StorageWork(_Drill):
 class FinishWork(_Drill):
     """Brings a storage drill to its end that was cut off; its StatefulSet may not be there."""
 
-    def __init__(self, drills: Drills, which: Undo) -> None:
+    def __init__(self, drills: DrillService, which: DrillRecovery) -> None:
         super().__init__(drills, f"Finish the storage drill on {which.name}", "finish it")
         self._which = which
 
@@ -134,9 +144,9 @@ class FinishWork(_Drill):
             build_indented_row(f"Then {which.path}, written before, is read through every member, and deleted."),
             row(),
             build_heading("By hand"),
-            *(row([Piece("   $ ", Tone.DIM)], [Piece(line, Tone.DIM)]) for line in which.lines()),
+            *(row([Piece("   $ ", Tone.DIM)], [Piece(line, Tone.DIM)]) for line in which.format_manual_commands()),
         ]
-        against = ("it is under way on this machine: wait for its end",) if which.under_way else ()
+        against = ("it is under way on this machine: wait for its end",) if which.is_running else ()
         against += self._list_read_only_obstacles()
         return Prepared(tuple(rows), against, may_begin=not against)
 
@@ -163,21 +173,21 @@ def _teller(tell: Tell) -> Callable[[JournalEvent], None]:
 
 
 def _process_ended(found: ProcessOutcome) -> Ending:
-    if not found.well:
-        return Ending(False, f"{found.why or 'It did not come back'}. Journal: {found.journal}")
+    if not found.succeeded:
+        return Ending(False, f"{found.error or 'It did not come back'}. Journal: {found.journal}")
     times = (("silent", found.stopped), ("elected", found.elected), ("restarted", found.restarted))
     told = [f"{what} after {at:.1f} s" for what, at in (*times, ("rejoined", found.rejoined)) if at is not None]
-    return Ending(True, f"{found.member}: {', '.join(told)}; below majority {found.below:.1f} s.")
+    return Ending(True, f"{found.member}: {', '.join(told)}; below majority {found.outage_seconds:.1f} s.")
 
 
 def _storage_ended(found: StorageOutcome) -> Ending:
-    if not found.well:
+    if not found.succeeded:
         lacks = "; ".join(found.missing)
-        return Ending(False, f"{found.why or 'Not every member has the data'}. {lacks} The way back: {found.folder}")
-    took = f" after {found.whole:.1f} s" if found.whole is not None else ""
-    if not found.looked:
+        return Ending(False, f"{found.error or 'Not every member has the data'}. {lacks} The way back: {found.folder}")
+    took = f" after {found.recovered:.1f} s" if found.recovered is not None else ""
+    if not found.data_checked:
         return Ending(True, f"Nothing was left to find, and nothing of the drill is left; all serve{took}.")
-    return Ending(True, f"{', '.join(found.found)} have what was written before; all serve again{took}.")
+    return Ending(True, f"{', '.join(found.verified)} have what was written before; all serve again{took}.")
 
 
 def _gate(gate: Gate) -> Row:

@@ -15,7 +15,7 @@ from zktui.tui.operations.task import Work, Works
 from zktui.tui.support.repaint import Painter
 
 if TYPE_CHECKING:
-    from zktui.operations.drills.service import Drills
+    from zktui.operations.drills.service import DrillService
 
 
 def work_commands(
@@ -43,11 +43,11 @@ def work_commands(
 
 
 def _deployment(app: App[object], session: Session, open_work: Callable[[Work | None], None]) -> SystemCommand:
-    from zktui.operations.rollout.manifest import Wanted  # noqa: PLC0415  # as above
+    from zktui.operations.rollout.manifest import DeploySpec  # noqa: PLC0415  # as above
     from zktui.tui.operations.deploy import DeployWork  # noqa: PLC0415  # as above
     from zktui.tui.operations.deploy_form import DeployForm  # noqa: PLC0415  # as above
 
-    def filled_in(wanted: Wanted | None) -> None:
+    def filled_in(wanted: DeploySpec | None) -> None:
         if wanted is not None and session.workloads is not None:
             open_work(DeployWork(session.workloads, wanted))
 
@@ -61,14 +61,14 @@ def _deployment(app: App[object], session: Session, open_work: Callable[[Work | 
 def _rollouts(
     app: App[object], session: Session, view: EnsembleView, open_work: Callable[[Work | None], None]
 ) -> Iterator[SystemCommand]:
-    from zktui.operations.rollout.resources import Wish  # noqa: PLC0415  # as above
-    from zktui.operations.rollout.template_change import Verb  # noqa: PLC0415  # as above
+    from zktui.operations.rollout.resources import ResourceRequirements  # noqa: PLC0415  # as above
+    from zktui.operations.rollout.template_change import UpdateAction  # noqa: PLC0415  # as above
     from zktui.tui.operations.resources_form import WishScreen  # noqa: PLC0415  # as above
     from zktui.tui.operations.rollout import HISTORY, TITLES, History, Rollout  # noqa: PLC0415  # as above
 
     ensemble = view.ensemble
 
-    def change(verb: Verb, wish: Wish | None = None) -> None:
+    def change(verb: UpdateAction, wish: ResourceRequirements | None = None) -> None:
         if session.workloads is not None:
             open_work(Rollout(session.workloads, ensemble, verb, wish))
 
@@ -76,8 +76,8 @@ def _rollouts(
         if session.workloads is not None:
             open_work(History(session.workloads, ensemble))
 
-    def opener(verb: Verb) -> Callable[[], object]:
-        if verb is Verb.RESOURCES:
+    def opener(verb: UpdateAction) -> Callable[[], object]:
+        if verb is UpdateAction.SET_RESOURCES:
             return lambda: app.push_screen(WishScreen(), lambda wish: change(verb, wish) if wish is not None else None)
         return lambda: change(verb)
 
@@ -85,24 +85,26 @@ def _rollouts(
         return command_hints.format_zktui(*words, namespace=ensemble.namespace)
 
     yield SystemCommand(HISTORY, f"{line('rollout', 'status')}, {line('rollout', 'history')}", look)
-    for verb in Verb:
-        command = line(*((verb.value,) if verb is Verb.RESOURCES else ("rollout", verb.value)))
+    for verb in UpdateAction:
+        command = line(*((verb.value,) if verb is UpdateAction.SET_RESOURCES else ("rollout", verb.value)))
         yield SystemCommand(TITLES[verb], f"{command}: shows what would happen first", opener(verb))
 
 
-def _cut_off(drills: Drills, open_work: Callable[[Work | None], None]) -> Iterator[SystemCommand]:
+def _cut_off(drills: DrillService, open_work: Callable[[Work | None], None]) -> Iterator[SystemCommand]:
     """Also where no ensemble is left: its StatefulSet may be what such a drill has to bring back."""
     from zktui.tui.operations.drill import FinishWork  # noqa: PLC0415  # as above
 
-    for which in drills.unfinished():
+    for which in drills.list_unfinished():
         work = partial(FinishWork, drills, which)
         title = f"Drill: finish the one of {which.namespace}/{which.name} that was cut off"
         yield SystemCommand(
-            title, f"{which.finish}: shows what would happen first", lambda made=work: open_work(made())
+            title, f"{which.finish_command}: shows what would happen first", lambda made=work: open_work(made())
         )
 
 
-def _drills(drills: Drills, view: EnsembleView, open_work: Callable[[Work | None], None]) -> Iterator[SystemCommand]:
+def _drills(
+    drills: DrillService, view: EnsembleView, open_work: Callable[[Work | None], None]
+) -> Iterator[SystemCommand]:
     from zktui.tui.operations.drill import ProcessWork, StorageWork  # noqa: PLC0415  # as above
 
     told = "shows what would happen first, and asks for a typed name"

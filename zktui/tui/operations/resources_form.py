@@ -10,13 +10,13 @@ from textual.containers import Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
-from zktui.operations.rollout.resources import BadQuantity, Wish, parse
+from zktui.operations.rollout.resources import InvalidQuantityError, ResourceRequirements, parse_resources
 from zktui.tui.support.text import Piece, content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.error_boundary import Contained
 
 
-class WishScreen(Contained, ModalScreen[Wish | None]):
+class WishScreen(Contained, ModalScreen[ResourceRequirements | None]):
     """Two lines in kubectl set resources' own words. Ends with what is wished, or None."""
 
     SUBJECT = "This question"
@@ -62,8 +62,8 @@ class WishScreen(Contained, ModalScreen[Wish | None]):
         """What is left empty stays as it is."""
         requests, limits = (self.query_one(name, Input).value.strip() for name in ("#requests", "#limits"))
         try:
-            wish = Wish(parse(requests), parse(limits))
-        except BadQuantity as problem:
+            wish = ResourceRequirements(parse_resources(requests), parse_resources(limits))
+        except InvalidQuantityError as problem:
             self._tell(str(problem))
             return
         if wish:

@@ -7,25 +7,25 @@ from collections.abc import Iterable
 from zktui.core.interfaces import Reply, Success, failure_reason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import RunStartError
-from zktui.operations.rollout.member_order import member_words, quorum_words
+from zktui.operations.rollout.member_order import describe_member, describe_quorum
 from zktui.operations.rollout.preconditions import Waivers
-from zktui.operations.rollout.resources import Wish
+from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.revisions import Revision
-from zktui.operations.rollout.rolling_update import End, Status
-from zktui.operations.rollout.service import Workloads
-from zktui.operations.rollout.snapshot import Snapshot
-from zktui.operations.rollout.template_change import Review, Update, Verb
+from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
+from zktui.operations.rollout.service import RolloutService
+from zktui.operations.rollout.snapshot import RolloutSnapshot
+from zktui.operations.rollout.template_change import UpdateAction, UpdatePlan, UpdateRequest
 from zktui.tui.operations.task import Ending, Prepared, Tell, list_stop_codes
 from zktui.tui.support.text import Piece
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Row, build_heading, build_indented_row, row
 
 TITLES = {
-    Verb.RESTART: "Restart every member",
-    Verb.UNDO: "Undo the last update",
-    Verb.RESUME: "Resume an update",
-    Verb.PAUSE: "Pause an update",
-    Verb.RESOURCES: "Change CPU or memory",
+    UpdateAction.RESTART: "Restart every member",
+    UpdateAction.UNDO: "Undo the last update",
+    UpdateAction.RESUME: "Resume an update",
+    UpdateAction.PAUSE: "Pause an update",
+    UpdateAction.SET_RESOURCES: "Change CPU or memory",
 }
 HISTORY = "Updates and their history"
 BLANK = row()
@@ -37,14 +37,14 @@ class History:
     verb = ""
     stoppable = False
 
-    def __init__(self, workloads: Workloads, ensemble: Ensemble) -> None:
+    def __init__(self, workloads: RolloutService, ensemble: Ensemble) -> None:
         self._workloads = workloads
         self._ensemble = ensemble
         self.title = f"{HISTORY}, {ensemble.name}"
 
     async def prepare(self) -> Prepared:
-        look = await self._workloads.look(self._ensemble)
-        rows = [*_state(look.reading), BLANK, *_history(look.past, look.reading)]
+        look = await self._workloads.read_overview(self._ensemble)
+        rows = [*_state(look.snapshot), BLANK, *_history(look.revisions, look.snapshot)]
         return Prepared(tuple(rows), may_begin=False, only_told=True)
 
     async def carry_out(self, typed: str, tell: Tell) -> Ending:
@@ -58,28 +58,34 @@ class History:
 class Rollout:
     """One change of one ensemble's members."""
 
-    def __init__(self, workloads: Workloads, ensemble: Ensemble, verb: Verb, wish: Wish | None = None) -> None:
+    def __init__(
+        self,
+        workloads: RolloutService,
+        ensemble: Ensemble,
+        verb: UpdateAction,
+        wish: ResourceRequirements | None = None,
+    ) -> None:
         """`wish` is for RESOURCES."""
         self._workloads = workloads
         self._ensemble = ensemble
-        self._update = Update(verb, wish=wish or Wish())
-        self._review: Review | None = None
+        self._update = UpdateRequest(verb, resources=wish or ResourceRequirements())
+        self._review: UpdatePlan | None = None
         self._stopped = False
         self.title = f"{TITLES[verb]} of {ensemble.name}"
         self.verb = verb.value.replace("-", " ")
-        self.stoppable = verb is not Verb.PAUSE
+        self.stoppable = verb is not UpdateAction.PAUSE
 
     async def prepare(self) -> Prepared:
-        look = await self._workloads.look(self._ensemble)
-        self._review = found = await self._workloads.review(self._ensemble, self._update, look=look)
+        look = await self._workloads.read_overview(self._ensemble)
+        self._review = found = await self._workloads.plan_update(self._ensemble, self._update, overview=look)
         would = [build_indented_row(line) for line in (*found.steps, found.order) if line]
-        rows = [*_state(look.reading), BLANK, *_history(look.past, look.reading)]
+        rows = [*_state(look.snapshot), BLANK, *_history(look.revisions, look.snapshot)]
         rows += [BLANK, build_heading("What would be done"), *would] if would else []
         return Prepared(
             tuple(rows),
             tuple(o.text for o in found.obstacles),
-            found.word,
-            found.final is None,
+            found.confirmation,
+            found.fatal_obstacle is None,
             findings=found.findings,
         )
 
@@ -87,10 +93,10 @@ class Rollout:
         found = self._review
         assert found is not None, "it was prepared"
         try:
-            end = await self._workloads.carry_out(
+            end = await self._workloads.execute_update(
                 found,
                 typed,
-                lambda told: tell(told.wall, told.text),
+                lambda told: tell(told.timestamp, told.text),
                 lambda: self._stopped,
                 waivers=Waivers(acknowledged=list_stop_codes(found.findings)),
             )
@@ -102,32 +108,38 @@ class Rollout:
         self._stopped = True
 
 
-def ending_of(end: End, *, moved: bool = True) -> Ending:
+def ending_of(end: RolloutResult, *, moved: bool = True) -> Ending:
     """`moved`: members were to be replaced, so that it shows what that cost."""
-    figures = f" {end.figures}." if moved else ""
-    if end.status is Status.DONE:
+    figures = f" {end.stats_summary}." if moved else ""
+    if end.status is RolloutStatus.DONE:
         return Ending(True, f"{end.message}{figures}")
-    left = f" On the old template still: {', '.join(end.left)}. It is held: no other is touched." if end.left else ""
+    left = (
+        f" On the old template still: {', '.join(end.outdated)}. It is held: no other is touched."
+        if end.outdated
+        else ""
+    )
     return Ending(False, f"{end.status.value}: {end.message}.{figures}{left}")
 
 
-def _state(reading: Snapshot) -> list[Row]:
+def _state(reading: RolloutSnapshot) -> list[Row]:
     sts = reading.statefulset
-    updated = sum(not reading.old(m) for m in reading.members)
+    updated = sum(not reading.is_outdated(m) for m in reading.members)
     held = f", held below ordinal {sts.first_ordinal + sts.partition}" if sts.partition else ""
-    head = f"{updated} of {sts.replicas} on {sts.update_revision}{held}; {sts.update_strategy}; {quorum_words(reading)}"
+    head = (
+        f"{updated} of {sts.replicas} on {sts.update_revision}{held}; {sts.update_strategy}; {describe_quorum(reading)}"
+    )
     lines = [
         build_heading("Now"),
-        build_indented_row(reading.why, Tone.BLOCKED) if reading.why else build_indented_row(head),
+        build_indented_row(reading.error, Tone.BLOCKED) if reading.error else build_indented_row(head),
     ]
     for member in reading.members:
-        tone = Tone.SAFE if reading.well(member) else Tone.WAITING
+        tone = Tone.SAFE if reading.is_healthy(member) else Tone.WAITING
         name = Piece(f"   {member.pod.name}  ", Tone.STRONG)
-        lines.append(row([name], [Piece(member_words(reading, member), tone)]))
+        lines.append(row([name], [Piece(describe_member(reading, member), tone)]))
     return lines
 
 
-def _history(past: Reply[tuple[Revision, ...]], reading: Snapshot) -> list[Row]:
+def _history(past: Reply[tuple[Revision, ...]], reading: RolloutSnapshot) -> list[Row]:
     """The newest first, with what each changed."""
     if not isinstance(past, Success):
         return [build_heading("History"), build_indented_row(f"the revisions: {failure_reason(past)}", Tone.WAITING)]
@@ -136,6 +148,6 @@ def _history(past: Reply[tuple[Revision, ...]], reading: Snapshot) -> list[Row]:
         members = ", ".join(m.pod.name for m in reading.members if m.pod.revision == one.name)
         cause = f"  {one.cause}" if one.cause else ""
         lines.append(build_indented_row(f"{one.number}  {one.name}  {one.created}  {members or 'no member'}{cause}"))
-        changes: Iterable[str] = (line for difference in one.changes for line in difference.lines())
+        changes: Iterable[str] = (line for difference in one.changes for line in difference.format_lines())
         lines += [row("      ", [Piece(line, Tone.DIM)]) for line in changes]
     return lines

@@ -305,10 +305,10 @@ class MainScreen(Fed, Screen[None]):
 
     def _tell_of_drills(self) -> None:
         """Once, at the start: a StatefulSet may be missing for no other reason than such a drill."""
-        from zktui.operations.drills.storage_recovery import unfinished  # noqa: PLC0415  # the first paint does not pay for it
+        from zktui.operations.drills.storage_recovery import list_unfinished_drills  # noqa: PLC0415  # the first paint does not pay for it
 
-        for which in unfinished(self._session.settings.state_dir, self._session.context):
-            if not which.under_way:
+        for which in list_unfinished_drills(self._session.settings.state_dir, self._session.context):
+            if not which.is_running:
                 words = f"A storage drill of {which.namespace}/{which.name} was cut off. : offers its end."
                 self.notify(words, severity="warning", timeout=20, markup=False)
 

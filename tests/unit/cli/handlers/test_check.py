@@ -3,38 +3,38 @@ from __future__ import annotations
 import pytest
 
 from zktui.cli.handlers.check import chapters_of, document, exit_code, text
-from zktui.operations.checks.model import Chapter, Check, Evidence, Report, Result, Skipped
+from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckReport, CheckResult, SkippedCheck
 from zktui.util.errors import UsageError
 
 FAILED = Check(
     "identity.myid",
     Chapter.IDENTITY,
     "myid is what the ensemble expects",
-    (Evidence("zk-0", Result.PASS, "myid 1"), Evidence("zk-1", Result.FAIL, "myid \x1b[31m7")),
+    (CheckEvidence("zk-0", CheckResult.PASS, "myid 1"), CheckEvidence("zk-1", CheckResult.FAIL, "myid \x1b[31m7")),
     advice="It never joins.",
-    patch=("kubectl delete pod zk-1",),
-    by_hand="kubectl exec zk-1 -- cat myid",
+    fix_commands=("kubectl delete pod zk-1",),
+    manual_command="kubectl exec zk-1 -- cat myid",
 )
 
 
-def report(*results: Result) -> Report:
-    found = (Check("a.b", Chapter.SANITY, "a", (Evidence("", result, "seen"),)) for result in results)
-    return Report("default", "zk", tuple(found))
+def report(*results: CheckResult) -> CheckReport:
+    found = (Check("a.b", Chapter.SANITY, "a", (CheckEvidence("", result, "seen"),)) for result in results)
+    return CheckReport("default", "zk", tuple(found))
 
 
 @pytest.mark.parametrize(
     ("results", "code"),
     [
-        ([Result.PASS, Result.PASS], 0),
-        ([Result.PASS, Result.WARN], 0),
-        ([Result.WARN, Result.UNKNOWN], 3),
-        ([Result.UNKNOWN, Result.FAIL], 1),
+        ([CheckResult.PASS, CheckResult.PASS], 0),
+        ([CheckResult.PASS, CheckResult.WARN], 0),
+        ([CheckResult.WARN, CheckResult.UNKNOWN], 3),
+        ([CheckResult.UNKNOWN, CheckResult.FAIL], 1),
         ([], 3),
     ],
 )
-def test_the_exit_code_is_that_of_the_worst(results: list[Result], code: int) -> None:
+def test_the_exit_code_is_that_of_the_worst(results: list[CheckResult], code: int) -> None:
     assert exit_code([report(*results)]) == code
-    assert exit_code([report(Result.PASS), report(*results)]) == code
+    assert exit_code([report(CheckResult.PASS), report(*results)]) == code
 
 
 def test_chapters_by_number_by_name_and_by_its_beginning() -> None:
@@ -57,7 +57,7 @@ def test_what_is_no_chapter_is_said_with_those_that_are(name: str) -> None:
 
 
 def test_for_people() -> None:
-    assert text(Report("default", "zk", (FAILED,))).splitlines() == [
+    assert text(CheckReport("default", "zk", (FAILED,))).splitlines() == [
         "default/zk   1 fail",
         "",
         "2. Identity",
@@ -70,12 +70,12 @@ def test_for_people() -> None:
 
 
 def test_what_passes_is_not_advised() -> None:
-    passing = Check("a.b", Chapter.IDENTITY, "a", (Evidence("", Result.PASS, "seen"),), "advice", ("patch",))
-    assert text(Report("default", "zk", (passing,))).splitlines()[-1] == "      seen"
+    passing = Check("a.b", Chapter.IDENTITY, "a", (CheckEvidence("", CheckResult.PASS, "seen"),), "advice", ("patch",))
+    assert text(CheckReport("default", "zk", (passing,))).splitlines()[-1] == "      seen"
 
 
 def test_for_programs() -> None:
-    found = document(Report("default", "zk", (FAILED,)))
+    found = document(CheckReport("default", "zk", (FAILED,)))
     assert found["result"] == "fail"
     assert found["checks"] == [
         {
@@ -96,9 +96,9 @@ def test_for_programs() -> None:
 
 
 def test_what_was_skipped_is_named_and_counts_for_nothing() -> None:
-    left = Skipped("sanity.write", Chapter.SANITY, "A write is acknowledged", "it writes")
-    passing = Check("identity.a", Chapter.IDENTITY, "a", (Evidence("", Result.PASS, "seen"),))
-    found = Report("default", "zk", (passing,), (left,))
+    left = SkippedCheck("sanity.write", Chapter.SANITY, "A write is acknowledged", "it writes")
+    passing = Check("identity.a", Chapter.IDENTITY, "a", (CheckEvidence("", CheckResult.PASS, "seen"),))
+    found = CheckReport("default", "zk", (passing,), (left,))
     assert exit_code([found]) == 0
     assert text(found).splitlines() == [
         "default/zk   1 pass, 1 skipped",
@@ -115,15 +115,15 @@ def test_what_was_skipped_is_named_and_counts_for_nothing() -> None:
         {"code": "sanity.write", "chapter": 4, "title": "A write is acknowledged", "message": "it writes"}
     ]
     # Nothing but what was skipped has shown nothing.
-    assert exit_code([Report("default", "zk", (), (left,))]) == 3
+    assert exit_code([CheckReport("default", "zk", (), (left,))]) == 3
 
 
 def test_what_many_checks_lack_is_told_once() -> None:
-    why = Evidence("", Result.UNKNOWN, "pods: not permitted")
-    own = Evidence("zk-0", Result.UNKNOWN, "no answer")
+    why = CheckEvidence("", CheckResult.UNKNOWN, "pods: not permitted")
+    own = CheckEvidence("zk-0", CheckResult.UNKNOWN, "no answer")
     checks = [Check(f"a.{n}", Chapter.DEPLOY, f"Title {n}", (why,)) for n in range(26)]
     checks.append(Check("b", Chapter.SANITY, "Other", (own,)))
-    shown = text(Report("ns", "zk", tuple(checks)))
+    shown = text(CheckReport("ns", "zk", tuple(checks)))
     assert shown.splitlines()[:2] == ["ns/zk   27 unknown", "? pods: not permitted (26 checks)"]
     assert shown.count("not permitted") == 1
     assert shown.endswith("  ? Other\n      ? zk-0: no answer")

@@ -13,7 +13,7 @@ from zktui.cli.handlers.where import left_words
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview
-from zktui.operations.drills.storage_recovery import Undo
+from zktui.operations.drills.storage_recovery import DrillRecovery
 
 ENSEMBLE = Ensemble(statefulset(), "zookeeper")
 BACK = ProcessOutcome(
@@ -26,7 +26,7 @@ BACK = ProcessOutcome(
     ready=4.0,
     rejoined=5.25,
     leader="zk-2",
-    below=0.75,
+    outage_seconds=0.75,
 )
 
 
@@ -38,7 +38,7 @@ def test_what_came_of_it() -> None:
         "without a quorum: 0.8 s; leader now: zk-2",
         "journal: /state/drills/1-process.jsonl",
     ]
-    lost = replace(BACK, rejoined=None, leader="", why="zk-1 did not rejoin within 300 s")
+    lost = replace(BACK, rejoined=None, leader="", error="zk-1 did not rejoin within 300 s")
     assert outcome_words(lost).splitlines()[-2] == "zk-1 did not rejoin within 300 s."
     assert "leader now: none" in outcome_words(lost)
 
@@ -71,7 +71,9 @@ def test_events_as_they_happen(capsys: pytest.CaptureFixture[str]) -> None:
 def test_a_drill_that_was_cut_off(tmp_path: Path) -> None:
     kubectl = ("kubectl", "--context", "prod eu", "-n", "default")
     folder = tmp_path / "1-storage"
-    left = Undo(folder, "default", "zk", "u", "/zktui-drill-1", "d", "zookeeper", "https://prod", kubectl, False, {})
+    left = DrillRecovery(
+        folder, "default", "zk", "u", "/zktui-drill-1", "d", "zookeeper", "https://prod", kubectl, False, {}
+    )
     lines = left_words(left).splitlines()
     assert lines[0] == "A storage drill of default/zk was interrupted."
     assert "zktui drill storage --finish" in lines[1]

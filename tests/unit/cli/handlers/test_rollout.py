@@ -15,15 +15,15 @@ from zktui.cli.handlers.rollout import history_text, status_text, waits_for_nobo
 from zktui.cli.handlers.rollout_common import Changing, confirmed, ended, exit_code, pass_gate, rolled, unread
 from zktui.cli.parser import parser
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.operations.rollout.apply import Conflict, Outcome, Verdict
+from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, FieldConflict
 from zktui.operations.rollout.diff import Difference
-from zktui.operations.rollout.preconditions import Code, Obstacle
-from zktui.operations.rollout.revisions import revisions_of
-from zktui.operations.rollout.rolling_update import End, Status
-from zktui.operations.rollout.snapshot import read
+from zktui.operations.rollout.preconditions import Obstacle, ObstacleCode
+from zktui.operations.rollout.revisions import parse_revisions
+from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
+from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.util.errors import BlockedError, ConnectionFailedError, NoEnsembleError, NotPermittedError, UsageError
 
-NOT_WHOLE = (Obstacle(Code.MEMBERS, "2 of 3 voters serve"),)
+NOT_WHOLE = (Obstacle(ObstacleCode.MEMBERS, "2 of 3 voters serve"),)
 
 
 def parse(*words: str) -> Any:
@@ -47,7 +47,7 @@ def test_deploy_s_options() -> None:
     )
     request = deploy_request(parse("deploy", *words, "--diff", "-o", "json", "-n", "prod"))
     wanted = request.wanted
-    assert (wanted.name, wanted.members, wanted.storage_class, wanted.size) == ("zoo", 5, "fast", "20Gi")
+    assert (wanted.name, wanted.members, wanted.storage_class, wanted.volume_size) == ("zoo", 5, "fast", "20Gi")
     assert (request.diff, request.force, request.json, request.changing.yes) == (True, False, True, False)
     assert deploy_request(parse("deploy")).wanted.members is None
 
@@ -128,21 +128,23 @@ def test_what_can_t_be_read(reply: Any, error: type[Exception]) -> None:
 
 
 def test_how_it_ended() -> None:
-    done = End(Status.DONE, "3 members were replaced.", 46.4, ("zk-2", "zk-1", "zk-0"), (), 2, 2)
+    done = RolloutResult(RolloutStatus.DONE, "3 members were replaced.", 46.4, ("zk-2", "zk-1", "zk-0"), (), 2, 2)
     assert ended(done, "zk") == "3 members were replaced. 46 s, 2 elections, 2 voters serving at worst."
     assert exit_code(done) == 0
-    blocked = End(Status.BLOCKED, "waited 60 s in vain for zk-2 to be back", 61.0, (), ("zk-0", "zk-1"))
+    blocked = RolloutResult(
+        RolloutStatus.BLOCKED, "waited 60 s in vain for zk-2 to be back", 61.0, (), ("zk-0", "zk-1")
+    )
     assert "On the old template still: zk-0, zk-1. The update is held" in ended(blocked, "zk")
     assert "zktui rollout resume zk" in ended(blocked, "zk")
     assert exit_code(blocked) == 3
-    assert exit_code(End(Status.FAILED, "no", 0.0, forbidden=True)) == 4
-    assert exit_code(End(Status.STOPPED, "stopped", 0.0)) == 130
+    assert exit_code(RolloutResult(RolloutStatus.FAILED, "no", 0.0, forbidden=True)) == 4
+    assert exit_code(RolloutResult(RolloutStatus.STOPPED, "stopped", 0.0)) == 130
     assert rolled(blocked)["left"] == ["zk-0", "zk-1"]
 
 
 async def test_status_and_history_for_people() -> None:
     world = World(leader="zk-0", partition=3, newest="zk-new")
-    reading = await read(world.ensemble(), world.ports())
+    reading = await read_snapshot(world.ensemble(), world.ports())
     lines = status_text(reading).splitlines()
     assert lines[0] == "default/zk   0 of 3 on zk-new, held below ordinal 3"
     assert lines[1] == "3 of 3 voters serve, leader zk-0"
@@ -155,7 +157,7 @@ async def test_status_and_history_for_people() -> None:
         metadata = {"name": name, "ownerReferences": owners, "creationTimestamp": "2026-01-01T00:00:00Z"}
         return {"metadata": metadata, "revision": number, "data": {"spec": {"template": template}}}
 
-    revisions = revisions_of([revision(1, "zk-old", "a:1"), revision(2, "zk-new", "a:2\x1b[31m")], "sts-zk")
+    revisions = parse_revisions([revision(1, "zk-old", "a:1"), revision(2, "zk-new", "a:2\x1b[31m")], "sts-zk")
     told = history_text(revisions, reading)
     assert "1   zk-old   2026-01-01T00:00:00Z   zk-0, zk-1, zk-2   <none>" in told
     assert '.spec.containers[name="zk"].image: a:1 -> a:2␛[31m' in told
@@ -176,19 +178,23 @@ async def test_status_and_history_for_people() -> None:
     ],
 )
 async def test_a_status_does_not_wait_for_what_nobody_replaces(world: World, waits: bool) -> None:
-    reading = await read(world.ensemble(), world.ports())
+    reading = await read_snapshot(world.ensemble(), world.ports())
     assert waits_for_nobody(reading) is waits
 
 
 def test_what_would_be_done_for_people() -> None:
     service = {"kind": "Service", "metadata": {"name": "zk-hs"}}
     outcomes = (
-        Outcome("service/zk-hs", service, Verdict.CREATE, after=service),
-        Outcome("configmap/zk-scripts", {}, Verdict.UNCHANGED),
-        Outcome("statefulset.apps/zk", {}, Verdict.CONFIGURE, (Difference(".spec.a", "1", "2"),), rolls=True),
-        Outcome("service/zk-cs", {}, Verdict.CONFLICT, conflicts=(Conflict('"kubectl"', ".spec.b"),)),
-        Outcome("service/zk-x", {}, Verdict.CONFLICT, conflicts=(Conflict('"zktui" using v1', ".spec.c"),)),
-        Outcome("poddisruptionbudget.policy/zk-pdb", {}, Verdict.REFUSED, why="no\x1b[31m"),
+        ApplyResult("service/zk-hs", service, ApplyStatus.CREATED, after=service),
+        ApplyResult("configmap/zk-scripts", {}, ApplyStatus.UNCHANGED),
+        ApplyResult(
+            "statefulset.apps/zk", {}, ApplyStatus.CONFIGURED, (Difference(".spec.a", "1", "2"),), replaces_members=True
+        ),
+        ApplyResult("service/zk-cs", {}, ApplyStatus.CONFLICT, conflicts=(FieldConflict('"kubectl"', ".spec.b"),)),
+        ApplyResult(
+            "service/zk-x", {}, ApplyStatus.CONFLICT, conflicts=(FieldConflict('"zktui" using v1', ".spec.c"),)
+        ),
+        ApplyResult("poddisruptionbudget.policy/zk-pdb", {}, ApplyStatus.REFUSED, error="no\x1b[31m"),
     )
     assert preview_text(outcomes, full=False).splitlines() == [
         "+ service/zk-hs",

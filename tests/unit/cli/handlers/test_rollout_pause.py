@@ -9,14 +9,14 @@ from tests.unit.operations.rollout.simulator import World
 from zktui.cli.commands.rollout import request_of
 from zktui.cli.handlers import rollout
 from zktui.cli.parser import parser
-from zktui.operations.rollout.service import Workloads
+from zktui.operations.rollout.service import RolloutService
 from zktui.session import Session
 
 
 async def test_the_patch_names_its_uid(monkeypatch: Any) -> None:
     world = World()
     monkeypatch.setattr(rollout, "the_ensemble", _answers(world.ensemble()))
-    session = cast(Session, Mock(workloads=Workloads(world.ports(), read_only=False)))
+    session = cast(Session, Mock(workloads=RolloutService(world.ports(), read_only=False)))
     request = request_of(parser().parse_args(["rollout", "pause", "zk"]), "pause")
     assert await rollout.rollout(session, request) == 0
     (patch,) = world.patches

@@ -13,9 +13,9 @@ from zktui.core.interfaces import ExecResult
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import AffinityTerm, Container, Pod, PodSpec
 from zktui.core.zookeeper.types import Ensemble
-from zktui.operations.checks.inventory.member_paths import Places
-from zktui.operations.checks.inventory.model import Inside, Inventory, Known
-from zktui.operations.checks.model import Check, Result
+from zktui.operations.checks.inventory.member_paths import MemberPaths
+from zktui.operations.checks.inventory.model import ContainerInspection, Inventory, Lookup
+from zktui.operations.checks.model import Check, CheckResult
 
 NAMES = ("zk-0", "zk-1", "zk-2")
 DOMAIN = "zk-hs.default.svc.cluster.local"
@@ -48,11 +48,11 @@ DF = (
     "Filesystem     1024-blocks     Used Available Capacity Mounted on\n"
     "/dev/vda         264212084 43521136  51980128      46% /var/lib/zookeeper\n"
 )
-PLACES = Places(
+PLACES = MemberPaths(
     "/opt/zookeeper/conf/zoo.cfg",
     "/var/lib/zookeeper/data",
     "/var/lib/zookeeper/data/log",
-    security="/opt/scripts/dns.security",
+    security_file="/opt/scripts/dns.security",
 )
 
 
@@ -66,11 +66,11 @@ def conf(number: int) -> str:
     )
 
 
-def ran(out: str = "", code: int = 0, err: str = "") -> Known[ExecResult]:
-    return Known(ExecResult(out, err, code), "")
+def ran(out: str = "", code: int = 0, err: str = "") -> Lookup[ExecResult]:
+    return Lookup(ExecResult(out, err, code), "")
 
 
-DENIED = Known[ExecResult](None, "not permitted: pods/exec is forbidden")
+DENIED = Lookup[ExecResult](None, "not permitted: pods/exec is forbidden")
 
 
 def ensemble(**changes: Any) -> Ensemble:
@@ -80,7 +80,7 @@ def ensemble(**changes: Any) -> Ensemble:
     return Ensemble(statefulset(**fields), "zookeeper")
 
 
-def inside(number: int) -> Inside:
+def inside(number: int) -> ContainerInspection:
     name = NAMES[number]
     commands = {
         "hostname": ran(f"{name}\n"),
@@ -100,7 +100,7 @@ def inside(number: int) -> Inside:
         "log4j.properties": ran(code=1, err="cat: /opt/zookeeper/conf/log4j.properties: No such file or directory\n"),
         **{f"resolve {n}.{DOMAIN}": ran(f"10.0.0.{i + 1}      {n}.{DOMAIN}\n") for i, n in enumerate(NAMES)},
     }
-    return Inside(commands, PLACES)
+    return ContainerInspection(commands, PLACES)
 
 
 def service(**spec: Any) -> Mapping[str, Any]:
@@ -163,32 +163,34 @@ def healthy() -> Inventory:
     pods = tuple(pod(n, node=f"node-{i + 1}", ip=f"10.0.0.{i + 1}", spec=specs[n]) for i, n in enumerate(NAMES))
     return Inventory(
         ensemble=ensemble(),
-        wall=1_700_000_000.0,
+        timestamp=1_700_000_000.0,
         pods=pods,
-        config=Known(config(), ""),
-        inside={name: inside(number) for number, name in enumerate(NAMES)},
-        words={(name, "conf"): Known(conf(number), "") for number, name in enumerate(NAMES)},
-        synced={name: Known(True, "") for name in NAMES},
-        services=Known((service(),), ""),
-        slices=Known(slices(*pods), ""),
-        statefulset=Known({"metadata": {"name": "zk"}, "spec": {"podManagementPolicy": "Parallel"}}, ""),
+        config=Lookup(config(), ""),
+        inspections={name: inside(number) for number, name in enumerate(NAMES)},
+        word_replies={(name, "conf"): Lookup(conf(number), "") for number, name in enumerate(NAMES)},
+        synced={name: Lookup(True, "") for name in NAMES},
+        services=Lookup((service(),), ""),
+        endpoint_slices=Lookup(slices(*pods), ""),
+        statefulset=Lookup({"metadata": {"name": "zk"}, "spec": {"podManagementPolicy": "Parallel"}}, ""),
         pod_documents={name: pod_document() for name in NAMES},
-        claims=Known(tuple(claim(name) for name in NAMES), ""),
-        volumes=Known(tuple(volume(name) for name in NAMES), ""),
-        nodes=Known(tuple(node(f"node-{n + 1}", zone=f"zone-{n + 1}") for n in range(4)), ""),
+        claims=Lookup(tuple(claim(name) for name in NAMES), ""),
+        volumes=Lookup(tuple(volume(name) for name in NAMES), ""),
+        nodes=Lookup(tuple(node(f"node-{n + 1}", zone=f"zone-{n + 1}") for n in range(4)), ""),
     )
 
 
-def with_command(inventory: Inventory, name: str, outcome: Known[ExecResult], members: Iterable[str] = ()) -> Inventory:
+def with_command(
+    inventory: Inventory, name: str, outcome: Lookup[ExecResult], members: Iterable[str] = ()
+) -> Inventory:
     """The same with another outcome of one command in these members (in all when none is named)."""
-    spoiled = {n: replace(i, commands={**i.commands, name: outcome}) for n, i in inventory.inside.items()}
-    kept = {n: spoiled[n] if n in (members or NAMES) else i for n, i in inventory.inside.items()}
-    return replace(inventory, inside=kept)
+    spoiled = {n: replace(i, commands={**i.commands, name: outcome}) for n, i in inventory.inspections.items()}
+    kept = {n: spoiled[n] if n in (members or NAMES) else i for n, i in inventory.inspections.items()}
+    return replace(inventory, inspections=kept)
 
 
 def check_of(rule: Callable[[Inventory], Iterable[Check]], inventory: Inventory, code: str) -> Check:
     return next(check for check in rule(inventory) if check.code == code)
 
 
-def results(check: Check) -> dict[str, Result]:
+def results(check: Check) -> dict[str, CheckResult]:
     return {seen.member: seen.result for seen in check.evidence}

@@ -22,8 +22,8 @@ from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.types import EnsembleConfig, ServerMode
-from zktui.operations.checks.inventory.member_paths import places
-from zktui.operations.checks.inventory.model import Inside, Inventory, Known
+from zktui.operations.checks.inventory.member_paths import find_member_paths
+from zktui.operations.checks.inventory.model import ContainerInspection, Inventory, Lookup
 
 Object = dict[str, Any]
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
@@ -98,26 +98,26 @@ def inventory_of(objects: Sequence[Object], namespace: str = "default", ip: str 
         p.name: _inside(ensemble.get_owner_group(p), p, document, files[p.uid], ids[p.uid], addresses)
         for p, document in zip(pods, documents, strict=True)
     }
-    makers = {f"{one['kind'].lower()}/{one['metadata']['name']}": Known(_updated(one), "") for one in workloads}
+    makers = {f"{one['kind'].lower()}/{one['metadata']['name']}": Lookup(_updated(one), "") for one in workloads}
     claims = [_claim(name) for pod in pods for name in pod.spec.claims]
     return Inventory(
         ensemble=ensemble,
-        wall=1_700_000_000.0,
-        words={(pod.name, "conf"): Known(files[pod.uid], "") for pod in pods},
+        timestamp=1_700_000_000.0,
+        word_replies={(pod.name, "conf"): Lookup(files[pod.uid], "") for pod in pods},
         pods=tuple(pods),
         reports=reports,
         members=assemble_members(pods, reports, config),
-        config=Known(config, ""),
-        inside=inside,
-        statefulset=makers.get(f"statefulset/{ensemble.name}", Known()),
-        makers=makers,
+        config=Lookup(config, ""),
+        inspections=inside,
+        statefulset=makers.get(f"statefulset/{ensemble.name}", Lookup()),
+        controllers=makers,
         pod_documents={pod.name: document for pod, document in zip(pods, documents, strict=True)},
-        services=Known(tuple(services), ""),
-        slices=Known(tuple(_slice(service, pods) for service in services), ""),
-        claims=Known(tuple(claims), ""),
-        volumes=Known(tuple(_volume(claim) for claim in claims), ""),
-        budgets=Known(tuple(one for one in objects if one["kind"] == "PodDisruptionBudget"), ""),
-        nodes=Known(tuple(node(f"node-{n}", zone=f"zone-{n}") for n in range(1, 6)), ""),
+        services=Lookup(tuple(services), ""),
+        endpoint_slices=Lookup(tuple(_slice(service, pods) for service in services), ""),
+        claims=Lookup(tuple(claims), ""),
+        volumes=Lookup(tuple(_volume(claim) for claim in claims), ""),
+        budgets=Lookup(tuple(one for one in objects if one["kind"] == "PodDisruptionBudget"), ""),
+        nodes=Lookup(tuple(node(f"node-{n}", zone=f"zone-{n}") for n in range(1, 6)), ""),
     )
 
 
@@ -169,7 +169,9 @@ def _addresses(config: EnsembleConfig, pods: Sequence[Pod], services: Sequence[O
     return found
 
 
-def _inside(crew: Any, pod: Pod, document: Object, file: str, myid: int, addresses: Mapping[str, str]) -> Inside:
+def _inside(
+    crew: Any, pod: Pod, document: Object, file: str, myid: int, addresses: Mapping[str, str]
+) -> ContainerInspection:
     path = note(document, "conf", "/conf/zoo.cfg")
     listing = f"1000 1 0 0 20:00 ? 00:00:09 java -Xmx512m -cp /conf:/lib/* {MAIN} {path}\n"
     domain = document["spec"].get("subdomain", "")
@@ -187,7 +189,7 @@ def _inside(crew: Any, pod: Pod, document: Object, file: str, myid: int, address
         "myid": ran(f"{myid}\n"),
         **{f"resolve {host}": ran(f"{ip}  {host}\n") for host, ip in addresses.items()},
     }
-    return Inside(commands, places(crew, processes=listing, config_file=file))
+    return ContainerInspection(commands, find_member_paths(crew, processes=listing, config_text=file))
 
 
 def _updated(made: Object) -> Object:

@@ -11,8 +11,8 @@ from zktui.core import command_hints
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.kube.labels import Selector
 from zktui.operations.checks.inventory.model import Inventory
-from zktui.operations.checks.registry import judge
-from zktui.operations.checks.tutorial_commands import for_ensemble
+from zktui.operations.checks.registry import run_checks
+from zktui.operations.checks.tutorial_commands import adapt_for_statefulset
 
 OTHER = ensemble(
     name="zoo", namespace="prod", replicas=5, service="zoo-headless", selector=Selector.from_labels({"app": "zoo"})
@@ -46,24 +46,31 @@ OTHER = ensemble(
     ],
 )
 def test_another_ensemble(line: str, typed: str) -> None:
-    assert for_ensemble(line, OTHER) == typed
-    assert for_ensemble(line, ensemble()) == line
+    assert adapt_for_statefulset(line, OTHER) == typed
+    assert adapt_for_statefulset(line, ensemble()) == line
 
 
 def test_every_check_has_them() -> None:
-    own = judge(healthy()).checks
-    for mine, other in zip(own, judge(replace(healthy(), ensemble=OTHER)).checks, strict=True):
-        assert "zk-0" not in other.by_hand
-        assert not mine.by_hand or "kubectl -n prod " in other.by_hand
+    own = run_checks(healthy()).checks
+    for mine, other in zip(own, run_checks(replace(healthy(), ensemble=OTHER)).checks, strict=True):
+        assert "zk-0" not in other.manual_command
+        assert not mine.manual_command or "kubectl -n prod " in other.manual_command
 
 
 def test_every_line_of_every_check_leads_to_the_cluster_that_was_looked_at() -> None:
     """Also those within advice and evidence: a bare one would go to the shell's current context."""
     with command_hints.use_cluster(ConnectionFlags("prod", "/kc")):
         checks = [
-            check for inventory in (healthy(), Inventory(healthy().ensemble, 0.0)) for check in judge(inventory).checks
+            check
+            for inventory in (healthy(), Inventory(healthy().ensemble, 0.0))
+            for check in run_checks(inventory).checks
         ]
-        told = [line for c in checks for line in (c.by_hand, c.advice, *c.patch, *(e.text for e in c.evidence)) if line]
+        told = [
+            line
+            for c in checks
+            for line in (c.manual_command, c.advice, *c.fix_commands, *(e.text for e in c.evidence))
+            if line
+        ]
     assert not [line for line in told if bare(line)]
     assert any("kubectl --kubeconfig /kc --context prod exec zk-0" in line for line in told)
 
@@ -72,6 +79,6 @@ def test_ordinals_that_begin_elsewhere() -> None:
     """`.spec.ordinals.start`."""
     later = ensemble(first_ordinal=5)
     line = "for i in 0 1 2; do kubectl exec zk-$i -- hostname; done; kubectl exec zk-1 -- id; kubectl get pdb zk-pdb"
-    assert for_ensemble(line, later) == (
+    assert adapt_for_statefulset(line, later) == (
         "for i in 5 6 7; do kubectl exec zk-$i -- hostname; done; kubectl exec zk-6 -- id; kubectl get pdb zk-pdb"
     )

@@ -18,8 +18,8 @@ from zktui.core.kube.unstructured import Document
 from zktui.core.zookeeper.types import Ensemble, Zxid
 from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
 from zktui.maintenance.model.run import JournalEvent
-from zktui.operations.drills.model import DrillPorts
-from zktui.operations.drills.service import Drills
+from zktui.operations.drills.model import DrillClients
+from zktui.operations.drills.service import DrillService
 
 PS = (
     "UID          PID    PPID  C STIME TTY          TIME CMD\n"
@@ -224,8 +224,8 @@ class DrillBench:
         self.objects = FakeObjects(self.cluster)
         self.executor = FakeExecutor(self.objects)
         self.rounds = FakeRounds(self.clock)
-        ports = DrillPorts(self.cluster, self.members, self.objects, self.executor, self.rounds, self.clock)
-        self.drills = Drills(ports, state_folder=folder, holder="ann@laptop/1", place=PLACE, read_only=read_only)
+        ports = DrillClients(self.cluster, self.members, self.objects, self.executor, self.rounds, self.clock)
+        self.drills = DrillService(ports, state_dir=folder, holder="ann@laptop/1", context=PLACE, read_only=read_only)
         self.events: list[JournalEvent] = []
 
     @property

@@ -30,13 +30,15 @@ def make_standalone(bench: DrillBench, name: str, applies: Callable[[Pod], bool]
 
 async def drill_process(bench: DrillBench, member: str, *codes: str) -> Any:
     reviewed = await bench.finish(bench.drills.review_process(bench.world.ensemble(), member))
-    drill = bench.drills.process(reviewed, member, bench.events.append, acknowledged=frozenset(codes))
+    drill = bench.drills.run_process_drill(reviewed, member, bench.events.append, acknowledged=frozenset(codes))
     return await bench.finish(drill)
 
 
 async def drill_storage(bench: DrillBench, *codes: str) -> Any:
     reviewed = await bench.finish(bench.drills.review_storage(bench.world.ensemble(), orphan=False, accept_outage=True))
-    drill = bench.drills.storage(reviewed, "zk", bench.events.append, accept_outage=True, acknowledged=frozenset(codes))
+    drill = bench.drills.run_storage_drill(
+        reviewed, "zk", bench.events.append, accept_outage=True, acknowledged=frozenset(codes)
+    )
     return await bench.finish(drill)
 
 
@@ -51,7 +53,7 @@ async def test_a_standalone_member_is_killed_only_with_its_data_loss_code(tmp_pa
     with pytest.raises(UnacknowledgedFindingError, match="holds separate data"):
         await drill_process(bench, member)
     assert not was_killed(bench)
-    assert (await drill_process(bench, member, f"data-loss:default/{member}")).well
+    assert (await drill_process(bench, member, f"data-loss:default/{member}")).succeeded
 
 
 async def test_a_member_that_restarts_in_standalone_mode_has_not_rejoined(tmp_path: Path) -> None:
@@ -59,15 +61,15 @@ async def test_a_member_that_restarts_in_standalone_mode_has_not_rejoined(tmp_pa
     member = bench.follower
     make_standalone(bench, member, lambda _: was_killed(bench))
     outcome = await drill_process(bench, member)
-    assert (outcome.well, outcome.rejoined) == (False, None)
-    assert "restarted in standalone mode" in outcome.why
+    assert (outcome.succeeded, outcome.rejoined) == (False, None)
+    assert "restarted in standalone mode" in outcome.error
 
 
 async def test_a_standalone_member_closes_the_quorum_gate_of_the_others(tmp_path: Path) -> None:
     bench = DrillBench(tmp_path)
     make_standalone(bench, bench.follower)
     reviewed = await bench.finish(bench.drills.review_process(bench.world.ensemble(), bench.leader))
-    assert [gate.name for gate in reviewed.blocked] == [GateName.QUORUM]
+    assert [gate.name for gate in reviewed.blocked_gates] == [GateName.QUORUM]
 
 
 async def test_accept_outage_does_not_accept_the_loss_of_a_standalone_members_data(tmp_path: Path) -> None:
@@ -77,7 +79,7 @@ async def test_accept_outage_does_not_accept_the_loss_of_a_standalone_members_da
     with pytest.raises(UnacknowledgedFindingError, match="holds separate data"):
         await drill_storage(bench)
     assert bench.objects.changes == []
-    assert (await drill_storage(bench, f"data-loss:default/{member}")).well
+    assert (await drill_storage(bench, f"data-loss:default/{member}")).succeeded
 
 
 async def test_the_storage_drill_is_refused_during_a_foreign_disruption(tmp_path: Path) -> None:
@@ -107,4 +109,4 @@ async def test_an_expired_certificate_stops_both_drills(tmp_path: Path, monkeypa
     with pytest.raises(UnacknowledgedFindingError, match="expired"):
         await drill_storage(bench)
     assert (was_killed(bench), bench.objects.changes) == (False, [])
-    assert (await drill_process(bench, bench.follower, "expired-certificate")).well
+    assert (await drill_process(bench, bench.follower, "expired-certificate")).succeeded

@@ -33,7 +33,7 @@ from zktui.core.zookeeper.types import (
     Zxid,
     parse_ordinal,
 )
-from zktui.operations.rollout.snapshot import Ports
+from zktui.operations.rollout.snapshot import RolloutClients
 
 OLD, NEW = "zk-old", "zk-new"
 GONE, READY = 2.0, 5.0
@@ -217,9 +217,9 @@ class World:
     def ensemble(self) -> Ensemble:
         return Ensemble(self.sts(), "zookeeper")
 
-    def ports(self) -> Ports:
+    def ports(self) -> RolloutClients:
         cluster, members = cast(KubeClient, _Cluster(self)), cast(MemberClient, _Members(self))
-        return Ports(cluster, members, cast(DynamicClient, _Objects(self)), self, "ann@laptop/1")
+        return RolloutClients(cluster, members, cast(DynamicClient, _Objects(self)), self, "ann@laptop/1")
 
 
 @dataclass

@@ -9,14 +9,14 @@ import pytest
 from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.unstructured import Document
 from zktui.operations.rollout.apply import (
-    Conflict,
-    Verdict,
+    ApplyStatus,
+    FieldConflict,
     apply,
-    as_json,
-    conflicts_in,
-    keeping_claims,
+    format_title,
+    parse_conflicts,
     preview,
-    title,
+    to_json,
+    with_live_claim_templates,
 )
 
 SERVICE: Document = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "zk-hs", "namespace": "default"}}
@@ -60,65 +60,65 @@ async def look(api: Any, document: Document = SET, **options: Any) -> Any:
 async def test_what_is_new() -> None:
     api = Api(None)
     found = await look(api, SERVICE)
-    assert (found.verdict, found.title, found.rolls) == (Verdict.CREATE, "service/zk-hs", False)
+    assert (found.status, found.title, found.replaces_members) == (ApplyStatus.CREATED, "service/zk-hs", False)
     assert [(force, dry) for _, force, dry in api.sent] == [(False, True)]
 
 
 async def test_what_is_the_same() -> None:
-    assert (await look(Api(SET))).verdict is Verdict.UNCHANGED
+    assert (await look(Api(SET))).status is ApplyStatus.UNCHANGED
 
 
 async def test_a_changed_template_replaces_members() -> None:
     spec: Any = SET["spec"]
     other = {**SET, "spec": {**spec, "template": {"spec": {"containers": [{"name": "zk", "image": "zookeeper:3.8"}]}}}}
     found = await look(Api(other))
-    assert (found.verdict, found.rolls) == (Verdict.CONFIGURE, True)
-    assert [d.lines() for d in found.differences] == [(f"{FIELD}: zookeeper:3.8 -> zookeeper:3.9",)]
-    assert as_json(found)["replacesMembers"] is True
+    assert (found.status, found.replaces_members) == (ApplyStatus.CONFIGURED, True)
+    assert [d.format_lines() for d in found.differences] == [(f"{FIELD}: zookeeper:3.8 -> zookeeper:3.9",)]
+    assert to_json(found)["replacesMembers"] is True
 
 
 async def test_another_size_replaces_nobody() -> None:
     spec: Any = SET["spec"]
     found = await look(Api({**SET, "spec": {**spec, "replicas": 5}}))
-    assert (found.verdict, found.rolls) == (Verdict.CONFIGURE, False)
+    assert (found.status, found.replaces_members) == (ApplyStatus.CONFIGURED, False)
 
 
 async def test_a_conflict_is_told_by_field_and_manager() -> None:
     found = await look(Api(SET, CONFLICT))
-    assert found.verdict is Verdict.CONFLICT
-    assert not found.verdict.goes
+    assert found.status is ApplyStatus.CONFLICT
+    assert not found.status.is_accepted
     (conflict,) = found.conflicts
-    assert (conflict.manager, conflict.field, conflict.ours) == ('"kubectl-edit" using apps/v1', FIELD, False)
-    assert as_json(found)["conflicts"] == [{"manager": '"kubectl-edit" using apps/v1', "field": FIELD}]
+    assert (conflict.manager, conflict.field, conflict.is_own) == ('"kubectl-edit" using apps/v1', FIELD, False)
+    assert to_json(found)["conflicts"] == [{"manager": '"kubectl-edit" using apps/v1', "field": FIELD}]
 
 
 def test_our_own_earlier_patch_is_known_as_such() -> None:
-    assert Conflict('"zktui" using apps/v1', ".spec.replicas").ours
-    assert not Conflict('"zktui-not" using apps/v1', ".spec.replicas").ours
+    assert FieldConflict('"zktui" using apps/v1', ".spec.replicas").is_own
+    assert not FieldConflict('"zktui-not" using apps/v1', ".spec.replicas").is_own
 
 
 def test_another_409_is_no_conflict_of_managers() -> None:
-    assert conflicts_in(Rejection(409, "Conflict", "the object has been modified", 0.0)) == ()
+    assert parse_conflicts(Rejection(409, "Conflict", "the object has been modified", 0.0)) == ()
 
 
 @pytest.mark.parametrize(
     ("reply", "verdict", "forbidden"),
     [
-        (Rejection(409, "Conflict", "the object has been modified", 0.0), Verdict.REFUSED, False),
-        (Rejection(422, "Invalid", "field is immutable", 0.0), Verdict.REFUSED, False),
-        (Rejection(403, "Forbidden", "not allowed", 0.0), Verdict.REFUSED, True),
-        (NoResponse("cut", 0.0), Verdict.UNKNOWN, False),
+        (Rejection(409, "Conflict", "the object has been modified", 0.0), ApplyStatus.REFUSED, False),
+        (Rejection(422, "Invalid", "field is immutable", 0.0), ApplyStatus.REFUSED, False),
+        (Rejection(403, "Forbidden", "not allowed", 0.0), ApplyStatus.REFUSED, True),
+        (NoResponse("cut", 0.0), ApplyStatus.UNKNOWN, False),
     ],
 )
-async def test_what_does_not_go(reply: Any, verdict: Verdict, forbidden: bool) -> None:
+async def test_what_does_not_go(reply: Any, verdict: ApplyStatus, forbidden: bool) -> None:
     found = await look(Api(SET, reply))
-    assert (found.verdict, found.forbidden, found.verdict.goes) == (verdict, forbidden, False)
-    assert found.why
+    assert (found.status, found.forbidden, found.status.is_accepted) == (verdict, forbidden, False)
+    assert found.error
 
 
 async def test_applying_is_no_dry_run() -> None:
     api: Any = Api(SET)
-    assert (await apply(api, SET, force=True)).verdict is Verdict.UNCHANGED
+    assert (await apply(api, SET, force=True)).status is ApplyStatus.UNCHANGED
     assert [(force, dry) for _, force, dry in api.sent] == [(True, False)]
 
 
@@ -133,12 +133,12 @@ def test_claim_templates_keep_the_server_s_defaults() -> None:
         }
     ]
     live = {**SET, "spec": {**spec, "volumeClaimTemplates": stored}}
-    sent: Any = keeping_claims(SET, live)
+    sent: Any = with_live_claim_templates(SET, live)
     assert sent["spec"]["volumeClaimTemplates"] == stored
     other = {**SET, "spec": {**spec, "volumeClaimTemplates": [{"metadata": {"name": "other"}}]}}
-    assert keeping_claims(other, live) is other
-    assert keeping_claims(SERVICE, live) is SERVICE
+    assert with_live_claim_templates(other, live) is other
+    assert with_live_claim_templates(SERVICE, live) is SERVICE
 
 
 def test_titles() -> None:
-    assert (title(SERVICE), title(SET)) == ("service/zk-hs", "statefulset.apps/zk")
+    assert (format_title(SERVICE), format_title(SET)) == ("service/zk-hs", "statefulset.apps/zk")

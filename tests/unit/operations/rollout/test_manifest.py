@@ -9,30 +9,38 @@ import yaml
 from msgspec.structs import replace
 
 from zktui.core.kube.unstructured import Document, get_objects, get_text
-from zktui.operations.rollout.apply import title
-from zktui.operations.rollout.manifest import MODERN, TUTORIAL, Wanted, as_yaml, manifest, objection_to, source
+from zktui.operations.rollout.apply import format_title
+from zktui.operations.rollout.manifest import (
+    DEFAULT_MANIFEST,
+    TUTORIAL_MANIFEST,
+    DeploySpec,
+    find_spec_error,
+    read_manifest,
+    render_manifest,
+    to_yaml,
+)
 
-PLAIN = Wanted("default")
-BOTH = pytest.mark.parametrize("wanted", [PLAIN, Wanted("default", tutorial=True)], ids=["modern", "tutorial"])
+PLAIN = DeploySpec("default")
+BOTH = pytest.mark.parametrize("wanted", [PLAIN, DeploySpec("default", tutorial=True)], ids=["modern", "tutorial"])
 
 
 def of_kind(documents: tuple[Document, ...], kind: str) -> Any:
     return next(d for d in documents if d["kind"] == kind)
 
 
-def pod_spec(wanted: Wanted) -> Any:
-    return of_kind(manifest(wanted), "StatefulSet")["spec"]["template"]["spec"]
+def pod_spec(wanted: DeploySpec) -> Any:
+    return of_kind(render_manifest(wanted), "StatefulSet")["spec"]["template"]["spec"]
 
 
 def test_the_objects_in_the_order_in_which_they_are_applied() -> None:
-    assert [title(d) for d in manifest(PLAIN)] == [
+    assert [format_title(d) for d in render_manifest(PLAIN)] == [
         "service/zk-hs",
         "service/zk-cs",
         "poddisruptionbudget.policy/zk-pdb",
         "configmap/zk-scripts",
         "statefulset.apps/zk",
     ]
-    assert [title(d) for d in manifest(Wanted("default", tutorial=True))] == [
+    assert [format_title(d) for d in render_manifest(DeploySpec("default", tutorial=True))] == [
         "service/zk-hs",
         "service/zk-cs",
         "poddisruptionbudget.policy/zk-pdb",
@@ -48,26 +56,28 @@ def test_the_objects_in_the_order_in_which_they_are_applied() -> None:
         ({"name": "z" * 53}, "longer than 52 letters"),
         ({"image": "zookeeper:3.9 --privileged"}, "is no image"),
         ({"storage_class": "Fast Disk"}, "no name of a storage class"),
-        ({"size": "10"}, "'10' is too small for a volume"),
+        ({"volume_size": "10"}, "'10' is too small for a volume"),
         ({"heap": "2G"}, "the heap of 2048 MiB does not fit the 1Gi of memory"),
         ({"memory": "640"}, "the heap of 512 MiB does not fit the 640 of memory"),
         ({"memory": "512Mi", "tutorial": True}, "the heap of 512 MiB does not fit the 512Mi of memory"),
     ],
 )
 def test_what_can_not_be_is_refused_in_words(fields: dict[str, Any], words: str) -> None:
-    assert words in objection_to(replace(PLAIN, **fields))
+    assert words in find_spec_error(replace(PLAIN, **fields))
 
 
 def test_what_can_be_is_not_refused() -> None:
-    most = Wanted(
+    most = DeploySpec(
         "default", "z" * 52, 5, "gp3-fast.io", "20Gi", "registry:5000/zookeeper:3.9.4@sha256:1f", "1", "4Gi", "2G"
     )
-    assert objection_to(most) == objection_to(PLAIN) == objection_to(Wanted("default", memory="640Mi")) == ""
+    assert (
+        find_spec_error(most) == find_spec_error(PLAIN) == find_spec_error(DeploySpec("default", memory="640Mi")) == ""
+    )
 
 
 @BOTH
-def test_a_budget_of_today_and_an_anti_affinity_that_matches_its_own_pods(wanted: Wanted) -> None:
-    documents = manifest(wanted)
+def test_a_budget_of_today_and_an_anti_affinity_that_matches_its_own_pods(wanted: DeploySpec) -> None:
+    documents = render_manifest(wanted)
     budget, statefulset = of_kind(documents, "PodDisruptionBudget"), of_kind(documents, "StatefulSet")
     assert (budget["apiVersion"], budget["spec"]["maxUnavailable"]) == ("policy/v1", 1)
     labels = statefulset["spec"]["template"]["metadata"]["labels"]
@@ -82,7 +92,7 @@ def test_a_budget_of_today_and_an_anti_affinity_that_matches_its_own_pods(wanted
 
 
 def test_what_brings_a_member_back_in_seconds() -> None:
-    documents = manifest(PLAIN)
+    documents = render_manifest(PLAIN)
     headless = of_kind(documents, "Service")
     assert (headless["spec"]["clusterIP"], headless["spec"]["publishNotReadyAddresses"]) == ("None", True)
     assert of_kind(documents, "StatefulSet")["spec"]["podManagementPolicy"] == "Parallel"
@@ -104,7 +114,7 @@ def test_what_brings_a_member_back_in_seconds() -> None:
 
 
 def test_the_tutorial_s_own_fields() -> None:
-    (container,) = pod_spec(Wanted("default", tutorial=True))["containers"]
+    (container,) = pod_spec(DeploySpec("default", tutorial=True))["containers"]
     assert container["image"].endswith("kubernetes-zookeeper:1.0-3.4.10")
     flags = container["command"][2].split()
     assert flags[0] == "start-zookeeper"
@@ -119,8 +129,8 @@ def test_the_tutorial_s_own_fields() -> None:
 
 
 def test_options() -> None:
-    wanted = Wanted("prod", "zoo", 5, "fast", "2048Mi", "registry.example/zk:3.9", "0.25", "2Gi", "1G")
-    documents = manifest(wanted)
+    wanted = DeploySpec("prod", "zoo", 5, "fast", "2048Mi", "registry.example/zk:3.9", "0.25", "2Gi", "1G")
+    documents = render_manifest(wanted)
     assert {get_text(d, "metadata", "namespace") for d in documents} == {"prod"}
     assert {get_text(d, "metadata", "name") for d in documents} == {"zoo-hs", "zoo-cs", "zoo-pdb", "zoo-scripts", "zoo"}
     spec = of_kind(documents, "StatefulSet")["spec"]
@@ -140,8 +150,8 @@ def test_options() -> None:
 
 
 def test_no_option_leaves_everything_but_the_spelling() -> None:
-    written = {entry["metadata"]["name"]: entry for entry in yaml.safe_load_all(source(MODERN))}
-    for document in manifest(PLAIN):
+    written = {entry["metadata"]["name"]: entry for entry in yaml.safe_load_all(read_manifest(DEFAULT_MANIFEST))}
+    for document in render_manifest(PLAIN):
         entry = written[get_text(document, "metadata", "name")]
         if entry["kind"] == "StatefulSet":
             (container,) = entry["spec"]["template"]["spec"]["containers"]
@@ -150,10 +160,10 @@ def test_no_option_leaves_everything_but_the_spelling() -> None:
         assert document == entry
 
 
-@pytest.mark.parametrize("file", [MODERN, TUTORIAL])
+@pytest.mark.parametrize("file", [DEFAULT_MANIFEST, TUTORIAL_MANIFEST])
 def test_no_name_is_missed(file: str) -> None:
     """A name that a later hand adds begins with zk as well, or renaming would miss it."""
-    names = [entry["metadata"]["name"] for entry in yaml.safe_load_all(source(file))]
+    names = [entry["metadata"]["name"] for entry in yaml.safe_load_all(read_manifest(file))]
     assert all(name == "zk" or name.startswith("zk-") for name in names)
 
 
@@ -163,6 +173,6 @@ def test_yaml_for_people() -> None:
         "data": {"s": "a\nb\n"},
         "status": {},
     }
-    assert as_yaml(document) == "metadata:\n  name: a\ndata:\n  s: |\n    a\n    b\n"
-    (container,) = get_objects(manifest(PLAIN)[-1], "spec", "template", "spec", "containers")
-    assert yaml.safe_load(as_yaml(container)) == container
+    assert to_yaml(document) == "metadata:\n  name: a\ndata:\n  s: |\n    a\n    b\n"
+    (container,) = get_objects(render_manifest(PLAIN)[-1], "spec", "template", "spec", "containers")
+    assert yaml.safe_load(to_yaml(container)) == container

@@ -14,7 +14,7 @@ import pytest
 
 from tests.deadline import DEADLINE
 from zktui.demo.kubelet.zk_config import LOGBACK, ServerConfig, parse
-from zktui.operations.rollout.manifest import Wanted, manifest
+from zktui.operations.rollout.manifest import DeploySpec, render_manifest
 
 HOSTNAME = '#!/bin/sh\n[ "$1" = -s ] && echo zk-1 || echo zk-hs.default.svc.cluster.local\n'
 SERVER = '#!/bin/sh\necho "$@" "$ZOOCFGDIR" "$ZK_SERVER_HEAP"\n'
@@ -24,7 +24,7 @@ POD = {"metadata": {"name": "zk-1", "namespace": "default"}, "spec": {"hostname"
 @pytest.fixture
 def scripts(tmp_path: Path) -> Path:
     """The ConfigMap as it is mounted, and programs that stand for the image's."""
-    (configured,) = (d for d in manifest(Wanted("default")) if d["kind"] == "ConfigMap")
+    (configured,) = (d for d in render_manifest(DeploySpec("default")) if d["kind"] == "ConfigMap")
     data: Any = configured["data"]
     for name, text in {**data, "bin/hostname": HOSTNAME, "bin/zkServer.sh": SERVER}.items():
         path = tmp_path / "scripts" / name
@@ -43,7 +43,7 @@ def run(scripts: Path, *words: str) -> subprocess.CompletedProcess[str]:
 
 def flags(folder: Path, **more: str) -> list[str]:
     """Those of the manifest's command, with folders here."""
-    (stateful_set,) = (d for d in manifest(Wanted("default")) if d["kind"] == "StatefulSet")
+    (stateful_set,) = (d for d in render_manifest(DeploySpec("default")) if d["kind"] == "StatefulSet")
     spec: Any = stateful_set["spec"]
     words = shlex.split(spec["template"]["spec"]["containers"][0]["command"][2].removeprefix("exec "))[1:]
     given = dict(word.removeprefix("--").split("=", 1) for word in words)

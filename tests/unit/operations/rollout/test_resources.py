@@ -7,7 +7,13 @@ from typing import Any
 import pytest
 
 from zktui.core.zookeeper.jvm_heap import find_max_heap
-from zktui.operations.rollout.resources import BadQuantity, Wish, objection, parse, patch
+from zktui.operations.rollout.resources import (
+    InvalidQuantityError,
+    ResourceRequirements,
+    build_resources_patch,
+    find_resources_error,
+    parse_resources,
+)
 
 
 def container(heap: str = "--heap=512M", **resources: dict[str, str]) -> dict[str, Any]:
@@ -15,18 +21,18 @@ def container(heap: str = "--heap=512M", **resources: dict[str, str]) -> dict[st
 
 
 def test_as_kubectl_takes_it_in_the_server_s_spelling() -> None:
-    assert parse("cpu=0.3,memory=2048Mi") == {"cpu": "300m", "memory": "2Gi"}
-    assert parse("") == {}
+    assert parse_resources("cpu=0.3,memory=2048Mi") == {"cpu": "300m", "memory": "2Gi"}
+    assert parse_resources("") == {}
 
 
 @pytest.mark.parametrize("given", ["cpu", "cpu=", "cpu=x", "disk=1Gi", "cpu=0", "memory=-1Gi", "cpu=1 memory=2"])
 def test_no_amounts(given: str) -> None:
-    with pytest.raises(BadQuantity):
-        parse(given)
+    with pytest.raises(InvalidQuantityError):
+        parse_resources(given)
 
 
 def test_the_patch_names_what_is_asked_for_only() -> None:
-    assert patch("zk", Wish({"cpu": "300m"})) == {
+    assert build_resources_patch("zk", ResourceRequirements({"cpu": "300m"})) == {
         "spec": {"template": {"spec": {"containers": [{"name": "zk", "resources": {"requests": {"cpu": "300m"}}}]}}}
     }
 
@@ -34,16 +40,20 @@ def test_the_patch_names_what_is_asked_for_only() -> None:
 @pytest.mark.parametrize(
     ("held", "wish", "words"),
     [
-        (container(requests={"cpu": "500m"}), Wish({"cpu": "300m"}), ""),
-        (container(requests={"memory": "1Gi"}), Wish(limits={"memory": "512Mi"}), "more than the limit of 512Mi"),
-        (container(limits={"cpu": "1"}), Wish({"cpu": "2"}), "more than the limit of 1"),
-        (container(), Wish({"memory": "256Mi"}, {"memory": "512Mi"}), "heap of 512 MiB does not fit"),
-        (container(), Wish({"memory": "256Mi"}, {"memory": "1Gi"}), ""),
-        (container(heap=""), Wish(limits={"memory": "64Mi"}), ""),
+        (container(requests={"cpu": "500m"}), ResourceRequirements({"cpu": "300m"}), ""),
+        (
+            container(requests={"memory": "1Gi"}),
+            ResourceRequirements(limits={"memory": "512Mi"}),
+            "more than the limit of 512Mi",
+        ),
+        (container(limits={"cpu": "1"}), ResourceRequirements({"cpu": "2"}), "more than the limit of 1"),
+        (container(), ResourceRequirements({"memory": "256Mi"}, {"memory": "512Mi"}), "heap of 512 MiB does not fit"),
+        (container(), ResourceRequirements({"memory": "256Mi"}, {"memory": "1Gi"}), ""),
+        (container(heap=""), ResourceRequirements(limits={"memory": "64Mi"}), ""),
     ],
 )
-def test_objections(held: dict[str, Any], wish: Wish, words: str) -> None:
-    found = objection(held, wish)
+def test_objections(held: dict[str, Any], wish: ResourceRequirements, words: str) -> None:
+    found = find_resources_error(held, wish)
     assert (words in found) if words else not found
 
 

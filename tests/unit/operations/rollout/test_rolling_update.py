@@ -12,25 +12,27 @@ from tests.unit.operations.rollout.simulator import NEW, World, _Cluster
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.operations.rollout.member_order import order
-from zktui.operations.rollout.partition import HELD_ANNOTATION, holding, released
-from zktui.operations.rollout.preconditions import obstacles
-from zktui.operations.rollout.rolling_update import End, Rolling, Status, Told
-from zktui.operations.rollout.snapshot import LOOKS, read, read_steady
+from zktui.operations.rollout.member_order import plan_order
+from zktui.operations.rollout.partition import HELD_ANNOTATION, build_hold_patch, build_release_patch
+from zktui.operations.rollout.preconditions import find_obstacles
+from zktui.operations.rollout.rolling_update import ProgressEvent, RollingUpdate, RolloutResult, RolloutStatus
+from zktui.operations.rollout.snapshot import READ_ATTEMPTS, read_snapshot, read_stable_snapshot
 
 CHANGE: dict[str, Any] = {"spec": {"template": {"metadata": {"annotations": {"a": "b"}}}}}
 
 
-async def roll(world: World, change: dict[str, Any] | None = CHANGE, **options: Any) -> tuple[End, list[Told]]:
-    told: list[Told] = []
-    rolling = Rolling(world.ensemble(), world.ports(), told.append, timeout=60.0, **options)
+async def roll(
+    world: World, change: dict[str, Any] | None = CHANGE, **options: Any
+) -> tuple[RolloutResult, list[ProgressEvent]]:
+    told: list[ProgressEvent] = []
+    rolling = RollingUpdate(world.ensemble(), world.ports(), told.append, timeout=60.0, **options)
     return await rolling.run(change), told
 
 
 async def test_one_after_another_from_the_highest_each_let_go_by_the_partition() -> None:
     world = World()
     end, told = await roll(world)
-    assert (end.status, end.replaced, end.left) == (Status.DONE, ("zk-2", "zk-1", "zk-0"), ())
+    assert (end.status, end.replaced, end.outdated) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"), ())
     assert world.partitions == [3, 2, 1, 0, 0]
     assert world.born == ["zk-2", "zk-1", "zk-0"]
     assert HELD_ANNOTATION not in world.annotations
@@ -61,7 +63,7 @@ async def test_each_waits_for_the_one_before_to_have_served_for_the_dwell() -> N
 async def test_a_member_that_does_not_come_back_is_the_last_that_went() -> None:
     world = World(comes_back=False)
     end, _ = await roll(world)
-    assert (end.status, end.left) == (Status.BLOCKED, ("zk-0", "zk-1"))
+    assert (end.status, end.outdated) == (RolloutStatus.BLOCKED, ("zk-0", "zk-1"))
     assert "in vain for zk-2 to be back" in end.message
     assert (world.partition, world.annotations[HELD_ANNOTATION]) == (2, "0")
 
@@ -83,7 +85,7 @@ async def test_a_failed_read_never_releases_the_partition_early(monkeypatch, req
         monkeypatch.setattr(_Cluster, request_name, fail_once)
         world = World()
         end, _ = await roll(world, dwell=2.0)
-        assert (end.status, end.replaced) == (Status.DONE, ("zk-2", "zk-1", "zk-0")), f"read {failing} failed"
+        assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0")), f"read {failing} failed"
         assert world.partitions[-2:] == [0, 0]
         if next(calls) <= failing:
             break
@@ -93,7 +95,7 @@ async def test_nobody_goes_while_the_others_are_no_quorum() -> None:
     world = World()
     world.servers["zk-0"].broken = True
     end, _ = await roll(world)
-    assert (end.status, end.replaced, world.born) == (Status.BLOCKED, (), [])
+    assert (end.status, end.replaced, world.born) == (RolloutStatus.BLOCKED, (), [])
     assert "zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in end.message
     assert world.partition == 3
 
@@ -107,13 +109,13 @@ async def test_it_waits_for_the_others_and_goes_on() -> None:
 
     world.hooks.append(mended)
     end, _ = await roll(world)
-    assert (end.status, end.replaced) == (Status.DONE, ("zk-2", "zk-1", "zk-0"))
+    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
 
 
 async def test_a_partition_of_its_own_stays() -> None:
     world = World(partition=2)
     end, _ = await roll(world)
-    assert (end.status, end.replaced, end.left) == (Status.DONE, ("zk-2",), ("zk-0", "zk-1"))
+    assert (end.status, end.replaced, end.outdated) == (RolloutStatus.DONE, ("zk-2",), ("zk-0", "zk-1"))
     assert (world.partitions, world.partition) == ([3, 2, 2], 2)
 
 
@@ -121,7 +123,7 @@ async def test_where_there_was_no_partition_there_is_none_in_the_end() -> None:
     """`kubectl rollout status` would speak of a partitioned roll out ever after, be the partition 0."""
     world = World(partition=None)
     end, _ = await roll(world)
-    assert (end.status, end.replaced) == (Status.DONE, ("zk-2", "zk-1", "zk-0"))
+    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
     assert world.patches[0]["metadata"]["annotations"] == {HELD_ANNOTATION: "none"}
     assert (world.partitions, world.annotations) == ([3, 2, 1, 0, None], {})
     assert (world.partition, world.beside) == (None, {}), "nor what the server has filled in beside it"
@@ -131,7 +133,7 @@ async def test_what_was_held_without_a_partition_is_put_back_by_who_takes_it_up(
     world = World(partition=2, annotations={HELD_ANNOTATION: "none"}, newest=NEW)
     world.servers["zk-2"].revision = NEW
     end, _ = await roll(world, None)
-    assert (end.status, end.replaced) == (Status.DONE, ("zk-1", "zk-0"))
+    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-1", "zk-0"))
     assert world.patches[0]["metadata"]["annotations"] == {HELD_ANNOTATION: "none"}
     assert (world.partition, world.annotations) == (None, {})
 
@@ -141,7 +143,7 @@ async def test_what_somebody_sets_beside_the_partition_meanwhile_stays() -> None
     world.hooks.append(lambda w: w.beside.update(maxUnavailable=2) if w.partition == 1 else None)
     end, _ = await roll(world)
     assert (end.status, world.beside, world.partition, world.annotations) == (
-        Status.DONE,
+        RolloutStatus.DONE,
         {"maxUnavailable": 2},
         0,
         {},
@@ -152,14 +154,14 @@ async def test_what_is_held_is_taken_up_where_it_was() -> None:
     world = World(partition=2, annotations={HELD_ANNOTATION: "0"}, newest=NEW)
     world.servers["zk-2"].revision = NEW
     end, _ = await roll(world, None)
-    assert (end.status, end.replaced) == (Status.DONE, ("zk-1", "zk-0"))
+    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-1", "zk-0"))
     assert (world.partition, world.annotations) == (0, {})
 
 
 async def test_under_ondelete_they_are_evicted_the_leader_last() -> None:
     world = World("OnDelete", leader="zk-2")
     end, told = await roll(world)
-    assert (end.status, world.evicted) == (Status.DONE, ["zk-1", "zk-0", "zk-2"])
+    assert (end.status, world.evicted) == (RolloutStatus.DONE, ["zk-1", "zk-0", "zk-2"])
     assert all("updateStrategy" not in patch.get("spec", {}) for patch in world.patches)
     assert any("the leader last: zk-1, zk-0, zk-2" in t.text for t in told)
 
@@ -168,20 +170,20 @@ async def test_a_closed_budget_is_waited_for() -> None:
     refused = Rejection(429, "TooManyRequests", "Cannot evict pod", 0.0, retry_after=3.0)
     world = World("OnDelete", leader="zk-0", on_evict=[refused, refused])
     end, told = await roll(world)
-    assert (end.status, world.evicted) == (Status.DONE, ["zk-2", "zk-1", "zk-0"])
+    assert (end.status, world.evicted) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])
     assert sum("may not go yet: Cannot evict pod" in t.text for t in told) == 2
 
 
 async def test_an_eviction_that_is_not_permitted_ends_it() -> None:
     world = World("OnDelete", on_evict=[Rejection(403, "Forbidden", "no evictions", 0.0)])
     end, _ = await roll(world)
-    assert (end.status, end.forbidden, world.evicted) == (Status.BLOCKED, True, [])
+    assert (end.status, end.forbidden, world.evicted) == (RolloutStatus.BLOCKED, True, [])
 
 
 async def test_stopping_leaves_the_rest_held() -> None:
     world = World()
-    end, _ = await roll(world, stopped=lambda: world.partition == 1)
-    assert (end.status, end.replaced, end.left) == (Status.STOPPED, ("zk-2",), ("zk-0", "zk-1"))
+    end, _ = await roll(world, should_stop=lambda: world.partition == 1)
+    assert (end.status, end.replaced, end.outdated) == (RolloutStatus.STOPPED, ("zk-2",), ("zk-0", "zk-1"))
     assert world.annotations == {HELD_ANNOTATION: "0"}
 
 
@@ -194,7 +196,7 @@ async def test_who_sets_the_partition_meanwhile_has_the_update() -> None:
 
     world.hooks.append(paused)
     end, _ = await roll(world)
-    assert (end.status, world.partition) == (Status.STOPPED, 7)
+    assert (end.status, world.partition) == (RolloutStatus.STOPPED, 7)
     assert "someone else has set the partition to 7" in end.message
 
 
@@ -203,9 +205,9 @@ async def test_a_lost_answer_is_settled_by_reading(carried_out: bool) -> None:
     world = World(on_patch=[NoResponse("cut", 0.0)], carried_out=carried_out)
     end, _ = await roll(world)
     if carried_out:
-        assert (end.status, len(end.replaced)) == (Status.DONE, 3)
+        assert (end.status, len(end.replaced)) == (RolloutStatus.DONE, 3)
     else:
-        assert (end.status, world.patches) == (Status.FAILED, [])
+        assert (end.status, world.patches) == (RolloutStatus.FAILED, [])
         assert "not known" in end.message
         assert "zktui rollout status zk" in end.message
 
@@ -215,7 +217,7 @@ async def test_a_lost_change_of_what_is_held_already_lets_nobody_go() -> None:
     lost = [NoResponse("cut", 0.0)]
     world = World(partition=3, annotations={HELD_ANNOTATION: "0"}, newest=NEW, on_patch=[*lost], carried_out=False)
     end, _ = await roll(world)
-    assert (end.status, world.patches, world.partition) == (Status.FAILED, [], 3)
+    assert (end.status, world.patches, world.partition) == (RolloutStatus.FAILED, [], 3)
     assert "not known" in end.message
 
 
@@ -229,22 +231,22 @@ async def test_a_lost_release_is_settled_by_the_note(carried_out: bool) -> None:
 
     world.hooks.append(last)
     end, _ = await roll(world)
-    assert end.status is (Status.DONE if carried_out else Status.FAILED)
+    assert end.status is (RolloutStatus.DONE if carried_out else RolloutStatus.FAILED)
     assert (HELD_ANNOTATION in world.annotations) is not carried_out
 
 
 async def test_a_refused_change_changes_nothing() -> None:
     world = World(on_patch=[Rejection(403, "Forbidden", "not allowed to patch", 0.0)])
     end, _ = await roll(world)
-    assert (end.status, end.forbidden, world.patches) == (Status.FAILED, True, [])
+    assert (end.status, end.forbidden, world.patches) == (RolloutStatus.FAILED, True, [])
     assert end.message.endswith("not allowed to patch. Nothing was changed")
 
 
 @pytest.mark.parametrize(("strategy", "elections"), [("RollingUpdate", 2), ("OnDelete", 1)])
 async def test_elections_are_counted_and_the_leader_last_saves_some(strategy: str, elections: int) -> None:
     end, _ = await roll(World(strategy))
-    assert (end.elections, end.lowest) == (elections, 2)
-    assert end.figures.endswith("2 voters serving at worst")
+    assert (end.elections, end.min_serving) == (elections, 2)
+    assert end.stats_summary.endswith("2 voters serving at worst")
 
 
 @pytest.mark.parametrize(
@@ -267,18 +269,18 @@ async def test_members_out_of_reach_are_not_reported_as_an_outage(monkeypatch, m
 
     monkeypatch.setattr(members, "poll", poll)
     end, _ = await roll(world)
-    assert (end.status, end.lowest) == (Status.DONE, lowest)
-    assert end.figures.endswith(said)
+    assert (end.status, end.min_serving) == (RolloutStatus.DONE, lowest)
+    assert end.stats_summary.endswith(said)
 
 
 @pytest.mark.parametrize(("leader", "words"), [("zk-0", "for the last"), ("zk-1", "is not the last")])
 async def test_the_order_says_what_the_strategy_lets_us(leader: str, words: str) -> None:
     world = World(leader=leader)
-    reading = await read(world.ensemble(), world.ports())
-    names, why = order(reading, tuple(reversed(reading.members)), by_hand=False)
+    reading = await read_snapshot(world.ensemble(), world.ports())
+    names, why = plan_order(reading, tuple(reversed(reading.members)), on_delete=False)
     assert names == ("zk-2", "zk-1", "zk-0")
     assert words in why
-    names, why = order(reading, tuple(reversed(reading.members)), by_hand=True)
+    names, why = plan_order(reading, tuple(reversed(reading.members)), on_delete=True)
     assert names[-1] == leader
 
 
@@ -290,7 +292,7 @@ async def test_it_holds_the_lease_from_the_first_change_to_the_last() -> None:
     seen: list[str] = []
     world.hooks.append(lambda w: seen.append(w.lease.holder if w.lease is not None else ""))
     end, _ = await roll(world)
-    assert end.status is Status.DONE and world.lease is not None
+    assert end.status is RolloutStatus.DONE and world.lease is not None
     assert {holder.partition(" 2")[0] for holder in seen} == {"ann@laptop/1 (rollout"}
     assert world.lease.holder == ""
     assert world.versions > 2, "it is renewed meanwhile"
@@ -300,7 +302,7 @@ async def test_while_somebody_else_is_at_work_nothing_is_changed() -> None:
     held = Lease("default", "zktui-maintenance", "uid", "v0", "bob@desk/7 (drill 20260101-1)", 40)
     world = World(lease=held, renews=held.holder)
     end, _ = await roll(world)
-    assert (end.status, end.forbidden, world.patches) == (Status.BLOCKED, False, [])
+    assert (end.status, end.forbidden, world.patches) == (RolloutStatus.BLOCKED, False, [])
     assert "bob@desk/7 is running a drill" in end.message and "Nothing was changed" in end.message
 
 
@@ -313,7 +315,7 @@ async def test_who_takes_the_lease_over_has_the_members() -> None:
 
     world.hooks.append(taken)
     end, _ = await roll(world)
-    assert (end.status, world.partition, world.annotations) == (Status.BLOCKED, 2, {HELD_ANNOTATION: "0"})
+    assert (end.status, world.partition, world.annotations) == (RolloutStatus.BLOCKED, 2, {HELD_ANNOTATION: "0"})
     assert "was lost: bob@desk/7 (20260101-1) holds the lease" in end.message
     assert world.lease is not None and world.lease.holder.startswith("bob")
 
@@ -323,13 +325,13 @@ async def test_a_dead_lease_is_waited_for_once() -> None:
     world = World()
     world.put_lease(Lease("default", "zktui-maintenance", holder="bob@desk/7 (drill 20260101-2)", duration=40))
     ports, begun = world.ports(), world.time
-    assert not await obstacles(await read(world.ensemble(), ports), ports)
+    assert not await find_obstacles(await read_snapshot(world.ensemble(), ports), ports)
     assert 40 <= world.time - begun < 50
     watched = world.time
     world.hooks.append(lambda w: let_go.append(w.time) if w.patches else None)
     let_go: list[float] = []
-    end = await Rolling(world.ensemble(), ports, lambda _: None, timeout=60.0).run(CHANGE)
-    assert end.status is Status.DONE
+    end = await RollingUpdate(world.ensemble(), ports, lambda _: None, timeout=60.0).run(CHANGE)
+    assert end.status is RolloutStatus.DONE
     assert let_go[0] - watched < 10
 
 
@@ -338,24 +340,24 @@ async def test_a_lease_that_was_watched_long_ago_and_has_changed_since_is_watche
     dead = Lease("default", "zktui-maintenance", holder="bob@desk/7 (drill 20260101-2)", duration=40)
     world.put_lease(dead)
     ports = world.ports()
-    assert not await obstacles(await read(world.ensemble(), ports), ports)
+    assert not await find_obstacles(await read_snapshot(world.ensemble(), ports), ports)
     world.put_lease(dead)
     begun = world.time
-    assert not await obstacles(await read(world.ensemble(), ports), ports)
+    assert not await find_obstacles(await read_snapshot(world.ensemble(), ports), ports)
     assert world.time - begun >= 40
 
 
 def test_who_holds_or_releases_an_update_names_the_very_statefulset() -> None:
     """One that was made anew under its name is refused by the server, and not held for ever."""
     document = World().document()
-    for patch in (holding(document), released(document)):
+    for patch in (build_hold_patch(document), build_release_patch(document)):
         assert isinstance(patch["metadata"], dict) and patch["metadata"]["uid"] == "sts-zk"
 
 
 async def test_who_may_not_hold_the_lease_changes_nothing() -> None:
     world = World(on_lease=Rejection(403, "Forbidden", "eve can't create leases", 0.0))
     end, _ = await roll(world)
-    assert (end.status, end.forbidden, world.patches) == (Status.BLOCKED, True, [])
+    assert (end.status, end.forbidden, world.patches) == (RolloutStatus.BLOCKED, True, [])
     assert "You may not create leases.coordination.k8s.io in default" in end.message
 
 
@@ -373,7 +375,7 @@ async def test_a_member_that_is_not_available_yet_keeps_the_next_one_from_being_
 
     world.hooks.append(note)
     end, _ = await roll(world, dwell=4.0)
-    assert (end.status, end.replaced) == (Status.DONE, ("zk-2", "zk-1", "zk-0"))
+    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
     assert dying["zk-1"] - let_go[1] <= 1.0 and dying["zk-0"] - let_go[0] <= 1.0
 
 
@@ -389,7 +391,7 @@ async def test_while_the_controller_does_not_act_the_others_are_judged_on() -> N
 
     world.hooks.append(fails)
     end, told = await roll(world)
-    assert (end.status, world.born) == (Status.BLOCKED, [])
+    assert (end.status, world.born) == (RolloutStatus.BLOCKED, [])
     assert world.partition == 3, "it is held again"
     assert any("zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in t.text for t in told)
 
@@ -409,7 +411,7 @@ async def test_whoever_was_started_anew_by_others_serves_for_the_dwell_as_well()
     at: dict[int | None, float] = {}
     world.hooks.append(lambda w: at.setdefault(w.partition, w.time))
     end, _ = await roll(world, dwell=20.0)
-    assert end.status is Status.DONE
+    assert end.status is RolloutStatus.DONE
     assert at[0] - back[0] >= 20.0
 
 
@@ -418,15 +420,15 @@ async def test_each_try_of_an_eviction_is_judged_anew() -> None:
     world = World("OnDelete", leader="zk-0", on_evict=[refused])
     world.hooks.append(lambda w: setattr(w.servers["zk-1"], "broken", True))
     end, _ = await roll(world)
-    assert (end.status, world.evicted) == (Status.BLOCKED, ["zk-1"]), "the broken member, and not zk-2 again"
+    assert (end.status, world.evicted) == (RolloutStatus.BLOCKED, ["zk-1"]), "the broken member, and not zk-2 again"
 
 
 # -- gates -------------------------------------------------------------------------------------------
 
 
 async def codes(world: World, *, update_may_be_open: bool = False) -> list[str]:
-    reading = await read(world.ensemble(), world.ports())
-    return [o.code for o in await obstacles(reading, world.ports(), update_may_be_open=update_may_be_open)]
+    reading = await read_snapshot(world.ensemble(), world.ports())
+    return [o.code for o in await find_obstacles(reading, world.ports(), allow_open_update=update_may_be_open)]
 
 
 async def test_a_whole_ensemble_may_be_changed() -> None:
@@ -443,13 +445,13 @@ async def test_who_answers_late_once_is_asked_again_and_who_stays_away_is_an_obs
     world = World()
     world.servers["zk-1"].broken = True
     world.hooks.append(lambda w: setattr(w.servers["zk-1"], "broken", False))
-    assert (await read_steady(world.ensemble(), world.ports())).quorum.serving == 3
+    assert (await read_stable_snapshot(world.ensemble(), world.ports())).quorum.serving == 3
     world.hooks.clear()
     world.servers["zk-1"].broken = True
     looks: list[float] = []
     world.hooks.append(lambda w: looks.append(w.time))
-    assert (await read_steady(world.ensemble(), world.ports())).quorum.serving == 2
-    assert len(looks) == LOOKS - 1
+    assert (await read_stable_snapshot(world.ensemble(), world.ports())).quorum.serving == 2
+    assert len(looks) == READ_ATTEMPTS - 1
 
 
 async def test_no_quorum_is_an_obstacle() -> None:
@@ -488,4 +490,4 @@ async def test_a_member_that_was_replaced_while_it_was_held_again_is_not_awaited
     world.hooks.append(race)
     end, told = await roll(world)
     assert any("zk-2 waits for the quorum gate" in t.text for t in told)
-    assert (end.status, world.born) == (Status.DONE, ["zk-2", "zk-1", "zk-0"])
+    assert (end.status, world.born) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])

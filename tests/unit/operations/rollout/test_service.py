@@ -12,73 +12,80 @@ from tests.unit.operations.rollout.simulator import World
 from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.core.kube.unstructured import Document, get_text
 from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
-from zktui.operations.rollout.deploy import another_size
-from zktui.operations.rollout.manifest import Wanted
+from zktui.operations.rollout.deploy import find_size_conflict
+from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.partition import HELD_ANNOTATION
-from zktui.operations.rollout.preconditions import Code
-from zktui.operations.rollout.resources import Wish
-from zktui.operations.rollout.rolling_update import Status, Told
-from zktui.operations.rollout.service import Workloads
-from zktui.operations.rollout.template_change import Update, Verb
+from zktui.operations.rollout.preconditions import ObstacleCode
+from zktui.operations.rollout.resources import ResourceRequirements
+from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutStatus
+from zktui.operations.rollout.service import RolloutService
+from zktui.operations.rollout.template_change import UpdateAction, UpdateRequest
 
-WANTED = Wanted("default", "zk", 3)
-
-
-def desk(world: World, *, read_only: bool = False) -> Workloads:
-    return Workloads(world.ports(), read_only=read_only)
+WANTED = DeploySpec("default", "zk", 3)
 
 
-def codes(reviewed: Any) -> list[Code]:
+def desk(world: World, *, read_only: bool = False) -> RolloutService:
+    return RolloutService(world.ports(), read_only=read_only)
+
+
+def codes(reviewed: Any) -> list[ObstacleCode]:
     return [o.code for o in reviewed.obstacles]
 
 
 async def test_a_restart_is_reviewed_without_a_change_and_then_carried_out() -> None:
     world = World()
     workloads = desk(world)
-    reviewed = await workloads.review(world.ensemble(), Update(Verb.RESTART))
-    assert (reviewed.word, reviewed.obstacles, world.patches) == ("", (), [])
+    reviewed = await workloads.plan_update(world.ensemble(), UpdateRequest(UpdateAction.RESTART))
+    assert (reviewed.confirmation, reviewed.obstacles, world.patches) == ("", (), [])
     assert reviewed.order.startswith("From the highest ordinal down: zk-2, zk-1, zk-0")
-    end = await workloads.carry_out(reviewed, "", lambda _: None)
-    assert (end.status, world.born) == (Status.DONE, ["zk-2", "zk-1", "zk-0"])
+    end = await workloads.execute_update(reviewed, "", lambda _: None)
+    assert (end.status, world.born) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])
 
 
 async def test_a_member_that_is_away_takes_the_typed_name() -> None:
     world = World()
     world.servers["zk-0"].broken = True
     workloads = desk(world)
-    reviewed = await workloads.review(world.ensemble(), Update(Verb.RESTART))
-    assert (reviewed.word, reviewed.final) == ("zk", None)
+    reviewed = await workloads.plan_update(world.ensemble(), UpdateRequest(UpdateAction.RESTART))
+    assert (reviewed.confirmation, reviewed.fatal_obstacle) == ("zk", None)
     with pytest.raises(ConfirmationMissingError):
-        await workloads.carry_out(reviewed, "", lambda _: None)
+        await workloads.execute_update(reviewed, "", lambda _: None)
     assert world.patches == []
 
 
 @pytest.mark.parametrize(
     ("update", "code"),
     [
-        (Update(Verb.RESUME), Code.NOTHING),
-        (Update(Verb.UNDO, revision=2), Code.NOTHING),
-        (Update(Verb.UNDO, revision=9), Code.CONFLICT),
-        (Update(Verb.RESOURCES), Code.REQUEST),
-        (Update(Verb.RESOURCES, wish=Wish({"cpu": "300m"})), Code.REQUEST),
+        (UpdateRequest(UpdateAction.RESUME), ObstacleCode.NO_CHANGE),
+        (UpdateRequest(UpdateAction.UNDO, revision=2), ObstacleCode.NO_CHANGE),
+        (UpdateRequest(UpdateAction.UNDO, revision=9), ObstacleCode.CONFLICT),
+        (UpdateRequest(UpdateAction.SET_RESOURCES), ObstacleCode.INVALID_REQUEST),
+        (
+            UpdateRequest(UpdateAction.SET_RESOURCES, resources=ResourceRequirements({"cpu": "300m"})),
+            ObstacleCode.INVALID_REQUEST,
+        ),
     ],
 )
-async def test_what_there_is_nothing_to_do_for_has_no_word(update: Update, code: Code) -> None:
+async def test_what_there_is_nothing_to_do_for_has_no_word(update: UpdateRequest, code: ObstacleCode) -> None:
     world = World()
     workloads = desk(world)
-    reviewed = await workloads.review(world.ensemble(), update)
-    assert (codes(reviewed), reviewed.final is not None) == ([code], True)
+    reviewed = await workloads.plan_update(world.ensemble(), update)
+    assert (codes(reviewed), reviewed.fatal_obstacle is not None) == ([code], True)
     with pytest.raises(RunStartError):
-        await workloads.carry_out(reviewed, reviewed.word, lambda _: None)
+        await workloads.execute_update(reviewed, reviewed.confirmation, lambda _: None)
     assert world.patches == []
 
 
 async def test_a_held_update_is_resumed_or_undone_before_anything_else() -> None:
     world = World(partition=3, annotations={HELD_ANNOTATION: "0"})
     workloads = desk(world)
-    assert codes(await workloads.review(world.ensemble(), Update(Verb.RESTART))) == [Code.HELD]
-    assert codes(await workloads.review(world.ensemble(), Update(Verb.RESUME))) == []
-    assert codes(await workloads.review(world.ensemble(), Update(Verb.PAUSE))) == [Code.NOTHING]
+    assert codes(await workloads.plan_update(world.ensemble(), UpdateRequest(UpdateAction.RESTART))) == [
+        ObstacleCode.HELD
+    ]
+    assert codes(await workloads.plan_update(world.ensemble(), UpdateRequest(UpdateAction.RESUME))) == []
+    assert codes(await workloads.plan_update(world.ensemble(), UpdateRequest(UpdateAction.PAUSE))) == [
+        ObstacleCode.NO_CHANGE
+    ]
 
 
 async def test_a_pause_waits_for_no_member() -> None:
@@ -87,18 +94,18 @@ async def test_a_pause_waits_for_no_member() -> None:
     for server in world.servers.values():
         server.broken = True
     workloads = desk(world)
-    reviewed = await workloads.review(world.ensemble(), Update(Verb.PAUSE))
-    end = await workloads.carry_out(reviewed, reviewed.word, lambda _: None)
-    assert (end.status, world.partition, world.time) == (Status.DONE, 3, begun)
+    reviewed = await workloads.plan_update(world.ensemble(), UpdateRequest(UpdateAction.PAUSE))
+    end = await workloads.execute_update(reviewed, reviewed.confirmation, lambda _: None)
+    assert (end.status, world.partition, world.time) == (RolloutStatus.DONE, 3, begun)
 
 
 async def test_read_only_shows_what_would_be_and_does_nothing() -> None:
     world = World()
     workloads = desk(world, read_only=True)
-    reviewed = await workloads.review(world.ensemble(), Update(Verb.RESTART))
-    assert (codes(reviewed), bool(reviewed.steps)) == ([Code.READ_ONLY], True)
+    reviewed = await workloads.plan_update(world.ensemble(), UpdateRequest(UpdateAction.RESTART))
+    assert (codes(reviewed), bool(reviewed.steps)) == ([ObstacleCode.READ_ONLY], True)
     with pytest.raises(ReadOnlyError):
-        await workloads.carry_out(reviewed, reviewed.word, lambda _: None)
+        await workloads.execute_update(reviewed, reviewed.confirmation, lambda _: None)
     assert world.patches == []
 
 
@@ -135,19 +142,19 @@ class Api:
         return Success(document, 0.0)
 
 
-def with_api(world: World, api: Api) -> Workloads:
-    return Workloads(replace(world.ports(), objects=cast(Any, api)), read_only=False)
+def with_api(world: World, api: Api) -> RolloutService:
+    return RolloutService(replace(world.ports(), objects=cast(Any, api)), read_only=False)
 
 
 async def test_a_deployment_that_changes_the_template_replaces_members_one_after_another() -> None:
     world = World()
     workloads = with_api(world, api := Api(world))
-    planned = await workloads.review_deployment(WANTED)
-    assert (planned.rolls, planned.obstacles, planned.changes, api.applied) == (True, (), 5, [])
-    told: list[Told] = []
+    planned = await workloads.plan_deploy(WANTED)
+    assert (planned.replaces_members, planned.obstacles, planned.change_count, api.applied) == (True, (), 5, [])
+    told: list[ProgressEvent] = []
     applied: list[str] = []
-    done = await workloads.deploy(planned, "", lambda o: applied.append(o.words), told.append)
-    assert done.end is not None and done.end.replaced == ("zk-2", "zk-1", "zk-0")
+    done = await workloads.execute_deploy(planned, "", lambda o: applied.append(o.summary), told.append)
+    assert done.rollout is not None and done.rollout.replaced == ("zk-2", "zk-1", "zk-0")
     assert applied[-1] == "statefulset.apps/zk configured"
     assert world.patches[0]["spec"]["updateStrategy"]["rollingUpdate"] == {"partition": 3}, (
         "held before the template changed"
@@ -159,8 +166,8 @@ async def test_a_deployment_that_changes_the_template_replaces_members_one_after
 async def test_what_is_refused_in_the_midst_of_it_leaves_the_members_held() -> None:
     world = World()
     workloads = with_api(world, api := Api(world, refuses="configmaps"))
-    done = await workloads.deploy(await workloads.review_deployment(WANTED), "", lambda _: None, lambda _: None)
-    assert done.refused is not None and done.refused.title == "configmap/zk-scripts"
+    done = await workloads.execute_deploy(await workloads.plan_deploy(WANTED), "", lambda _: None, lambda _: None)
+    assert done.rejected is not None and done.rejected.title == "configmap/zk-scripts"
     assert "StatefulSet" not in api.applied
     assert (world.partition, world.born) == (3, [])
 
@@ -168,25 +175,25 @@ async def test_what_is_refused_in_the_midst_of_it_leaves_the_members_held() -> N
 async def test_stopped_while_it_applies() -> None:
     world = World()
     workloads = with_api(world, api := Api(world, "statefulsets"))
-    planned = await workloads.review_deployment(WANTED)
-    done = await workloads.deploy(planned, "", lambda _: None, lambda _: None, lambda: len(api.applied) == 2)
-    assert (done.stopped, len(done.outcomes), done.reading) == (True, 2, None)
+    planned = await workloads.plan_deploy(WANTED)
+    done = await workloads.execute_deploy(planned, "", lambda _: None, lambda _: None, lambda: len(api.applied) == 2)
+    assert (done.stopped, len(done.results), done.snapshot) == (True, 2, None)
 
 
 async def test_somebody_else_at_work_keeps_it_from_beginning() -> None:
     world = World()
     workloads = with_api(world, api := Api(world))
-    planned = await workloads.review_deployment(WANTED)
+    planned = await workloads.plan_deploy(WANTED)
     world.on_lease = Rejection(403, "Forbidden", "no leases", 0.0)
     with pytest.raises(RunStartError, match=r"Nothing was applied\.$"):
-        await workloads.deploy(planned, "", lambda _: None, lambda _: None)
+        await workloads.execute_deploy(planned, "", lambda _: None, lambda _: None)
     assert (api.applied, world.patches) == ([], [])
 
 
 def test_an_ensemble_that_exists_keeps_its_size() -> None:
     there = statefulset(replicas=5)
-    assert another_size(Wanted("default", members=3), None) is None
-    assert another_size(Wanted("default"), there) is None
-    assert another_size(Wanted("default", members=5), there) is None
-    refused = another_size(Wanted("default", members=3), there)
-    assert refused is not None and refused.final and "has 5 members, not 3" in refused.text
+    assert find_size_conflict(DeploySpec("default", members=3), None) is None
+    assert find_size_conflict(DeploySpec("default"), there) is None
+    assert find_size_conflict(DeploySpec("default", members=5), there) is None
+    refused = find_size_conflict(DeploySpec("default", members=3), there)
+    assert refused is not None and refused.is_fatal and "has 5 members, not 3" in refused.text

@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.operations.rollout.simulator import World
-from zktui.operations.rollout.preconditions import obstacles
-from zktui.operations.rollout.snapshot import read
+from zktui.operations.rollout.preconditions import find_obstacles
+from zktui.operations.rollout.snapshot import read_snapshot
 
 
 @pytest.mark.parametrize(
@@ -19,9 +19,9 @@ from zktui.operations.rollout.snapshot import read
 )
 async def test_a_member_without_which_there_is_no_quorum_is_named(weights: tuple[int, ...], told: list[str]) -> None:
     world = World()
-    reading = await read(world.ensemble(), world.ports())
+    reading = await read_snapshot(world.ensemble(), world.ports())
     assert reading.config is not None
     pairs = zip(reading.config.servers, weights, strict=True)
     weighed = replace(reading.config, servers=tuple(replace(s, group=1, weight=w) for s, w in pairs))
-    found = await obstacles(replace(reading, config=weighed), world.ports())
+    found = await find_obstacles(replace(reading, config=weighed), world.ports())
     assert [(o.code, o.text) for o in found] == [("outage", text) for text in told]

@@ -1,1 +1,1 @@
-"""Collects the facts that the checks evaluate."""
+"""Collection of the inventory that the checks evaluate."""

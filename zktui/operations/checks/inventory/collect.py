@@ -1,5 +1,6 @@
-"""Gathering what the checks look at: everything at once, every failure kept as not knowing. Nothing is changed, save by
-a round, where one is asked for.
+"""Collect the inventory for the checks concurrently. Every failure is recorded as an unknown value.
+
+Nothing is changed, except by the write check if it is requested.
 """
 
 from __future__ import annotations
@@ -30,187 +31,226 @@ from zktui.core.zookeeper.processes import PROC_LISTING_COMMAND, PS_COMMAND
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, Server, ServerMode, parse_ordinal
 from zktui.core.zookeeper.write_check import WriteCheckResult
-from zktui.operations.checks.inventory.hbase import SITE, zoo_cfg
-from zktui.operations.checks.inventory.log_files import elsewhere, has_file, logging_files, printed, with_found
-from zktui.operations.checks.inventory.member_paths import Places, places
-from zktui.operations.checks.inventory.model import STANDALONE, Commands, Documents, Inside, Inventory, Known, known
-from zktui.operations.checks.inventory.peer_dns import is_address
-from zktui.operations.checks.inventory.probes import script_of
-from zktui.operations.checks.inventory.run_as_user import server_in
+from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE, to_zoo_cfg
+from zktui.operations.checks.inventory.log_files import (
+    build_class_path_commands,
+    build_log_config_commands,
+    has_log_config,
+    read_log_tails,
+    with_class_path_config,
+)
+from zktui.operations.checks.inventory.member_paths import MemberPaths, find_member_paths
+from zktui.operations.checks.inventory.model import (
+    STANDALONE_SOURCE,
+    CommandResults,
+    ContainerInspection,
+    Documents,
+    Inventory,
+    Lookup,
+    to_lookup,
+)
+from zktui.operations.checks.inventory.peer_dns import is_ip_address
+from zktui.operations.checks.inventory.probes import find_script_path
+from zktui.operations.checks.inventory.run_as_user import find_server_process
 
-CORE, APPS = "/api/v1", "/apis/apps/v1"
-STATEFULSETS = ApiResource(APPS, "statefulsets")
-MAKERS = {
+CORE_API, APPS_API = "/api/v1", "/apis/apps/v1"
+STATEFULSETS = ApiResource(APPS_API, "statefulsets")
+CONTROLLER_RESOURCES = {
     "StatefulSet": STATEFULSETS,
-    "Deployment": ApiResource(APPS, "deployments"),
-    "ReplicaSet": ApiResource(APPS, "replicasets"),
-    "DaemonSet": ApiResource(APPS, "daemonsets"),
+    "Deployment": ApiResource(APPS_API, "deployments"),
+    "ReplicaSet": ApiResource(APPS_API, "replicasets"),
+    "DaemonSet": ApiResource(APPS_API, "daemonsets"),
 }
-REVISIONS = ApiResource(APPS, "controllerrevisions")
-PODS = ApiResource(CORE, "pods")
-SERVICES = ApiResource(CORE, "services")
-CLAIMS = ApiResource(CORE, "persistentvolumeclaims")
-VOLUMES = ApiResource(CORE, "persistentvolumes", namespaced=False)
-NODES = ApiResource(CORE, "nodes", namespaced=False)
-SLICES = ApiResource("/apis/discovery.k8s.io/v1", "endpointslices")
-CLASSES = ApiResource("/apis/storage.k8s.io/v1", "storageclasses", namespaced=False)
+REVISIONS = ApiResource(APPS_API, "controllerrevisions")
+PODS = ApiResource(CORE_API, "pods")
+SERVICES = ApiResource(CORE_API, "services")
+CLAIMS = ApiResource(CORE_API, "persistentvolumeclaims")
+VOLUMES = ApiResource(CORE_API, "persistentvolumes", namespaced=False)
+NODES = ApiResource(CORE_API, "nodes", namespaced=False)
+ENDPOINT_SLICES = ApiResource("/apis/discovery.k8s.io/v1", "endpointslices")
+STORAGE_CLASSES = ApiResource("/apis/storage.k8s.io/v1", "storageclasses", namespaced=False)
 BUDGETS = ApiResource("/apis/policy/v1", "poddisruptionbudgets")
 
-WORDS = ("conf", "envi", "srvr")
-WORD_TIMEOUT = 4.0
+FOUR_LETTER_WORDS = ("conf", "envi", "srvr")
+FOUR_LETTER_TIMEOUT = 4.0
 COMMAND_TIMEOUT = 8.0
-PATIENT = 4.0
-"""Seconds for a member that did not answer within the usual time."""
-NOT_PLAYED = "not played: it writes"
-AT_ONCE = 6
-"""Commands in containers at one time, over all members: each is a process beside a server that has work to do."""
+RETRY_POLL_TIMEOUT = 4.0
+"""The seconds to wait for a member that did not reply within the usual timeout."""
+WRITE_CHECK_SKIPPED_REASON = "not played: it writes"
+MAX_CONCURRENT_COMMANDS = 6
+"""The limit on concurrent commands over all members. Each command competes with a running server."""
 
 
-class Ports(Struct, frozen=True):
-    """What gathering asks."""
+class InventoryClients(Struct, frozen=True):
+    """The clients through which an inventory is collected."""
 
     cluster: KubeClient
     members: MemberClient
-    words: FourLetterClient
+    four_letter: FourLetterClient
     objects: DynamicClient
     executor: PodExecutor
-    rounds: WriteChecker
+    write_checker: WriteChecker
     clock: Clock
     logs: LogSource
 
 
-async def gather(ensemble: Ensemble, ports: Ports, *, writes: bool = False) -> Inventory:
-    """One reading of an ensemble and all around it. Never raises; takes as long as its slowest container.
+async def collect_inventory(ensemble: Ensemble, clients: InventoryClients, *, writes: bool = False) -> Inventory:
+    """Collect the inventory of an ensemble. Never raises, and takes as long as the slowest container.
 
-    With `writes` a round is played as well, once everything else has been read.
+    With `writes`, the write check also runs, after everything else has been read.
     """
-    listed = await _pods(ensemble, ports.cluster)
-    pods = tuple(sorted((p for p in listed.value or () if ensemble.owns(p)), key=lambda p: p.name))
+    pod_lookup = await _read_pods(ensemble, clients.cluster)
+    pods = tuple(sorted((p for p in pod_lookup.value or () if ensemble.owns(p)), key=lambda p: p.name))
     running = [p for p in pods if p.phase == "Running" and not p.is_terminating]
-    look = _Look(ensemble, ports.executor)
+    runner = _CommandRunner(ensemble, clients.executor)
     async with asyncio.TaskGroup() as group:
-        objects = group.create_task(_objects(ensemble, ports.objects))
-        makers = group.create_task(_makers(ensemble, ports.objects))
-        reports = group.create_task(_reports(ensemble, pods, ports.members))
-        asked = group.create_task(ports.members.read_config(ensemble, running))
-        words = group.create_task(_words(ensemble, running, ports.words))
-        first = group.create_task(_first_look(look, running))
-        synced = group.create_task(_synced(ensemble, running, ports.members))
-    # On a slow line a session spends its time waiting for a connection behind all those questions.
+        objects = group.create_task(_list_resources(ensemble, clients.objects))
+        controllers = group.create_task(_read_controllers(ensemble, clients.objects))
+        reports = group.create_task(_poll_members(ensemble, pods, clients.members))
+        config_reply = group.create_task(clients.members.read_config(ensemble, running))
+        word_replies = group.create_task(_send_four_letter_words(ensemble, running, clients.four_letter))
+        initial = group.create_task(_run_initial_commands(runner, running))
+        synced = group.create_task(_check_synced_reads(ensemble, running, clients.members))
+    # On a slow link, a session can time out while its connection waits behind all those queries.
     late = [p for p in running if synced.result()[p.name].value is None and reports.result()[p.uid].mode.is_serving]
-    synced_again = await _synced(ensemble, late, ports.members)
-    config = configured(ensemble, pods, reports.result(), known(asked.result(), "configuration"))
+    synced_again = await _check_synced_reads(ensemble, late, clients.members)
+    config = with_standalone_config(ensemble, pods, reports.result(), to_lookup(config_reply.result(), "configuration"))
     services = {get_text(service, "metadata", "name") for service in objects.result()["services"].value or ()}
-    hosts = _hosts(config.value, {pod.name for pod in pods} - services)
+    hosts = _list_peer_hosts(config.value, {pod.name for pod in pods} - services)
     members = assemble_members(pods, reports.result(), config.value)
     down = [a for a in find_absences(ensemble, members, config.value) if a.pod in running]
-    members = add_notes(members, await CauseFinder(ports.logs).explain_all(down))
-    found = objects.result()
-    documents = {get_text(document, "metadata", "name"): document for document in found["pods"].value or ()}
+    members = add_notes(members, await CauseFinder(clients.logs).explain_all(down))
+    resources = objects.result()
+    documents = {get_text(document, "metadata", "name"): document for document in resources["pods"].value or ()}
     scripts = {
-        pod.name: _scripts(documents[pod.name], ensemble.get_owner_group(pod).container)
+        pod.name: _build_probe_commands(documents[pod.name], ensemble.get_owner_group(pod).container)
         for pod in pods
         if pod.name in documents
     }
-    inside = await _look_further(ensemble, look, running, first.result(), words.result(), hosts, scripts)
-    inside = await _look_for_logging(ensemble, look, running, inside, ports.logs)
-    played = (
-        Known(await ports.rounds.run_check(ensemble, running), "")
+    inspections = await _inspect_containers(
+        ensemble, runner, running, initial.result(), word_replies.result(), hosts, scripts
+    )
+    inspections = await _inspect_logging(ensemble, runner, running, inspections, clients.logs)
+    write_check = (
+        Lookup(await clients.write_checker.run_check(ensemble, running), "")
         if writes
-        else Known[WriteCheckResult](None, NOT_PLAYED)
+        else Lookup[WriteCheckResult](None, WRITE_CHECK_SKIPPED_REASON)
     )
     return Inventory(
         ensemble=ensemble,
-        wall=ports.clock.timestamp(),
+        timestamp=clients.clock.timestamp(),
         pods=pods,
-        pods_unread=listed.why if listed.value is None else "",
+        pods_error=pod_lookup.reason if pod_lookup.value is None else "",
         reports=reports.result(),
         members=members,
         config=config,
-        inside=inside,
-        words=words.result(),
-        statefulset=makers.result().get(f"statefulset/{ensemble.name}", Known[Document]()),
-        makers=makers.result(),
+        inspections=inspections,
+        word_replies=word_replies.result(),
+        statefulset=controllers.result().get(f"statefulset/{ensemble.name}", Lookup[Document]()),
+        controllers=controllers.result(),
         pod_documents=documents,
-        services=found["services"],
-        slices=found["slices"],
-        claims=found["claims"],
-        volumes=found["volumes"],
-        classes=found["classes"],
-        revisions=_owned(found["revisions"], ensemble),
-        budgets=found["budgets"],
-        nodes=found["nodes"],
+        services=resources["services"],
+        endpoint_slices=resources["slices"],
+        claims=resources["claims"],
+        volumes=resources["volumes"],
+        storage_classes=resources["classes"],
+        revisions=_filter_owned_revisions(resources["revisions"], ensemble),
+        budgets=resources["budgets"],
+        nodes=resources["nodes"],
         synced=synced.result() | synced_again,
-        sanity=played,
+        write_check=write_check,
     )
 
 
-def configured(
-    ensemble: Ensemble, pods: Sequence[Pod], reports: Mapping[str, MemberReport], told: Known[EnsembleConfig]
-) -> Known[EnsembleConfig]:
-    """A server that stands alone has no membership to tell: it is its ensemble's one voter."""
-    if told.value is not None or len(pods) != 1:
-        return told
+def with_standalone_config(
+    ensemble: Ensemble, pods: Sequence[Pod], reports: Mapping[str, MemberReport], reported: Lookup[EnsembleConfig]
+) -> Lookup[EnsembleConfig]:
+    """Return the reported configuration, or one with a single voter for a standalone server, which reports none."""
+    if reported.value is not None or len(pods) != 1:
+        return reported
     (pod,) = pods
     report = reports.get(pod.uid)
     if report is None or report.mode is not ServerMode.STANDALONE:
-        return told
+        return reported
     sts = ensemble.statefulset
     host = f"{pod.name}.{sts.service}.{pod.namespace}.svc.cluster.local" if sts.service else pod.ip
-    number = max(0, parse_ordinal(pod.name)) + 1
-    return Known(EnsembleConfig((Server(number, host),), source=STANDALONE, at=report.at), "")
+    myid = max(0, parse_ordinal(pod.name)) + 1
+    return Lookup(EnsembleConfig((Server(myid, host),), source=STANDALONE_SOURCE, at=report.at), "")
 
 
-async def _first_look(look: _Look, pods: Sequence[Pod]) -> dict[str, Commands]:
-    found = await look.at([(pod, FIRST) for pod in pods])
-    without = [pod for pod in pods if Inside(found[pod.name]).output("processes").value is None]
-    again = await look.at([(pod, {"processes": PROC_LISTING_COMMAND}) for pod in without])
-    for name, listed in again.items():
-        if Inside(listed).output("processes").value:
-            found[name] = {**found[name], **listed}
-    return found
+async def _run_initial_commands(runner: _CommandRunner, pods: Sequence[Pod]) -> dict[str, CommandResults]:
+    results = await runner.run_all([(pod, INITIAL_COMMANDS) for pod in pods])
+    without_ps = [pod for pod in pods if ContainerInspection(results[pod.name]).get_output("processes").value is None]
+    from_proc = await runner.run_all([(pod, {"processes": PROC_LISTING_COMMAND}) for pod in without_ps])
+    for name, proc_results in from_proc.items():
+        if ContainerInspection(proc_results).get_output("processes").value:
+            results[name] = {**results[name], **proc_results}
+    return results
 
 
-async def _look_further(
+async def _inspect_containers(
     ensemble: Ensemble,
-    look: _Look,
+    runner: _CommandRunner,
     pods: Sequence[Pod],
-    first: Mapping[str, Commands],
-    words: Mapping[tuple[str, str], Known[str]],
+    initial: Mapping[str, CommandResults],
+    word_replies: Mapping[tuple[str, str], Lookup[str]],
     hosts: Sequence[str],
     scripts: Mapping[str, Mapping[str, tuple[str, ...]]],
-) -> dict[str, Inside]:
-    """With what the process said of itself: its configuration, its folders, and the names it has to resolve; and with
-    the scripts of its probes."""
-    where: dict[str, Places] = {}
+) -> dict[str, ContainerInspection]:
+    """Inspect each container using the paths that its server process reveals.
+
+    This reads the configuration, the data directories and the probe scripts, and resolves the peers' host names.
+    """
+    paths: dict[str, MemberPaths] = {}
     for pod in pods:
-        processes = Inside(first[pod.name]).output("processes").value or ""
-        conf = words.get((pod.name, "conf"), Known[str]()).value or ""
-        where[pod.name] = places(ensemble.get_owner_group(pod), conf, processes)
-    read = await look.at([(pod, _configuration(where[pod.name], first[pod.name])) for pod in pods])
-    files = {name: _as_zoo_cfg(commands, where[name]) for name, commands in read.items()}
-    for pod in pods:
-        written = Inside(files[pod.name]).output("config").value or ""
-        conf = words.get((pod.name, "conf"), Known[str]()).value or ""
-        processes = Inside(first[pod.name]).output("processes").value or ""
-        where[pod.name] = places(ensemble.get_owner_group(pod), conf, processes, written)
-    rest = await look.at(
-        [(pod, {**_folders(where[pod.name]), **_names(hosts), **scripts.get(pod.name, {})}) for pod in pods]
+        processes = ContainerInspection(initial[pod.name]).get_output("processes").value or ""
+        conf = word_replies.get((pod.name, "conf"), Lookup[str]()).value or ""
+        paths[pod.name] = find_member_paths(ensemble.get_owner_group(pod), conf, processes)
+    config_results = await runner.run_all(
+        [(pod, _build_config_commands(paths[pod.name], initial[pod.name])) for pod in pods]
     )
-    return {pod.name: Inside({**first[pod.name], **files[pod.name], **rest[pod.name]}, where[pod.name]) for pod in pods}
+    files = {name: _convert_hbase_config(commands, paths[name]) for name, commands in config_results.items()}
+    for pod in pods:
+        config_text = ContainerInspection(files[pod.name]).get_output("config").value or ""
+        conf = word_replies.get((pod.name, "conf"), Lookup[str]()).value or ""
+        processes = ContainerInspection(initial[pod.name]).get_output("processes").value or ""
+        paths[pod.name] = find_member_paths(ensemble.get_owner_group(pod), conf, processes, config_text)
+    other_results = await runner.run_all(
+        [
+            (
+                pod,
+                {
+                    **_build_file_commands(paths[pod.name]),
+                    **_build_resolve_commands(hosts),
+                    **scripts.get(pod.name, {}),
+                },
+            )
+            for pod in pods
+        ]
+    )
+    return {
+        pod.name: ContainerInspection(
+            {**initial[pod.name], **files[pod.name], **other_results[pod.name]}, paths[pod.name]
+        )
+        for pod in pods
+    }
 
 
-async def _look_for_logging(
-    ensemble: Ensemble, look: _Look, pods: Sequence[Pod], inside: Mapping[str, Inside], logs: LogSource
-) -> dict[str, Inside]:
-    found = await look.at([(pod, elsewhere(inside[pod.name])) for pod in pods])
-    whole = {name: with_found(each, found[name]) for name, each in inside.items()}
-    unknown = [pod for pod in pods if not has_file(whole[pod.name])]
-    lines = await printed(logs, [(pod, ensemble.get_owner_group(pod).container) for pod in unknown])
-    return {**whole, **{name: replace(whole[name], printed=told) for name, told in lines.items()}}
+async def _inspect_logging(
+    ensemble: Ensemble,
+    runner: _CommandRunner,
+    pods: Sequence[Pod],
+    inspections: Mapping[str, ContainerInspection],
+    logs: LogSource,
+) -> dict[str, ContainerInspection]:
+    results = await runner.run_all([(pod, build_class_path_commands(inspections[pod.name])) for pod in pods])
+    updated = {name: with_class_path_config(inspection, results[name]) for name, inspection in inspections.items()}
+    unknown = [pod for pod in pods if not has_log_config(updated[pod.name])]
+    lines = await read_log_tails(logs, [(pod, ensemble.get_owner_group(pod).container) for pod in unknown])
+    return {**updated, **{name: replace(updated[name], log_tail=tail) for name, tail in lines.items()}}
 
 
-FIRST: Mapping[str, tuple[str, ...]] = {
+INITIAL_COMMANDS: Mapping[str, tuple[str, ...]] = {
     "hostname": ("hostname",),
     "fqdn": ("hostname", "-f"),
     "id": ("id",),
@@ -218,168 +258,186 @@ FIRST: Mapping[str, tuple[str, ...]] = {
 }
 
 
-def _configuration(where: Places, first: Commands) -> dict[str, tuple[str, ...]]:
-    asked: dict[str, tuple[str, ...]] = {}
-    if (server := server_in(Inside(first))) is not None:
-        asked["server"] = ("cat", f"/proc/{server.pid}/status")
-    if where.config_file:
-        asked["config"] = ("cat", where.config_file)
-        if where.security:
-            asked["security"] = ("cat", where.security)
-    return asked
+def _build_config_commands(paths: MemberPaths, initial: CommandResults) -> dict[str, tuple[str, ...]]:
+    commands: dict[str, tuple[str, ...]] = {}
+    if (server := find_server_process(ContainerInspection(initial))) is not None:
+        commands["server"] = ("cat", f"/proc/{server.pid}/status")
+    if paths.config_file:
+        commands["config"] = ("cat", paths.config_file)
+        if paths.security_file:
+            commands["security"] = ("cat", paths.security_file)
+    return commands
 
 
-def _as_zoo_cfg(found: Commands, where: Places) -> Commands:
-    """With what HBase's file says in ZooKeeper's own words."""
-    site = found.get("config", Known[ExecResult]()).value
-    if site is None or site.exit_code != 0 or not where.config_file.endswith(SITE):
-        return found
-    return {**found, "config": Known(replace(site, stdout=zoo_cfg(site.stdout)), "")}
+def _convert_hbase_config(results: CommandResults, paths: MemberPaths) -> CommandResults:
+    """Return the results with hbase-site.xml, if that was read, translated to zoo.cfg syntax."""
+    site = results.get("config", Lookup[ExecResult]()).value
+    if site is None or site.exit_code != 0 or not paths.config_file.endswith(HBASE_SITE_FILE):
+        return results
+    return {**results, "config": Lookup(replace(site, stdout=to_zoo_cfg(site.stdout)), "")}
 
 
-def _folders(where: Places) -> dict[str, tuple[str, ...]]:
-    asked: dict[str, tuple[str, ...]] = {}
-    if where.dynamic:
-        asked["dynamic"] = ("cat", where.dynamic)
-    if where.data:
-        asked["myid"] = ("cat", f"{where.data}/myid")
-        asked["data-folder"] = ("ls", "-ld", where.data)
-        asked["data-owner"] = ("ls", "-ldn", where.data)
-        asked["snapshots"] = ("ls", "-l", f"{where.data}/version-2")
-        asked["data-room"] = ("df", "-Pk", where.data)
-    if where.log and where.log != where.data:
-        asked["transactions"] = ("ls", "-l", f"{where.log}/version-2")
-        asked["log-room"] = ("df", "-Pk", where.log)
-    return {**asked, **logging_files(where)}
+def _build_file_commands(paths: MemberPaths) -> dict[str, tuple[str, ...]]:
+    commands: dict[str, tuple[str, ...]] = {}
+    if paths.dynamic_config_file:
+        commands["dynamic"] = ("cat", paths.dynamic_config_file)
+    if paths.data_dir:
+        commands["myid"] = ("cat", f"{paths.data_dir}/myid")
+        commands["data-folder"] = ("ls", "-ld", paths.data_dir)
+        commands["data-owner"] = ("ls", "-ldn", paths.data_dir)
+        commands["snapshots"] = ("ls", "-l", f"{paths.data_dir}/version-2")
+        commands["data-room"] = ("df", "-Pk", paths.data_dir)
+    if paths.data_log_dir and paths.data_log_dir != paths.data_dir:
+        commands["transactions"] = ("ls", "-l", f"{paths.data_log_dir}/version-2")
+        commands["log-room"] = ("df", "-Pk", paths.data_log_dir)
+    return {**commands, **build_log_config_commands(paths)}
 
 
-def _scripts(pod: Document, container: str) -> dict[str, tuple[str, ...]]:
-    """The programs that its probes start, where they are named by their path; and what those probes say now that the
-    kubelet starts again and again."""
-    own = [c for c in objects_in(pod, "spec", "containers") if get_text(c, "name") == container]
-    paths = {script_of(c, which) for c in own for which in ("startupProbe", "readinessProbe", "livenessProbe")}
-    commands = {get_strings(c, which, "exec", "command") for c in own for which in ("readinessProbe", "livenessProbe")}
-    tried = {f"try {' '.join(command)}": command for command in sorted(commands) if command}
-    return {**{f"probe {path}": ("cat", path) for path in sorted(paths) if path}, **tried}
+def _build_probe_commands(pod: Document, container: str) -> dict[str, tuple[str, ...]]:
+    """Return commands that read the probe scripts named by path, and that run the readiness and liveness probes.
+
+    Those two are safe to run, because the kubelet already runs them repeatedly.
+    """
+    containers = [c for c in objects_in(pod, "spec", "containers") if get_text(c, "name") == container]
+    paths = {
+        find_script_path(c, probe_field)
+        for c in containers
+        for probe_field in ("startupProbe", "readinessProbe", "livenessProbe")
+    }
+    commands = {
+        get_strings(c, probe_field, "exec", "command")
+        for c in containers
+        for probe_field in ("readinessProbe", "livenessProbe")
+    }
+    trial_runs = {f"try {' '.join(command)}": command for command in sorted(commands) if command}
+    return {**{f"probe {path}": ("cat", path) for path in sorted(paths) if path}, **trial_runs}
 
 
-def _names(hosts: Sequence[str]) -> dict[str, tuple[str, ...]]:
-    """What each server's name resolves to inside the pod: what its process would get, short of the JVM's own cache."""
+def _build_resolve_commands(hosts: Sequence[str]) -> dict[str, tuple[str, ...]]:
+    """Return commands that resolve each host inside the pod, as the server would if the JVM had no DNS cache."""
     return {f"resolve {host}": ("getent", "hosts", host) for host in hosts}
 
 
-class _Look:
+class _CommandRunner:
     """Runs commands in the members' containers, a few at a time."""
 
     def __init__(self, ensemble: Ensemble, executor: PodExecutor) -> None:
         self._ensemble = ensemble
         self._executor = executor
-        self._room = asyncio.Semaphore(AT_ONCE)
+        self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_COMMANDS)
 
-    async def at(self, asked: Sequence[tuple[Pod, Mapping[str, tuple[str, ...]]]]) -> dict[str, Commands]:
-        """By pod name, each command's outcome by its name."""
-        wanted = [(pod, name, command) for pod, commands in asked for name, command in commands.items()]
-        outcomes = await asyncio.gather(*(self._run(pod, command) for pod, _, command in wanted))
-        found: dict[str, dict[str, Known[ExecResult]]] = {pod.name: {} for pod, _ in asked}
-        for (pod, name, _), outcome in zip(wanted, outcomes, strict=True):
-            found[pod.name][name] = outcome
-        return {**found}
+    async def run_all(self, requests: Sequence[tuple[Pod, Mapping[str, tuple[str, ...]]]]) -> dict[str, CommandResults]:
+        """Run each pod's named commands, and return the outcomes by pod name and command name."""
+        jobs = [(pod, name, command) for pod, commands in requests for name, command in commands.items()]
+        outcomes = await asyncio.gather(*(self._run(pod, command) for pod, _, command in jobs))
+        results: dict[str, dict[str, Lookup[ExecResult]]] = {pod.name: {} for pod, _ in requests}
+        for (pod, name, _), outcome in zip(jobs, outcomes, strict=True):
+            results[pod.name][name] = outcome
+        return {**results}
 
-    async def _run(self, pod: Pod, command: tuple[str, ...]) -> Known[ExecResult]:
-        async with self._room:
+    async def _run(self, pod: Pod, command: tuple[str, ...]) -> Lookup[ExecResult]:
+        async with self._semaphore:
             container = self._ensemble.get_owner_group(pod).container
             reply = await self._executor.run(pod.key, container, command, timeout=COMMAND_TIMEOUT)
-        return known(reply, " ".join(command))
+        return to_lookup(reply, " ".join(command))
 
 
-async def _pods(ensemble: Ensemble, cluster: KubeClient) -> Known[tuple[Pod, ...]]:
-    """Those that the selector of any crew finds."""
-    selectors = dict.fromkeys(str(crew.statefulset.selector or "") for crew in ensemble.parts)
-    told = [
-        known(r, "pods") for r in await asyncio.gather(*(cluster.list_pods(ensemble.namespace, s) for s in selectors))
+async def _read_pods(ensemble: Ensemble, cluster: KubeClient) -> Lookup[tuple[Pod, ...]]:
+    """Read the pods that match the selector of any of the ensemble's owner groups."""
+    selectors = dict.fromkeys(str(group.statefulset.selector or "") for group in ensemble.parts)
+    lookups = [
+        to_lookup(r, "pods")
+        for r in await asyncio.gather(*(cluster.list_pods(ensemble.namespace, s) for s in selectors))
     ]
-    unread = next((each for each in told if each.value is None), None)
-    if unread is not None:
-        return unread
-    return Known(tuple({pod.uid: pod for each in told for pod in each.value or ()}.values()), "")
+    failed = next((lookup for lookup in lookups if lookup.value is None), None)
+    if failed is not None:
+        return failed
+    return Lookup(tuple({pod.uid: pod for lookup in lookups for pod in lookup.value or ()}.values()), "")
 
 
-async def _makers(ensemble: Ensemble, objects: DynamicClient) -> dict[str, Known[Document]]:
-    """What makes the pods, by its name as kubectl has it. An operator's own kinds are not read."""
+async def _read_controllers(ensemble: Ensemble, objects: DynamicClient) -> dict[str, Lookup[Document]]:
+    """Read the pods' controllers, keyed by their kubectl names. Custom resources are not read."""
 
-    async def read(crew: Ensemble) -> Known[Document]:
+    async def read(group: Ensemble) -> Lookup[Document]:
         kind, name = (
-            crew.controller.kind if crew.controller is not None else "StatefulSet",
-            crew.owner_names[0].partition("/")[2],
+            group.controller.kind if group.controller is not None else "StatefulSet",
+            group.owner_names[0].partition("/")[2],
         )
-        if kind not in MAKERS:
-            return Known(None, f"{kind} {name} is not one of Kubernetes' own kinds")
-        return known(await objects.read(MAKERS[kind], crew.namespace, name), f"{kind} {name}")
+        if kind not in CONTROLLER_RESOURCES:
+            return Lookup(None, f"{kind} {name} is not one of Kubernetes' own kinds")
+        return to_lookup(await objects.read(CONTROLLER_RESOURCES[kind], group.namespace, name), f"{kind} {name}")
 
-    found = await asyncio.gather(*(read(crew) for crew in ensemble.parts))
-    return {crew.owner_names[0]: document for crew, document in zip(ensemble.parts, found, strict=True)}
+    documents = await asyncio.gather(*(read(group) for group in ensemble.parts))
+    return {group.owner_names[0]: document for group, document in zip(ensemble.parts, documents, strict=True)}
 
 
-def _hosts(config: EnsembleConfig | None, pods: Collection[str]) -> tuple[str, ...]:
-    """The names in the server lines. One that all give as 0.0.0.0 stands there by the name of its pod alone."""
-    found = (host for server in config.servers for host in (server.host, *server.extra_hosts)) if config else ()
-    named = (host for host in found if host not in pods and not is_address(host))
+def _list_peer_hosts(config: EnsembleConfig | None, pod_names: Collection[str]) -> tuple[str, ...]:
+    """Return the host names in the server lines, without IP addresses and `pod_names`.
+
+    A server that every member lists as 0.0.0.0 appears in the configuration under its bare pod name.
+    """
+    hosts = (host for server in config.servers for host in (server.host, *server.extra_hosts)) if config else ()
+    named = (host for host in hosts if host not in pod_names and not is_ip_address(host))
     return tuple(dict.fromkeys(named))
 
 
-async def _objects(ensemble: Ensemble, objects: DynamicClient) -> dict[str, Known[Documents]]:
+async def _list_resources(ensemble: Ensemble, objects: DynamicClient) -> dict[str, Lookup[Documents]]:
     namespace = ensemble.namespace
-    selectors = {str(crew.statefulset.selector or "") for crew in ensemble.parts}
+    selectors = {str(group.statefulset.selector or "") for group in ensemble.parts}
     selector = selectors.pop() if len(selectors) == 1 else ""
 
-    async def many(where: ApiResource, namespace: str = namespace, selector: str = "") -> Known[Documents]:
-        return known(await objects.list(where, namespace, selector), where.plural)
+    async def list_resource(resource: ApiResource, namespace: str = namespace, selector: str = "") -> Lookup[Documents]:
+        return to_lookup(await objects.list(resource, namespace, selector), resource.plural)
 
-    asked: dict[str, Awaitable[Known[Documents]]] = {
-        "pods": many(PODS, selector=selector),
-        "services": many(SERVICES),
-        "slices": many(SLICES),
-        "claims": many(CLAIMS),
-        "volumes": many(VOLUMES, ""),
-        "classes": many(CLASSES, ""),
-        "revisions": many(REVISIONS),
-        "budgets": many(BUDGETS),
-        "nodes": many(NODES, ""),
+    requests: dict[str, Awaitable[Lookup[Documents]]] = {
+        "pods": list_resource(PODS, selector=selector),
+        "services": list_resource(SERVICES),
+        "slices": list_resource(ENDPOINT_SLICES),
+        "claims": list_resource(CLAIMS),
+        "volumes": list_resource(VOLUMES, ""),
+        "classes": list_resource(STORAGE_CLASSES, ""),
+        "revisions": list_resource(REVISIONS),
+        "budgets": list_resource(BUDGETS),
+        "nodes": list_resource(NODES, ""),
     }
-    return dict(zip(asked.keys(), await asyncio.gather(*asked.values()), strict=True))
+    return dict(zip(requests.keys(), await asyncio.gather(*requests.values()), strict=True))
 
 
-async def _reports(ensemble: Ensemble, pods: Iterable[Pod], members: MemberClient) -> dict[str, MemberReport]:
-    asked = tuple(pods)
-    reports = await asyncio.gather(*(members.poll(ensemble, pod) for pod in asked))
-    found = {report.pod.uid: report for report in reports}
-    # What is looked at beside it keeps a small container busy: who is late is asked once more, and waited for.
-    late = [pod for pod in asked if pod.phase == "Running" and not found[pod.uid].source]
-    again = await asyncio.gather(*(members.poll(ensemble, pod, PATIENT) for pod in late))
-    return {**found, **{report.pod.uid: report for report in again}}
+async def _poll_members(ensemble: Ensemble, pods: Iterable[Pod], members: MemberClient) -> dict[str, MemberReport]:
+    targets = tuple(pods)
+    reports = await asyncio.gather(*(members.poll(ensemble, pod) for pod in targets))
+    reports_by_uid = {report.pod.uid: report for report in reports}
+    # The other commands keep a small container busy, so a late member is polled again with a longer timeout.
+    late = [pod for pod in targets if pod.phase == "Running" and not reports_by_uid[pod.uid].source]
+    retried = await asyncio.gather(*(members.poll(ensemble, pod, RETRY_POLL_TIMEOUT) for pod in late))
+    return {**reports_by_uid, **{report.pod.uid: report for report in retried}}
 
 
-async def _synced(ensemble: Ensemble, pods: Sequence[Pod], members: MemberClient) -> dict[str, Known[bool]]:
+async def _check_synced_reads(
+    ensemble: Ensemble, pods: Sequence[Pod], members: MemberClient
+) -> dict[str, Lookup[bool]]:
     replies = await asyncio.gather(*(members.check_synced_read(ensemble, pod) for pod in pods))
-    return {pod.name: known(reply, "a synced read") for pod, reply in zip(pods, replies, strict=True)}
+    return {pod.name: to_lookup(reply, "a synced read") for pod, reply in zip(pods, replies, strict=True)}
 
 
-async def _words(
-    ensemble: Ensemble, pods: Sequence[Pod], server: FourLetterClient
-) -> dict[tuple[str, str], Known[str]]:
-    wanted = [(pod, word) for pod in pods for word in WORDS]
-    replies = await asyncio.gather(*(server.send_command(ensemble, pod, word, WORD_TIMEOUT) for pod, word in wanted))
-    return {(pod.name, word): known(reply, word) for (pod, word), reply in zip(wanted, replies, strict=True)}
+async def _send_four_letter_words(
+    ensemble: Ensemble, pods: Sequence[Pod], client: FourLetterClient
+) -> dict[tuple[str, str], Lookup[str]]:
+    requests = [(pod, word) for pod in pods for word in FOUR_LETTER_WORDS]
+    replies = await asyncio.gather(
+        *(client.send_command(ensemble, pod, word, FOUR_LETTER_TIMEOUT) for pod, word in requests)
+    )
+    return {(pod.name, word): to_lookup(reply, word) for (pod, word), reply in zip(requests, replies, strict=True)}
 
 
-def _owned(found: Known[Documents], ensemble: Ensemble) -> Known[Documents]:
-    """Revisions of these very StatefulSets, oldest first."""
-    if found.value is None:
-        return found
-    owners = {crew.key.uid for crew in ensemble.parts}
-    mine = [
+def _filter_owned_revisions(revisions: Lookup[Documents], ensemble: Ensemble) -> Lookup[Documents]:
+    """Return the revisions that the ensemble's StatefulSets own, oldest first."""
+    if revisions.value is None:
+        return revisions
+    owners = {group.key.uid for group in ensemble.parts}
+    owned = [
         d
-        for d in found.value
+        for d in revisions.value
         if any(get_text(o, "uid") in owners for o in objects_in(d, "metadata", "ownerReferences"))
     ]
-    return Known(tuple(sorted(mine, key=lambda d: get_int(d, "revision") or 0)), "")
+    return Lookup(tuple(sorted(owned, key=lambda d: get_int(d, "revision") or 0)), "")

@@ -1,4 +1,4 @@
-"""What the maintenance engine would say, asked beside everything else: its own review, of all nodes and of each."""
+"""Preview a maintenance of the members' nodes, together and one by one, using the maintenance service's review."""
 
 from __future__ import annotations
 
@@ -12,55 +12,55 @@ from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.model.run import GateName, GateStatus, Options, Plan
 
-OPTIONS = Options(ignore_daemonsets=True)
-"""As the tutorial drains, but without the two of its options that lose something."""
-AT_ONCE = 2
-"""Reviews at one time: each asks every member."""
+DRAIN_OPTIONS = Options(ignore_daemonsets=True)
+"""The tutorial's drain options, without the two that can lose pods or data."""
+MAX_CONCURRENT_REVIEWS = 2
+"""Concurrency is limited because each review queries every member."""
 
 
-TRIES = 3
+MAX_ATTEMPTS = 3
 
 
-class Reviewing(Protocol):
+class MaintenanceReviewer(Protocol):
     async def review(self, nodes: Sequence[str], options: Options) -> Plan:
-        """As `Desk.review`: reads everything fresh, changes nothing, raises nothing."""
+        """Build a plan from a fresh snapshot, like `MaintenanceService.review`. Changes nothing and never raises."""
         ...
 
 
-class Foresight(Struct, frozen=True):
-    """Plans for the nodes that carry members, as they would be made now."""
+class DrainPreview(Struct, frozen=True):
+    """The current maintenance plans for the nodes that host members."""
 
-    whole: Plan
-    """Of all of them, one after another: the order, and where members land in it."""
-    alone: Mapping[str, Plan]
-    """By node, of that one alone: whether it could be drained now."""
+    combined: Plan
+    """The plan for all of the nodes, which gives their order and the members' placement."""
+    by_node: Mapping[str, Plan]
+    """The plan for each node alone, which shows whether it could be drained now."""
 
 
-async def foresee(desk: Reviewing, pods: Iterable[Pod]) -> Foresight | None:
-    """None when no member is on a node. Raises nothing.
+async def preview_drain(reviewer: MaintenanceReviewer, pods: Iterable[Pod]) -> DrainPreview | None:
+    """Review the members' nodes, or return None if no member is scheduled. Never raises.
 
-    One answer that comes late makes a member silent, and a review is asked for again: what is said is what stays so.
+    A single late reply makes a member look unreachable, so reviews with possibly transient problems are repeated.
     """
     names = sorted({pod.node for pod in pods if pod.node and not pod.is_finished}, key=natural_sort_key)
     if not names:
         return None
-    room = asyncio.Semaphore(AT_ONCE)
+    semaphore = asyncio.Semaphore(MAX_CONCURRENT_REVIEWS)
 
     async def review(*nodes: str) -> Plan:
-        async with room:
-            return await desk.review(nodes, OPTIONS)
+        async with semaphore:
+            return await reviewer.review(nodes, DRAIN_OPTIONS)
 
-    seen: Foresight | None = None
-    for _ in range(TRIES):
-        whole, *alone = await asyncio.gather(review(*names), *(review(name) for name in names))
-        seen = Foresight(whole, dict(zip(names, alone, strict=True)))
-        if not any(_may_pass(plan) for plan in (whole, *alone)):
+    preview: DrainPreview | None = None
+    for _ in range(MAX_ATTEMPTS):
+        combined, *single_plans = await asyncio.gather(review(*names), *(review(name) for name in names))
+        preview = DrainPreview(combined, dict(zip(names, single_plans, strict=True)))
+        if not any(_has_transient_problem(plan) for plan in (combined, *single_plans)):
             break
-    return seen
+    return preview
 
 
-def _may_pass(plan: Plan) -> bool:
-    """It rests on who answered just now."""
+def _has_transient_problem(plan: Plan) -> bool:
+    """Return whether the plan has a problem that depends on which members replied just now."""
     if any(finding.code in ("no-quorum", "quorum-unknown", "degraded") for finding in plan.findings):
         return True
     gates = (gate for node in plan.nodes for member in node.members for gate in member.gates)

@@ -1,36 +1,45 @@
-"""HBase's own ZooKeeper servers (HQuorumPeer) have no zoo.cfg: hbase-site.xml says it all.
+"""Translate hbase-site.xml for the ZooKeeper servers that HBase manages (HQuorumPeer), which have no zoo.cfg.
 
-Source: HBase's ZKConfig.makeZKProps: `hbase.zookeeper.property.X` becomes X, and `hbase.zookeeper.quorum` the server
-lines, whose ids begin with 0.
+Source: HBase's ZKConfig.makeZKProps. `hbase.zookeeper.property.X` becomes X, and `hbase.zookeeper.quorum` becomes the
+server lines, with ids starting at 0.
 """
 
 from __future__ import annotations
 
 import re
 
-from zktui.operations.checks.inventory.safe_xml import parse
+from zktui.operations.checks.inventory.safe_xml import parse_xml
 
-SITE = "hbase-site.xml"
-_PROPERTY = "hbase.zookeeper.property."
-_VARIABLE = re.compile(r"\$\{(?P<key>[^}]+)\}")
+HBASE_SITE_FILE = "hbase-site.xml"
+_PROPERTY_PREFIX = "hbase.zookeeper.property."
+_VARIABLE_PATTERN = re.compile(r"\$\{(?P<key>[^}]+)\}")
 
 
-def zoo_cfg(site: str) -> str:
-    """The zoo.cfg that this hbase-site.xml stands for; empty where it is not understood."""
-    root = parse(site)
+def to_zoo_cfg(site_xml: str) -> str:
+    """Return the zoo.cfg that is equivalent to this hbase-site.xml, or "" if it cannot be parsed."""
+    root = parse_xml(site_xml)
     if root is None:
         return ""
-    told = {(p.findtext("name") or "").strip(): (p.findtext("value") or "").strip() for p in root.iter("property")}
+    properties = {
+        (p.findtext("name") or "").strip(): (p.findtext("value") or "").strip() for p in root.iter("property")
+    }
 
-    def filled(value: str) -> str:
+    def expand(value: str) -> str:
         for _ in range(5):
-            value = _VARIABLE.sub(lambda m: told.get(m["key"], m[0]), value)
+            value = _VARIABLE_PATTERN.sub(lambda m: properties.get(m["key"], m[0]), value)
         return value
 
     settings = {"clientPort": "2181"}
-    settings |= {key.removeprefix(_PROPERTY): filled(told[key]) for key in told if key.startswith(_PROPERTY)}
-    peer, leader = told.get("hbase.zookeeper.peerport", "2888"), told.get("hbase.zookeeper.leaderport", "3888")
-    hosts = [host.strip() for host in filled(told.get("hbase.zookeeper.quorum", "")).split(",") if host.strip()]
+    settings |= {
+        key.removeprefix(_PROPERTY_PREFIX): expand(properties[key])
+        for key in properties
+        if key.startswith(_PROPERTY_PREFIX)
+    }
+    peer_port, leader_port = (
+        properties.get("hbase.zookeeper.peerport", "2888"),
+        properties.get("hbase.zookeeper.leaderport", "3888"),
+    )
+    hosts = [host.strip() for host in expand(properties.get("hbase.zookeeper.quorum", "")).split(",") if host.strip()]
     for number, host in enumerate(hosts):
-        settings.setdefault(f"server.{number}", f"{host.partition(':')[0]}:{peer}:{leader}")
+        settings.setdefault(f"server.{number}", f"{host.partition(':')[0]}:{peer_port}:{leader_port}")
     return "".join(f"{key}={value}\n" for key, value in settings.items())

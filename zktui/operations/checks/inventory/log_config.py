@@ -1,9 +1,8 @@
-"""The logging of log4j 2, by its log4j2.xml or log4j2.properties, whatever the file is called.
+"""A framework-independent model of a server's logging configuration, and the parser for log4j 2.
 
-Source: log4j 2's manual, "Configuration": element names in any case, and properties that say the same; `rootLogger =
-LEVEL, APPENDER` since 2.17.2.
-
-What a server's logging is set to, whatever framework reads it.
+The parser reads the formats of log4j2.xml and log4j2.properties, whatever the file is called. Source: "Configuration"
+in the log4j 2 manual. Element names are case-insensitive, the properties format is equivalent, and `rootLogger = LEVEL,
+APPENDER` exists since 2.17.2.
 """
 
 from __future__ import annotations
@@ -14,166 +13,198 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from zktui.operations.checks.inventory.safe_xml import parse
+from zktui.operations.checks.inventory.safe_xml import parse_xml
 
 LEVELS = ("ALL", "TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF")
-"""From the one that prints everything to the one that prints nothing."""
+"""The log levels, from the most verbose to the least."""
 
-_VARIABLE = re.compile(r"\$\{(?:sys:|env:)?(?P<key>[\w.]+)(?::-(?P<default>[^}]*))?\}")
+_VARIABLE_PATTERN = re.compile(r"\$\{(?:sys:|env:)?(?P<key>[\w.]+)(?::-(?P<default>[^}]*))?\}")
 
 
-class Setup(Struct, frozen=True):
-    """What one member's logging is set to."""
+class LogConfig(Struct, frozen=True):
+    """The logging configuration of one member."""
 
     framework: str
-    """Empty where its log alone tells."""
+    """The logging framework, or "" if the configuration was inferred from the log itself."""
     level: str
-    """The root logger's, in capitals; empty when it is not named."""
+    """The root logger's level in upper case, or "" if it is not set."""
     appenders: tuple[str, ...]
-    """Classes of the root logger's appenders, without their package."""
+    """The class names of the root logger's appenders, without their package."""
     loggers: Mapping[str, str]
-    """Others to their own level."""
-    kept: tuple[str, ...] = ()
-    """Of each appender, where it writes and what bounds that, in words; empty for one that writes no file."""
+    """The levels of other loggers, by logger name."""
+    file_outputs: tuple[str, ...] = ()
+    """For each appender, a description of its file and size limits, or "" if it writes no file."""
 
     thresholds: tuple[str, ...] = ()
-    """Of each appender, the level below which it drops what the loggers let through; empty where it has none."""
+    """For each appender, the level below which it drops events, or "" if it has no threshold."""
 
     @property
-    def printed(self) -> str:
-        """The finest level that an appender of the root logger writes; empty where none is known."""
-        known = [t if rank(t) > rank(self.level) else self.level for t in self.thresholds or ("",)]
-        return min(known, key=rank)
+    def effective_level(self) -> str:
+        """The most verbose level that any appender of the root logger writes, or "" if it is unknown."""
+        levels = [t if get_level_rank(t) > get_level_rank(self.level) else self.level for t in self.thresholds or ("",)]
+        return min(levels, key=get_level_rank)
 
     @property
-    def console(self) -> bool:
+    def logs_to_console(self) -> bool:
         return any("Console" in name for name in self.appenders)
 
     @property
-    def growing(self) -> bool:
-        """It writes a file that nothing turns."""
+    def has_unrotated_file(self) -> bool:
+        """Whether an appender writes to a file that is never rotated."""
         return any("File" in name and "Rolling" not in name for name in self.appenders)
 
 
-def rank(level: str) -> int:
+def get_level_rank(level: str) -> int:
     return LEVELS.index(level) if level in LEVELS else 0
 
 
-def bounds(settings: Mapping[str, str], keys: Iterable[str]) -> str:
-    """The file that an appender writes, with what bounds it, as its configuration spells that."""
+def describe_file_output(settings: Mapping[str, str], keys: Iterable[str]) -> str:
+    """Describe an appender's file and the limits under `keys`, as they are configured. Return "" without a file."""
     file = settings.get("file", "") or settings.get("File", "")
     return ", ".join([file, *(f"{key} {settings[key]}" for key in keys if settings.get(key))]) if file else ""
 
 
-def filled(value: str, values: Mapping[str, str]) -> str:
-    """With its variables replaced, and theirs."""
+def expand_variables(value: str, variables: Mapping[str, str]) -> str:
+    """Substitute the variables in `value`, including nested ones."""
     for _ in range(5):
-        value = _VARIABLE.sub(lambda m: values.get(m["key"], m["default"] or ""), value)
+        value = _VARIABLE_PATTERN.sub(lambda m: variables.get(m["key"], m["default"] or ""), value)
     return value.strip()
 
 
-def short(name: str) -> str:
+def strip_package(name: str) -> str:
     return name.rpartition(".")[2]
 
 
 if TYPE_CHECKING:
     from xml.etree.ElementTree import Element
 
-_OURS = re.compile(r"<Loggers\b|^\s*(?:rootLogger|appenders?|loggers?)\b", re.MULTILINE | re.IGNORECASE)
-_PROPERTY = re.compile(r"^\s*(?P<key>[\w.]+)\s*[=:]\s*(?P<value>.*?)\s*$", re.MULTILINE)
-_KEYS = ("size", "max")
+_LOG4J2_PATTERN = re.compile(r"<Loggers\b|^\s*(?:rootLogger|appenders?|loggers?)\b", re.MULTILINE | re.IGNORECASE)
+_PROPERTY_PATTERN = re.compile(r"^\s*(?P<key>[\w.]+)\s*[=:]\s*(?P<value>.*?)\s*$", re.MULTILINE)
+_LIMIT_KEYS = ("size", "max")
 
 
 def is_log4j2(text: str) -> bool:
-    """Not log4j 1's, whose keys begin with `log4j.`, nor logback's."""
-    return _OURS.search(text) is not None
+    """Return whether the text configures log4j 2, as opposed to logback or log4j 1, whose keys start with `log4j.`."""
+    return _LOG4J2_PATTERN.search(text) is not None
 
 
-def log4j2(text: str, system: Mapping[str, str]) -> Setup:
-    """`system`: the process's own properties and variables."""
-    return _of_xml(text, system) if text.lstrip().startswith("<") else _of_properties(text, system)
+def parse_log4j2(text: str, system: Mapping[str, str]) -> LogConfig:
+    """Parse a log4j 2 configuration. `system` holds the process's system properties and environment variables."""
+    return _parse_log4j2_xml(text, system) if text.lstrip().startswith("<") else _parse_log4j2_properties(text, system)
 
 
-def _of_xml(text: str, system: Mapping[str, str]) -> Setup:
-    root = parse(text)
-    every = [*root.iter()] if root is not None else []
-    values = {**{_get(e, "name"): e.text or _get(e, "value") for e in every if _tag(e) == "property"}, **system}
-    appenders = {_get(e, "name"): e for group in every if _tag(group) == "appenders" for e in group}
-    main = next((e for e in every if _tag(e) == "root"), None)
-    named = [(_get(e, "ref"), _get(e, "level")) for e in _references(main)]
-    handing = {name: [_get(e, "ref") for e in _references(made)] for name, made in appenders.items()}
-    named = [(last, level) for name, level in named for last in handing.get(name) or [name]]
-    loggers = {_get(e, "name"): _get(e, "level") for e in every if _tag(e) in ("logger", "asynclogger")}
-    kept = [_kept(appenders[name], values) if name in appenders else "" for name, _ in named]
-    kinds = [_get(appenders[n], "type") or appenders[n].tag if n in appenders else "" for n, _ in named]
-    level = _get(main, "level") if main is not None else ""
-    return _setup(level, [level for _, level in named], kinds, loggers, kept, values)
+def _parse_log4j2_xml(text: str, system: Mapping[str, str]) -> LogConfig:
+    root = parse_xml(text)
+    elements = [*root.iter()] if root is not None else []
+    variables = {
+        **{
+            _get_attribute(e, "name"): e.text or _get_attribute(e, "value")
+            for e in elements
+            if _get_tag(e) == "property"
+        },
+        **system,
+    }
+    appenders = {_get_attribute(e, "name"): e for group in elements if _get_tag(group) == "appenders" for e in group}
+    root_logger = next((e for e in elements if _get_tag(e) == "root"), None)
+    references = [(_get_attribute(e, "ref"), _get_attribute(e, "level")) for e in _list_appender_refs(root_logger)]
+    delegates = {
+        name: [_get_attribute(e, "ref") for e in _list_appender_refs(appender)] for name, appender in appenders.items()
+    }
+    references = [(target, level) for name, level in references for target in delegates.get(name) or [name]]
+    loggers = {
+        _get_attribute(e, "name"): _get_attribute(e, "level")
+        for e in elements
+        if _get_tag(e) in ("logger", "asynclogger")
+    }
+    file_outputs = [
+        _describe_xml_appender(appenders[name], variables) if name in appenders else "" for name, _ in references
+    ]
+    kinds = [_get_attribute(appenders[n], "type") or appenders[n].tag if n in appenders else "" for n, _ in references]
+    level = _get_attribute(root_logger, "level") if root_logger is not None else ""
+    return _build_log4j2_config(level, [level for _, level in references], kinds, loggers, file_outputs, variables)
 
 
-def _setup(
+def _build_log4j2_config(
     level: str,
     thresholds: Iterable[str],
     kinds: Iterable[str],
     loggers: Mapping[str, str],
-    kept: Iterable[str],
-    values: Mapping[str, str],
-) -> Setup:
-    """Without a level the root logger has ERROR."""
-    return Setup(
+    file_outputs: Iterable[str],
+    variables: Mapping[str, str],
+) -> LogConfig:
+    """Build the configuration from parsed values. The root level defaults to ERROR."""
+    return LogConfig(
         "log4j 2",
-        (filled(level, values) or "ERROR").upper(),
+        (expand_variables(level, variables) or "ERROR").upper(),
         tuple(f"{kind}Appender" if kind else "" for kind in kinds),
-        {name: filled(value, values).upper() for name, value in loggers.items() if value},
-        tuple(kept),
-        tuple(filled(each, values).upper() for each in thresholds),
+        {name: expand_variables(value, variables).upper() for name, value in loggers.items() if value},
+        tuple(file_outputs),
+        tuple(expand_variables(threshold, variables).upper() for threshold in thresholds),
     )
 
 
-def _tag(element: Element) -> str:
-    """Without a namespace."""
+def _get_tag(element: Element) -> str:
+    """Return the element's tag in lower case, without its namespace."""
     return element.tag.rpartition("}")[2].lower()
 
 
-def _get(element: Element, name: str) -> str:
+def _get_attribute(element: Element, name: str) -> str:
     return next((value for key, value in element.attrib.items() if key.lower() == name.lower()), "")
 
 
-def _references(element: Element | None) -> list[Element]:
-    return [e for e in element if _tag(e) in ("appenderref", "appender-ref")] if element is not None else []
+def _list_appender_refs(element: Element | None) -> list[Element]:
+    return [e for e in element if _get_tag(e) in ("appenderref", "appender-ref")] if element is not None else []
 
 
-def _kept(appender: Element, values: Mapping[str, str]) -> str:
-    limits = {key: filled(_get(e, key), values) for e in appender.iter() for key in _KEYS if _get(e, key)}
-    return bounds({"file": filled(_get(appender, "fileName"), values), **limits}, _KEYS)
+def _describe_xml_appender(appender: Element, variables: Mapping[str, str]) -> str:
+    limits = {
+        key: expand_variables(_get_attribute(e, key), variables)
+        for e in appender.iter()
+        for key in _LIMIT_KEYS
+        if _get_attribute(e, key)
+    }
+    return describe_file_output(
+        {"file": expand_variables(_get_attribute(appender, "fileName"), variables), **limits}, _LIMIT_KEYS
+    )
 
 
-def _of_properties(text: str, system: Mapping[str, str]) -> Setup:
-    told = {m["key"]: m["value"] for m in _PROPERTY.finditer(text)}
-    values = {**{key.removeprefix("property."): value for key, value in told.items()}, **system}
-    level, *names = [part.strip() for part in filled(told.get("rootLogger", ""), values).split(",")]
-    level = told.get("rootLogger.level", level)
-    names += [v for key, v in told.items() if re.fullmatch(r"rootLogger\.appenderRefs?\.\w+\.ref", key)]
-    ids = {told.get(f"appender.{i}.name", i): i for i in _second(told, "appender")}
-    mine = [ids.get(filled(name, values), name) for name in names]
-    loggers = {told.get(f"logger.{i}.name", i): told.get(f"logger.{i}.level", "") for i in _second(told, "logger")}
-    short = {key: value for key, value in told.items() if re.fullmatch(r"logger\.\w+", key)}
-    loggers |= {told.get(f"{key}.name", key): value.split(",")[0] for key, value in short.items()}
-    kept = [
-        bounds(
+def _parse_log4j2_properties(text: str, system: Mapping[str, str]) -> LogConfig:
+    properties = {m["key"]: m["value"] for m in _PROPERTY_PATTERN.finditer(text)}
+    variables = {**{key.removeprefix("property."): value for key, value in properties.items()}, **system}
+    level, *names = [part.strip() for part in expand_variables(properties.get("rootLogger", ""), variables).split(",")]
+    level = properties.get("rootLogger.level", level)
+    names += [v for key, v in properties.items() if re.fullmatch(r"rootLogger\.appenderRefs?\.\w+\.ref", key)]
+    ids = {properties.get(f"appender.{i}.name", i): i for i in _list_ids(properties, "appender")}
+    root_appender_ids = [ids.get(expand_variables(name, variables), name) for name in names]
+    loggers = {
+        properties.get(f"logger.{i}.name", i): properties.get(f"logger.{i}.level", "")
+        for i in _list_ids(properties, "logger")
+    }
+    shorthand = {key: value for key, value in properties.items() if re.fullmatch(r"logger\.\w+", key)}
+    loggers |= {properties.get(f"{key}.name", key): value.split(",")[0] for key, value in shorthand.items()}
+    file_outputs = [
+        describe_file_output(
             {
-                "file": filled(told.get(f"appender.{i}.fileName", ""), values),
-                "size": filled(told.get(f"appender.{i}.policies.size.size", ""), values),
-                "max": filled(told.get(f"appender.{i}.strategy.max", ""), values),
+                "file": expand_variables(properties.get(f"appender.{i}.fileName", ""), variables),
+                "size": expand_variables(properties.get(f"appender.{i}.policies.size.size", ""), variables),
+                "max": expand_variables(properties.get(f"appender.{i}.strategy.max", ""), variables),
             },
-            _KEYS,
+            _LIMIT_KEYS,
         )
-        for i in mine
+        for i in root_appender_ids
     ]
-    thresholds = [told.get(f"appender.{i}.filter.threshold.level", "") for i in mine]
-    return _setup(level, thresholds, [told.get(f"appender.{i}.type", "") for i in mine], loggers, kept, values)
+    thresholds = [properties.get(f"appender.{i}.filter.threshold.level", "") for i in root_appender_ids]
+    return _build_log4j2_config(
+        level,
+        thresholds,
+        [properties.get(f"appender.{i}.type", "") for i in root_appender_ids],
+        loggers,
+        file_outputs,
+        variables,
+    )
 
 
-def _second(told: Mapping[str, str], first: str) -> list[str]:
-    """`appender.X.type` to X."""
-    parts = (key.split(".") for key in told)
-    return list(dict.fromkeys(each[1] for each in parts if each[0] == first and len(each) > 2))
+def _list_ids(properties: Mapping[str, str], prefix: str) -> list[str]:
+    """Return each distinct X among the keys of the form `prefix.X.name`."""
+    split_keys = (key.split(".") for key in properties)
+    return list(dict.fromkeys(parts[1] for parts in split_keys if parts[0] == prefix and len(parts) > 2))

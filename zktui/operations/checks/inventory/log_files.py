@@ -1,5 +1,6 @@
-"""What a server logs, where no file of its logging is beside its configuration: the folders of its class path may have
-one, and else its last lines show what it prints.
+"""Find out how a server logs.
+
+If no logging configuration is beside zoo.cfg, the class path is searched. The last resort is the tail of the log.
 """
 
 from __future__ import annotations
@@ -11,66 +12,86 @@ from msgspec.structs import replace
 
 from zktui.core.interfaces import LogSource
 from zktui.core.kube.objects import Pod
-from zktui.operations.checks.inventory.hbase import SITE
-from zktui.operations.checks.inventory.member_paths import Places
-from zktui.operations.checks.inventory.model import Commands, Inside, Known
+from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE
+from zktui.operations.checks.inventory.member_paths import MemberPaths
+from zktui.operations.checks.inventory.model import CommandResults, ContainerInspection, Lookup
 
-FILES = ("logback.xml", "log4j.properties")
-LATER = ("log4j2.xml", "log4j2.properties")
-"""What ZooKeeper's own releases never have, and HBase's do."""
-TAIL = 300
-"""Lines."""
-WAIT = 1.0
-"""Seconds for them."""
-
-
-def logging_files(where: Places) -> dict[str, tuple[str, ...]]:
-    """The one that the process names, and those beside its configuration."""
-    found: dict[str, str] = {name: f"{where.config_folder}/{name}" for name in FILES if where.config_folder}
-    if where.config_file.endswith(SITE):
-        found.update({name: f"{where.config_folder}/{name}" for name in LATER})
-    found.update({name: where.logging for name in FILES if where.logging.endswith(name.rpartition(".")[2])})
-    return {name: ("cat", path) for name, path in found.items()}
+LOG_CONFIG_FILES = ("logback.xml", "log4j.properties")
+LOG4J2_CONFIG_FILES = ("log4j2.xml", "log4j2.properties")
+"""The files that HBase ships, and ZooKeeper's own releases never do."""
+TAIL_LINES = 300
+TAIL_TIMEOUT = 1.0
+"""The seconds to wait for the tail of a log."""
 
 
-def elsewhere(inside: Inside) -> dict[str, tuple[str, ...]]:
-    """By "NAME NUMBER" in the order of the class path; nothing where a file is known."""
-    if has_file(inside):
+def build_log_config_commands(paths: MemberPaths) -> dict[str, tuple[str, ...]]:
+    """Return commands that read the logging configuration that the process names, and those beside zoo.cfg."""
+    files: dict[str, str] = {name: f"{paths.config_dir}/{name}" for name in LOG_CONFIG_FILES if paths.config_dir}
+    if paths.config_file.endswith(HBASE_SITE_FILE):
+        files.update({name: f"{paths.config_dir}/{name}" for name in LOG4J2_CONFIG_FILES})
+    files.update(
+        {
+            name: paths.log_config_file
+            for name in LOG_CONFIG_FILES
+            if paths.log_config_file.endswith(name.rpartition(".")[2])
+        }
+    )
+    return {name: ("cat", path) for name, path in files.items()}
+
+
+def build_class_path_commands(inspection: ContainerInspection) -> dict[str, tuple[str, ...]]:
+    """Return commands that read logging configurations from the class path, or none if one was already found.
+
+    The keys have the form "NAME INDEX", in class path order.
+    """
+    if has_log_config(inspection):
         return {}
-    folders = [folder for folder in inside.places.classes if folder != inside.places.config_folder]
-    return {f"{name} {n}": ("cat", f"{folder}/{name}") for n, folder in enumerate(folders) for name in (*FILES, *LATER)}
+    directories = [
+        directory for directory in inspection.paths.class_path_dirs if directory != inspection.paths.config_dir
+    ]
+    return {
+        f"{name} {n}": ("cat", f"{directory}/{name}")
+        for n, directory in enumerate(directories)
+        for name in (*LOG_CONFIG_FILES, *LOG4J2_CONFIG_FILES)
+    }
 
 
-def has_file(inside: Inside) -> bool:
-    return any(inside.output(name).value is not None for name in (*FILES, *LATER))
+def has_log_config(inspection: ContainerInspection) -> bool:
+    return any(inspection.get_output(name).value is not None for name in (*LOG_CONFIG_FILES, *LOG4J2_CONFIG_FILES))
 
 
-def with_found(inside: Inside, found: Commands) -> Inside:
-    """The first file that was found elsewhere takes the place of the one that is not beside the configuration."""
-    ran = Inside(found)
-    name = next((name for name in found if ran.output(name).value is not None), "")
-    return replace(inside, commands={**inside.commands, name.partition(" ")[0]: found[name]}) if name else inside
+def with_class_path_config(inspection: ContainerInspection, results: CommandResults) -> ContainerInspection:
+    """Return the inspection with the first file found on the class path in place of the missing one beside zoo.cfg."""
+    class_path = ContainerInspection(results)
+    name = next((name for name in results if class_path.get_output(name).value is not None), "")
+    return (
+        replace(inspection, commands={**inspection.commands, name.partition(" ")[0]: results[name]})
+        if name
+        else inspection
+    )
 
 
-async def printed(logs: LogSource, wanted: Sequence[tuple[Pod, str]]) -> Mapping[str, Known[tuple[str, ...]]]:
-    """By pod name, the last lines of this container's log."""
-    found = await asyncio.gather(*(_last(logs, pod, container) for pod, container in wanted))
-    return {pod.name: lines for (pod, _), lines in zip(wanted, found, strict=True)}
+async def read_log_tails(
+    logs: LogSource, containers: Sequence[tuple[Pod, str]]
+) -> Mapping[str, Lookup[tuple[str, ...]]]:
+    """Return the last lines of each container's log, by pod name."""
+    tails = await asyncio.gather(*(_read_log_tail(logs, pod, container) for pod, container in containers))
+    return {pod.name: lines for (pod, _), lines in zip(containers, tails, strict=True)}
 
 
-async def _last(logs: LogSource, pod: Pod, container: str) -> Known[tuple[str, ...]]:
+async def _read_log_tail(logs: LogSource, pod: Pod, container: str) -> Lookup[tuple[str, ...]]:
     lines: list[str] = []
-    ended = ""
-    following = logs.follow(pod.key, container, tail=TAIL)
+    end_reason = ""
+    stream = logs.follow(pod.key, container, tail=TAIL_LINES)
     try:
-        async with asyncio.timeout(WAIT):
-            while len(lines) < TAIL and not ended:
-                batch = await anext(following)
+        async with asyncio.timeout(TAIL_TIMEOUT):
+            while len(lines) < TAIL_LINES and not end_reason:
+                batch = await anext(stream)
                 lines += [line.text for line in batch.lines]
-                ended = batch.end_reason
+                end_reason = batch.end_reason
     except (TimeoutError, StopAsyncIteration):
-        pass  # a log that is followed has no end
+        pass  # A followed log never ends by itself.
     finally:
-        if isinstance(following, AsyncGenerator):
-            await following.aclose()
-    return Known(None, f"its log: {ended}") if ended and not lines else Known(tuple(lines), "")
+        if isinstance(stream, AsyncGenerator):
+            await stream.aclose()
+    return Lookup(None, f"its log: {end_reason}") if end_reason and not lines else Lookup(tuple(lines), "")

@@ -1,4 +1,4 @@
-"""Where a member keeps its files: as its configuration file has it, else its flags, else its server's own words."""
+"""Locate a member's files from its configuration file, or else from its flags, or else from its reply to `conf`."""
 
 from __future__ import annotations
 
@@ -10,79 +10,91 @@ from msgspec import Struct
 from zktui.core.discovery.data_volumes import parse_data_dirs
 from zktui.core.zookeeper.processes import filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble
-from zktui.operations.checks.inventory.hbase import SITE
+from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE
 
-_FLAG = re.compile(r"--(?P<name>conf_dir|data_dir|data_log_dir)=(?P<value>\S+)")
-_LOGGING = re.compile(
+_DIR_FLAG_PATTERN = re.compile(r"--(?P<name>conf_dir|data_dir|data_log_dir)=(?P<value>\S+)")
+_LOG_CONFIG_PATTERN = re.compile(
     r"(?:-D(?:logback\.configurationFile|log4j2?\.configuration(?:File)?)|LOG4J_CONFIGURATION_FILE)"
     r"=(?:file:(?://)?)?(?P<path>/[^\s,]+)"
 )
-_HBASE = re.compile(r"--config[ =](?P<folder>/\S+)|-Dhbase\.home\.dir=(?P<home>/\S+)")
-_SECURITY = re.compile(r"-Djava\.security\.properties=+(?P<path>/\S+)")
-_CLASS_PATH = re.compile(r"\s(?:-cp|-classpath|--class-path)[ =](?P<paths>\S+)")
-_DYNAMIC = re.compile(r"^\s*dynamicConfigFile\s*=\s*(?P<path>/\S+)", re.MULTILINE)
+_HBASE_DIR_PATTERN = re.compile(r"--config[ =](?P<folder>/\S+)|-Dhbase\.home\.dir=(?P<home>/\S+)")
+_SECURITY_FILE_PATTERN = re.compile(r"-Djava\.security\.properties=+(?P<path>/\S+)")
+_CLASS_PATH_PATTERN = re.compile(r"\s(?:-cp|-classpath|--class-path)[ =](?P<paths>\S+)")
+_DYNAMIC_CONFIG_PATTERN = re.compile(r"^\s*dynamicConfigFile\s*=\s*(?P<path>/\S+)", re.MULTILINE)
 _CONFIG_DIR_ENV = ("ZOOCFGDIR", "ZOO_CONF_DIR")
 
 
-class Places(Struct, frozen=True):
-    """Absolute paths in the container; empty where nobody tells."""
+class MemberPaths(Struct, frozen=True):
+    """Absolute paths in a member's container. An unknown path is empty."""
 
     config_file: str = ""
-    """zoo.cfg, whatever its name is, as the running process was given it."""
-    data: str = ""
-    """dataDir, with myid in it."""
-    log: str = ""
-    """dataLogDir; the data folder where the configuration names none."""
-    logging: str = ""
-    """logback.xml, log4j.properties or those of log4j 2, where the process or its container names it."""
-    classes: tuple[str, ...] = ()
-    """Folders in which the process looks for the latter where it names none."""
-    security: str = ""
+    """The zoo.cfg that the running process was given, whatever it is called."""
+    data_dir: str = ""
+    """The dataDir, which holds myid."""
+    data_log_dir: str = ""
+    """The dataLogDir, which defaults to the dataDir."""
+    log_config_file: str = ""
+    """The logback, log4j or log4j 2 configuration, if the process or its container names one."""
+    class_path_dirs: tuple[str, ...] = ()
+    """The directories in which the process looks for a logging configuration if it names none."""
+    security_file: str = ""
     """The file of java.security properties that the process was given."""
-    dynamic: str = ""
-    """The dynamic configuration file; beside zoo.cfg where that names none."""
+    dynamic_config_file: str = ""
+    """The dynamic configuration file. Unless zoo.cfg names one, it is assumed to be beside zoo.cfg."""
 
     @property
-    def config_folder(self) -> str:
+    def config_dir(self) -> str:
         return self.config_file.rpartition("/")[0]
 
 
-def places(ensemble: Ensemble, conf: str = "", processes: str = "", config_file: str = "") -> Places:
-    """What is known. `conf` is the reply to that word, `processes` what `ps` printed, `config_file` zoo.cfg's text.
+def find_member_paths(
+    ensemble: Ensemble, conf_reply: str = "", processes: str = "", config_text: str = ""
+) -> MemberPaths:
+    """Find a member's paths from its reply to `conf`, the output of `ps`, and the text of its zoo.cfg.
 
-    `conf` answers with the folders' `version-2` (ZooKeeper 3.5 and later); myid stands one above.
+    Since ZooKeeper 3.5, `conf` reports the `version-2` subdirectories. myid is one level above.
     """
     container = next((c for c in ensemble.statefulset.template.containers if c.name == ensemble.container), None)
-    flags = {m["name"]: m["value"] for m in _FLAG.finditer(" ".join(container.command) if container else "")}
+    flags = {
+        m["name"]: m["value"] for m in _DIR_FLAG_PATTERN.finditer(" ".join(container.command) if container else "")
+    }
     env = dict(container.env) if container else {}
-    folder = next((env[name] for name in _CONFIG_DIR_ENV if env.get(name)), "") or flags.get("conf_dir", "")
+    config_dir = next((env[name] for name in _CONFIG_DIR_ENV if env.get(name)), "") or flags.get("conf_dir", "")
     server = next(iter(filter_server_processes(parse_processes(processes))), None)
     command = server.command if server is not None else ""
-    named = server.resolve_path(server.config_file) if server is not None and server.config_file else ""
-    path = named or (f"{folder}/zoo.cfg" if folder else "")
+    operand_path = server.resolve_path(server.config_file) if server is not None and server.config_file else ""
+    path = operand_path or (f"{config_dir}/zoo.cfg" if config_dir else "")
     if "HQuorumPeer" in command:
-        path = _hbase_site(env, f"{' '.join(container.command) if container else ''} {command}")
-    in_file, reported = parse_data_dirs(config_file), parse_data_dirs(conf)
-    data = in_file.data or flags.get("data_dir", "") or reported.data
-    log = in_file.log or flags.get("data_log_dir", "") or reported.log or data
-    security, classes = (pattern.search(command) for pattern in (_SECURITY, _CLASS_PATH))
-    logging = _LOGGING.search(" ".join((command, *(f"{name}={value}" for name, value in env.items()))))
-    listed = classes["paths"].split(":") if classes else ()
-    dynamic = _DYNAMIC.search(config_file)
-    return Places(
+        path = _find_hbase_site(env, f"{' '.join(container.command) if container else ''} {command}")
+    in_file, reported = parse_data_dirs(config_text), parse_data_dirs(conf_reply)
+    data_dir = in_file.data or flags.get("data_dir", "") or reported.data
+    data_log_dir = in_file.log or flags.get("data_log_dir", "") or reported.log or data_dir
+    security, class_path = (pattern.search(command) for pattern in (_SECURITY_FILE_PATTERN, _CLASS_PATH_PATTERN))
+    log_config = _LOG_CONFIG_PATTERN.search(" ".join((command, *(f"{name}={value}" for name, value in env.items()))))
+    entries = class_path["paths"].split(":") if class_path else ()
+    dynamic = _DYNAMIC_CONFIG_PATTERN.search(config_text)
+    return MemberPaths(
         config_file=path,
-        data=data,
-        log=log,
-        logging=logging["path"] if logging else "",
-        classes=tuple(each.rstrip("/") for each in listed if each.startswith("/") and not each.endswith(("*", ".jar"))),
-        security=security["path"] if security else "",
-        dynamic=dynamic["path"] if dynamic else f"{path}.dynamic" if path and not path.endswith(SITE) else "",
+        data_dir=data_dir,
+        data_log_dir=data_log_dir,
+        log_config_file=log_config["path"] if log_config else "",
+        class_path_dirs=tuple(
+            entry.rstrip("/") for entry in entries if entry.startswith("/") and not entry.endswith(("*", ".jar"))
+        ),
+        security_file=security["path"] if security else "",
+        dynamic_config_file=dynamic["path"]
+        if dynamic
+        else f"{path}.dynamic"
+        if path and not path.endswith(HBASE_SITE_FILE)
+        else "",
     )
 
 
-def _hbase_site(env: Mapping[str, str], command: str) -> str:
-    """In the folder that the container names, else beside HBase itself."""
-    found = {key: value for m in _HBASE.finditer(command) for key, value in m.groupdict().items() if value}
-    home = f"{found['home']}/conf" if "home" in found else ""
-    folder = env.get("HBASE_CONF_DIR", "") or found.get("folder", "") or home
-    return f"{folder.rstrip('/')}/{SITE}" if folder else ""
+def _find_hbase_site(env: Mapping[str, str], command: str) -> str:
+    """Return the path of hbase-site.xml in the directory that the container names, or else in HBase's home."""
+    options = {
+        key: value for m in _HBASE_DIR_PATTERN.finditer(command) for key, value in m.groupdict().items() if value
+    }
+    home = f"{options['home']}/conf" if "home" in options else ""
+    config_dir = env.get("HBASE_CONF_DIR", "") or options.get("folder", "") or home
+    return f"{config_dir.rstrip('/')}/{HBASE_SITE_FILE}" if config_dir else ""

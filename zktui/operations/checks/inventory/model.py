@@ -1,4 +1,4 @@
-"""Everything that the checks of one ensemble look at, gathered at one time."""
+"""The inventory: everything that the checks of one ensemble evaluate, collected at one time."""
 
 from __future__ import annotations
 
@@ -12,120 +12,126 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, MemberReport
 from zktui.core.zookeeper.write_check import WriteCheckResult
-from zktui.operations.checks.inventory.drain_preview import Foresight
-from zktui.operations.checks.inventory.member_paths import Places
+from zktui.operations.checks.inventory.drain_preview import DrainPreview
+from zktui.operations.checks.inventory.member_paths import MemberPaths
 
-STANDALONE = "standalone"
-"""The source of a configuration that is none: that of a server that stands alone."""
+STANDALONE_SOURCE = "standalone"
+"""The `source` of the configuration that is synthesized for a standalone server."""
 
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
 
-class Known(Struct, Generic[T_co], frozen=True):
-    """A value, or why it is not known. `absent`: it is known not to exist."""
+class Lookup(Struct, Generic[T_co], frozen=True):
+    """A value, or the reason why it is unknown. If `absent` is set, it is known not to exist."""
 
     value: T_co | None = None
-    why: str = "not asked"
+    reason: str = "not asked"
     absent: bool = False
 
 
-def known(reply: Reply[T], what: str) -> Known[T]:
-    """A reply as knowledge: 404 is absence, every other refusal and every silence is not knowing."""
+def to_lookup(reply: Reply[T], subject: str) -> Lookup[T]:
+    """Convert a reply to a lookup. A 404 means absent, and any other failure means unknown."""
     match reply:
         case Success(value=value):
-            return Known(value, "")
+            return Lookup(value, "")
         case Rejection(code=404):
-            return Known(None, f"{what} does not exist", absent=True)
+            return Lookup(None, f"{subject} does not exist", absent=True)
         case Rejection(code=403, message=message):
-            return Known(None, f"not permitted: {message}")
+            return Lookup(None, f"not permitted: {message}")
         case Rejection(message=message):
-            return Known(None, f"{what}: {message}")
+            return Lookup(None, f"{subject}: {message}")
         case _:
-            return Known(None, f"{what}: {reply.error}")
+            return Lookup(None, f"{subject}: {reply.error}")
 
 
 Documents = tuple[Document, ...]
-Commands = Mapping[str, Known[ExecResult]]
-"""By the name of what was asked for."""
+CommandResults = Mapping[str, Lookup[ExecResult]]
+"""The outcomes of commands in a container, by command name."""
 
 
-class Inside(Struct, frozen=True):
-    """What was read in one member's container, each a command's outcome by the name of what was asked for."""
+class ContainerInspection(Struct, frozen=True):
+    """The results of the commands that were run in one member's container."""
 
-    commands: Commands = {}
-    places: Places = Places()
-    printed: Known[tuple[str, ...]] = Known()
-    """The last lines of its log; asked for where no file says what it logs."""
+    commands: CommandResults = {}
+    paths: MemberPaths = MemberPaths()
+    log_tail: Lookup[tuple[str, ...]] = Lookup()
+    """The last lines of the container's log. Read only if no logging configuration was found."""
 
-    def output(self, name: str) -> Known[str]:
-        """Standard output of a command that ended well, without its last newline; else why there is none."""
-        ran = self.commands.get(name, Known[ExecResult]())
-        if ran.value is None:
-            return Known(None, ran.why, ran.absent)
-        if ran.value.exit_code != 0:
-            why = (ran.value.stderr or ran.value.stdout).strip().splitlines()
-            return Known(None, why[-1] if why else f"{name} ended with exit code {ran.value.exit_code}")
-        return Known(ran.value.stdout.rstrip("\n"), "")
+    def get_output(self, name: str) -> Lookup[str]:
+        """Return the named command's stdout without trailing newlines if it succeeded, or else the reason it did
+        not.
+        """
+        result = self.commands.get(name, Lookup[ExecResult]())
+        if result.value is None:
+            return Lookup(None, result.reason, result.absent)
+        if result.value.exit_code != 0:
+            error_lines = (result.value.stderr or result.value.stdout).strip().splitlines()
+            return Lookup(
+                None, error_lines[-1] if error_lines else f"{name} ended with exit code {result.value.exit_code}"
+            )
+        return Lookup(result.value.stdout.rstrip("\n"), "")
 
 
 class Inventory(Struct, frozen=True):
-    """Facts of one ensemble for the rules. What was not asked for is unknown, with the reason "not asked"."""
+    """The data about one ensemble that the rules evaluate. Anything not requested is unknown, as "not asked"."""
 
     ensemble: Ensemble
-    wall: float
-    """Seconds since the epoch, when it was gathered."""
+    timestamp: float
+    """The time of collection, in seconds since the epoch."""
     pods: tuple[Pod, ...] = ()
-    pods_unread: str = ""
-    """Why it is not known which pods there are; empty where it is."""
+    pods_error: str = ""
+    """Why the pods could not be listed, or "" if they were."""
     reports: Mapping[str, MemberReport] = {}
-    """By pod UID."""
+    """The members' reports, by pod UID."""
     members: tuple[Member, ...] = ()
-    config: Known[EnsembleConfig] = Known()
-    inside: Mapping[str, Inside] = {}
-    """By pod name."""
-    words: Mapping[tuple[str, str], Known[str]] = {}
-    """(pod name, four-letter word) to its reply: conf, envi."""
-    statefulset: Known[Document] = Known()
-    """What makes all the pods, where that is one StatefulSet."""
-    makers: Mapping[str, Known[Document]] = {}
-    """What makes them elsewhere, by its name as kubectl has it: `deployment/zoo1`."""
+    config: Lookup[EnsembleConfig] = Lookup()
+    inspections: Mapping[str, ContainerInspection] = {}
+    """The container inspections, by pod name."""
+    word_replies: Mapping[tuple[str, str], Lookup[str]] = {}
+    """The replies to `conf`, `envi` and `srvr`, by (pod name, four-letter word)."""
+    statefulset: Lookup[Document] = Lookup()
+    """The StatefulSet, if a single one owns all the pods."""
+    controllers: Mapping[str, Lookup[Document]] = {}
+    """The pods' controllers, by kubectl name, such as `deployment/zoo1`."""
     pod_documents: Mapping[str, Document] = {}
-    """By pod name, as the server shows them."""
-    services: Known[Documents] = Known()
-    """Of the namespace."""
-    slices: Known[Documents] = Known()
-    """EndpointSlices of the namespace."""
-    claims: Known[Documents] = Known()
-    volumes: Known[Documents] = Known()
-    classes: Known[Documents] = Known()
-    revisions: Known[Documents] = Known()
-    """ControllerRevisions that the StatefulSet owns, oldest first."""
-    budgets: Known[Documents] = Known()
-    nodes: Known[Documents] = Known()
-    synced: Mapping[str, Known[bool]] = {}
-    """By pod name, whether a `sync` and a read through this member have succeeded."""
-    sanity: Known[WriteCheckResult] = Known()
-    """The round of writes and reads, where it was asked for: it alone writes."""
+    """The pods as the API server returns them, by name."""
+    services: Lookup[Documents] = Lookup()
+    """The Services of the namespace."""
+    endpoint_slices: Lookup[Documents] = Lookup()
+    """The EndpointSlices of the namespace."""
+    claims: Lookup[Documents] = Lookup()
+    volumes: Lookup[Documents] = Lookup()
+    storage_classes: Lookup[Documents] = Lookup()
+    revisions: Lookup[Documents] = Lookup()
+    """The ControllerRevisions that the StatefulSet owns, oldest first."""
+    budgets: Lookup[Documents] = Lookup()
+    nodes: Lookup[Documents] = Lookup()
+    synced: Mapping[str, Lookup[bool]] = {}
+    """Whether a `sync` and a read through each member succeeded, by pod name."""
+    write_check: Lookup[WriteCheckResult] = Lookup()
+    """The result of the write check, if it was requested. It is the only part of the collection that writes."""
 
-    foresight: Known[Foresight] = Known()
-    """What the maintenance engine's own review says."""
+    drain_preview: Lookup[DrainPreview] = Lookup()
+    """The maintenance service's review of the members' nodes."""
 
-    def document_of(self, crew: Ensemble) -> Known[Document]:
-        """What makes the pods of this crew."""
+    def get_controller(self, group: Ensemble) -> Lookup[Document]:
+        """Return the controller of this owner group's pods."""
         return (
             self.statefulset
             if self.ensemble.is_statefulset
-            else self.makers.get(crew.owner_names[0], Known[Document]())
+            else self.controllers.get(group.owner_names[0], Lookup[Document]())
         )
 
-    def in_pod(self, name: str) -> Inside:
-        """What was read in this pod's container; empty (not asked) for one that does not run."""
-        return self.inside.get(name, Inside())
+    def get_inspection(self, pod_name: str) -> ContainerInspection:
+        """Return the inspection of the pod's container, which is empty if the pod is not running."""
+        return self.inspections.get(pod_name, ContainerInspection())
 
 
 def find_server_container(inventory: Inventory, pod: Pod) -> Document | None:
     """Return ZooKeeper's container from the pod's own spec, or None if the pod was not read."""
     document = inventory.pod_documents.get(pod.name, {})
-    found = get_objects(document, "spec", "containers")
-    return next((c for c in found if get_text(c, "name") == inventory.ensemble.get_owner_group(pod).container), None)
+    containers = get_objects(document, "spec", "containers")
+    return next(
+        (c for c in containers if get_text(c, "name") == inventory.ensemble.get_owner_group(pod).container), None
+    )

@@ -1,7 +1,7 @@
-"""By which names members find each other, and the Services behind those.
+"""The host names by which members find each other, and the Services behind those names.
 
-A server line may name a pod under its headless Service (`zk-0.zk-hs`), a Service of that member alone (`zoo1`), or an
-address. Which member a line is of says its server id, never its name.
+A server line can name a pod under its headless Service (`zk-0.zk-hs`), a Service for that member alone (`zoo1`), or an
+IP address. A line is matched to a member by server id, never by name.
 """
 
 from __future__ import annotations
@@ -16,29 +16,29 @@ from zktui.core.zookeeper.server_address import is_wildcard_host
 from zktui.operations.checks.inventory.model import Inventory
 
 
-class Way(NamedTuple):
-    """What a host name says within its namespace."""
+class DnsRoute(NamedTuple):
+    """The Service, and possibly the pod, to which a host name refers within its namespace."""
 
     service: str
-    pod: str = ""
-    """The host name of the pod that it means, which the Service must be headless for; empty: the Service itself."""
+    hostname: str = ""
+    """The pod's host name, which requires a headless Service, or "" if the name refers to the Service itself."""
 
 
-def canonical(host: str) -> str:
-    """The same for each way to write one address; a name as it is, in small letters and without its last dot."""
+def normalize_host(host: str) -> str:
+    """Return an IP address in its canonical form, or a name in lower case without a trailing dot."""
     try:
         return str(ipaddress.ip_address(host.strip("[]")))
     except ValueError:
         return host.rstrip(".").lower()
 
 
-def is_address(host: str) -> bool:
-    return ":" in host or canonical(host).replace(".", "").isdecimal()
+def is_ip_address(host: str) -> bool:
+    return ":" in host or normalize_host(host).replace(".", "").isdecimal()
 
 
-def way_of(inventory: Inventory, host: str) -> Way | None:
-    """None for an address, and for a name that no Service of this namespace gives."""
-    if is_address(host):
+def parse_route(inventory: Inventory, host: str) -> DnsRoute | None:
+    """Return the route of a host name, or None for an IP address or a name outside this namespace's Services."""
+    if is_ip_address(host):
         return None
     namespace = inventory.ensemble.namespace
     labels = host.rstrip(".").lower().split(".")
@@ -48,124 +48,136 @@ def way_of(inventory: Inventory, host: str) -> Way | None:
             return None
     elif len(labels) > 1 and labels[-1] == namespace:
         labels.pop()
-    elif len(labels) == 2 and labels[1] not in _known(inventory):
+    elif len(labels) == 2 and labels[1] not in _list_service_names(inventory):
         return None
     if len(labels) > 2:
         return None
-    return Way(labels[-1], labels[0] if len(labels) > 1 else "")
+    return DnsRoute(labels[-1], labels[0] if len(labels) > 1 else "")
 
 
-def _known(inventory: Inventory) -> set[str]:
-    """Services of the namespace, and those that pods are named under."""
+def _list_service_names(inventory: Inventory) -> set[str]:
+    """Return the names of the namespace's Services and the pods' subdomains."""
     services = {get_text(service, "metadata", "name") for service in inventory.services.value or ()}
-    return services | {subdomain(inventory, pod) for pod in inventory.pods}
+    return services | {get_subdomain(inventory, pod) for pod in inventory.pods}
 
 
-def subdomain(inventory: Inventory, pod: Pod) -> str:
-    """The headless Service under which the pod itself has a name; empty where it has none."""
-    own = get_text(inventory.pod_documents.get(pod.name), "spec", "subdomain")
-    return own or inventory.ensemble.get_owner_group(pod).statefulset.service
+def get_subdomain(inventory: Inventory, pod: Pod) -> str:
+    """Return the headless Service under which the pod has a DNS name, or "" if there is none."""
+    subdomain = get_text(inventory.pod_documents.get(pod.name), "spec", "subdomain")
+    return subdomain or inventory.ensemble.get_owner_group(pod).statefulset.service
 
 
-def hosts_of(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
-    """Where the configuration has the server of this pod; empty where that is not known, or is everywhere."""
+def list_server_hosts(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
+    """Return the hosts in the pod's server line, without wildcard addresses. Return none if the line is unknown."""
     config = inventory.config.value
     server = config.match_servers(inventory.pods).get(pod.uid) if config is not None else None
     if server is None:
         return ()
-    found = (server.host, *server.extra_hosts)
-    # One that all give as 0.0.0.0 stands here by its pod's name, which a Service may have as well.
-    named = pod.name if service_named(inventory, pod.name) is None else ""
-    return tuple(host for host in found if not is_wildcard_host(host) and host != named)
+    hosts = (server.host, *server.extra_hosts)
+    # A server that every member lists as 0.0.0.0 appears under its pod's name, which can also be a Service's name.
+    placeholder = pod.name if find_service(inventory, pod.name) is None else ""
+    return tuple(host for host in hosts if not is_wildcard_host(host) and host != placeholder)
 
 
-def services_of(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
-    """By name, the Services through which the others find it; empty where it has none."""
-    ways = [way for host in hosts_of(inventory, pod) if (way := way_of(inventory, host)) is not None]
-    # Without spec.serviceName there is no name below the Service, whatever the lines say.
-    own = subdomain(inventory, pod)
-    found = [way.service for way in ways if not way.pod or way.service == own]
-    return tuple(dict.fromkeys(found)) or ((own,) if own else ())
+def list_peer_services(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
+    """Return the names of the Services through which the other members find this pod."""
+    routes = [
+        route for host in list_server_hosts(inventory, pod) if (route := parse_route(inventory, host)) is not None
+    ]
+    # Without spec.serviceName the pod has no name under the Service, whatever the server lines contain.
+    subdomain = get_subdomain(inventory, pod)
+    names = [route.service for route in routes if not route.hostname or route.service == subdomain]
+    return tuple(dict.fromkeys(names)) or ((subdomain,) if subdomain else ())
 
 
-def named_singly(inventory: Inventory, pod: Pod) -> bool:
-    """A Service of its own leads to it: its own name in DNS does not matter."""
-    ways = [way_of(inventory, host) for host in hosts_of(inventory, pod)]
-    return any(way is not None and not way.pod for way in ways)
+def has_dedicated_service(inventory: Inventory, pod: Pod) -> bool:
+    """Return whether peers reach the pod through a Service of its own, so that its own DNS name does not matter."""
+    routes = [parse_route(inventory, host) for host in list_server_hosts(inventory, pod)]
+    return any(route is not None and not route.hostname for route in routes)
 
 
-def names_pods(inventory: Inventory, service: str) -> bool:
-    """Members are found by names of their own below this Service."""
-    ways = [way_of(inventory, host) for pod in inventory.pods for host in hosts_of(inventory, pod)]
-    mine = [way for way in ways if way is not None and way.service == service]
-    return any(way.pod for way in mine) or not mine
+def provides_pod_names(inventory: Inventory, service: str) -> bool:
+    """Return whether members are found by per-pod names under this Service. This is assumed if no line names it."""
+    routes = [parse_route(inventory, host) for pod in inventory.pods for host in list_server_hosts(inventory, pod)]
+    service_routes = [route for route in routes if route is not None and route.service == service]
+    return any(route.hostname for route in service_routes) or not service_routes
 
 
-def service_named(inventory: Inventory, name: str) -> Document | None:
-    """None when it does not exist, or is not known."""
+def find_service(inventory: Inventory, name: str) -> Document | None:
+    """Return the named Service, or None if it does not exist or was not read."""
     return next((s for s in inventory.services.value or () if get_text(s, "metadata", "name") == name), None)
 
 
-def selects(service: Document, pods: Iterable[Pod]) -> tuple[Pod, ...]:
-    """Those of the pods that the Service leads to by its selector."""
-    wanted = get_mapping(service, "spec", "selector").items()
-    return tuple(pod for pod in pods if wanted and all(pod.labels.get(key) == value for key, value in wanted))
+def list_selected_pods(service: Document, pods: Iterable[Pod]) -> tuple[Pod, ...]:
+    """Return the pods that the Service's selector matches."""
+    selector = get_mapping(service, "spec", "selector").items()
+    return tuple(pod for pod in pods if selector and all(pod.labels.get(key) == value for key, value in selector))
 
 
 def is_headless(service: Document) -> bool:
     return get_text(service, "spec", "clusterIP") == "None"
 
 
-def addresses(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
-    """The pod's own, of every family."""
-    told = get_objects(inventory.pod_documents.get(pod.name, {}), "status", "podIPs")
-    return tuple(dict.fromkeys(ip for ip in (pod.ip, *(get_text(one, "ip") for one in told)) if ip))
+def list_pod_ips(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
+    """Return the pod's addresses of all IP families."""
+    entries = get_objects(inventory.pod_documents.get(pod.name, {}), "status", "podIPs")
+    return tuple(dict.fromkeys(ip for ip in (pod.ip, *(get_text(entry, "ip") for entry in entries)) if ip))
 
 
-def reached_at(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
-    """Its addresses, and those of Services that lead to this pod alone."""
-    alone = [s for s in inventory.services.value or () if selects(s, inventory.pods) == (pod,) and not is_headless(s)]
-    found = [ip for service in alone for ip in (get_text(service, "spec", "clusterIP"), *_more(service)) if ip]
-    return tuple(dict.fromkeys((*addresses(inventory, pod), *found)))
+def list_reachable_ips(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
+    """Return the pod's addresses, and those of the Services that select only this pod."""
+    dedicated = [
+        s
+        for s in inventory.services.value or ()
+        if list_selected_pods(s, inventory.pods) == (pod,) and not is_headless(s)
+    ]
+    service_ips = [
+        ip for service in dedicated for ip in (get_text(service, "spec", "clusterIP"), *_get_cluster_ips(service)) if ip
+    ]
+    return tuple(dict.fromkeys((*list_pod_ips(inventory, pod), *service_ips)))
 
 
-def _more(service: Document) -> tuple[str, ...]:
+def _get_cluster_ips(service: Document) -> tuple[str, ...]:
     return get_strings(service, "spec", "clusterIPs")
 
 
-def looked_up(inventory: Inventory, host: str) -> frozenset[str]:
-    """The addresses that this name has in the members' containers, as far as it was asked for."""
-    told = (inside.output(f"resolve {host}").value or "" for inside in inventory.inside.values())
-    return frozenset(canonical(line.split()[0]) for found in told for line in found.splitlines() if line.strip())
+def get_resolved_ips(inventory: Inventory, host: str) -> frozenset[str]:
+    """Return the addresses to which this name resolved in the members' containers, if it was looked up."""
+    outputs = (inspection.get_output(f"resolve {host}").value or "" for inspection in inventory.inspections.values())
+    return frozenset(
+        normalize_host(line.split()[0]) for output in outputs for line in output.splitlines() if line.strip()
+    )
 
 
-def leads_to(inventory: Inventory, host: str, pod: Pod) -> bool | None:
-    """Whether the server behind this host of a server line is that of the pod. None: it is not known from here."""
-    places = {canonical(ip) for ip in reached_at(inventory, pod)}
-    if is_address(host):
-        return canonical(host) in places
-    if looked_up(inventory, host) & places:
+def resolves_to(inventory: Inventory, host: str, pod: Pod) -> bool | None:
+    """Return whether this host from a server line leads to the pod, or None if that cannot be determined."""
+    pod_ips = {normalize_host(ip) for ip in list_reachable_ips(inventory, pod)}
+    if is_ip_address(host):
+        return normalize_host(host) in pod_ips
+    if get_resolved_ips(inventory, host) & pod_ips:
         return True
-    way = way_of(inventory, host)
-    if way is None:
+    route = parse_route(inventory, host)
+    if route is None:
         return None
-    if way.pod:
-        named = get_text(inventory.pod_documents.get(pod.name), "spec", "hostname") or pod.name
-        return way == Way(subdomain(inventory, pod), named)
-    service = service_named(inventory, way.service)
+    if route.hostname:
+        hostname = get_text(inventory.pod_documents.get(pod.name), "spec", "hostname") or pod.name
+        return route == DnsRoute(get_subdomain(inventory, pod), hostname)
+    service = find_service(inventory, route.service)
     if service is None:
         return None if inventory.services.value is None else False
-    return pod in selects(service, inventory.pods)
+    return pod in list_selected_pods(service, inventory.pods)
 
 
-def leads_nowhere(inventory: Inventory, host: str) -> bool:
-    """It is a Service of one server, whose selector finds no pod."""
-    way = way_of(inventory, host)
-    service = service_named(inventory, way.service) if way is not None and not way.pod else None
-    if service is None or inventory.slices.value is None or not get_mapping(service, "spec", "selector"):
+def is_service_without_endpoints(inventory: Inventory, host: str) -> bool:
+    """Return whether the host names a single server's Service whose selector matches no pod."""
+    route = parse_route(inventory, host)
+    service = find_service(inventory, route.service) if route is not None and not route.hostname else None
+    if service is None or inventory.endpoint_slices.value is None or not get_mapping(service, "spec", "selector"):
         return False
     name = get_text(service, "metadata", "name")
-    mine = [
-        s for s in inventory.slices.value if get_text(s, "metadata", "labels", "kubernetes.io/service-name") == name
+    endpoint_slices = [
+        s
+        for s in inventory.endpoint_slices.value
+        if get_text(s, "metadata", "labels", "kubernetes.io/service-name") == name
     ]
-    return not any(get_objects(each, "endpoints") for each in mine)
+    return not any(get_objects(endpoint_slice, "endpoints") for endpoint_slice in endpoint_slices)

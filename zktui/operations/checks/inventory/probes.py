@@ -1,8 +1,8 @@
-"""What a probe of a ZooKeeper container really tests, read from its command and the script behind it.
+"""Determine what a ZooKeeper container's probe really tests, from its command and the script behind it.
 
-Sources: core/v1 Probe; Kubernetes' tutorial, whose `zookeeper-ready` asks `ruok`; ZooKeeper's Administrator's Guide: a
-server that is up answers `ruok` with imok whether it serves or not, and `srvr` has a Mode only while it serves. What
-is not known is said to be unknown.
+Sources: core/v1 Probe, the Kubernetes tutorial, whose `zookeeper-ready` sends `ruok`, and the ZooKeeper Administrator's
+Guide. A running server replies imok to `ruok` whether or not it is serving, and `srvr` has a Mode only while it is
+serving. Anything that is not recognized is reported as unknown.
 """
 
 from __future__ import annotations
@@ -15,27 +15,33 @@ from msgspec import Struct
 
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_strings, get_text
 
-_TUTORIAL = re.compile(r"\bzookeeper-ready\s+\d+$")
-"""The tutorial's script, in its image's /usr/bin; it takes the port and nothing else."""
+_TUTORIAL_PROBE_PATTERN = re.compile(r"\bzookeeper-ready\s+\d+$")
+"""Matches the tutorial's script, which is in its image's /usr/bin and takes only the port."""
 
-_STATUS_WORD = re.compile(r"\b(?:srvr|stat|mntr)\b")
-_TELLS_MODE = re.compile(r"\bMode\b|zk_server_state")
-_STATUS_SCRIPT = re.compile(r"zkServer\.sh\s+(?:\S+\s+)*status\b")
-_RUOK = re.compile(r"\bruok\b")
-_WHEN_ASKED = re.compile(r"=\s*[\"']?serving[\"']?\s*\]")
-_ECHOED = re.compile(r"\becho\s+(?!-n\b)[\"']?(?:ruok|srvr|stat|mntr|conf|isro)[\"']?\s*\|\s*(?:nc|ncat|netcat)\b")
-"""A question that ends with a newline, which ZooKeeper does not read: when it closes, that resets the connection, and
-an nc that sees the error (OpenBSD's) drops the answer. On a loaded Kubernetes 1.37 27 of 400 such questions had none,
-of 400 without the newline every one."""
-_PORT = re.compile(r"\bnc\s+(?:-\w+\s+)*-\w*z|/dev/tcp/")
-_PROGRAM = re.compile(r"(?:^|\s)(?P<path>/\S+)")
+_STATUS_WORD_PATTERN = re.compile(r"\b(?:srvr|stat|mntr)\b")
+_MODE_PATTERN = re.compile(r"\bMode\b|zk_server_state")
+_STATUS_SCRIPT_PATTERN = re.compile(r"zkServer\.sh\s+(?:\S+\s+)*status\b")
+_RUOK_PATTERN = re.compile(r"\bruok\b")
+_SERVING_ARGUMENT_PATTERN = re.compile(r"=\s*[\"']?serving[\"']?\s*\]")
+_ECHO_TO_NC_PATTERN = re.compile(
+    r"\becho\s+(?!-n\b)[\"']?(?:ruok|srvr|stat|mntr|conf|isro)[\"']?\s*\|\s*(?:nc|ncat|netcat)\b"
+)
+"""Matches a four-letter word that is sent with a trailing newline.
+
+ZooKeeper does not read the newline, so its close resets the connection, and an nc that sees the error (OpenBSD's) drops
+the reply. On a loaded Kubernetes 1.37, 27 of 400 such queries got no reply, against 0 of 400 without the newline.
+"""
+_PORT_TEST_PATTERN = re.compile(r"\bnc\s+(?:-\w+\s+)*-\w*z|/dev/tcp/")
+_ABSOLUTE_PATH_PATTERN = re.compile(r"(?:^|\s)(?P<path>/\S+)")
 
 
-SERVING = "serving"
-"""What the script of zktui's manifest is told to ask for more than an answer."""
+SERVING_ARGUMENT = "serving"
+"""The argument that makes the script in zktui's manifest test for serving instead of any reply."""
 
 
-class Asks(enum.StrEnum):
+class ProbeTarget(enum.StrEnum):
+    """The condition that a probe tests. The values are shown to the user."""
+
     NOTHING = "there is none"
     PORT = "that the port is open"
     ALIVE = "that the process answers, not that it serves"
@@ -43,75 +49,82 @@ class Asks(enum.StrEnum):
     UNKNOWN = "what it tests is not known"
 
 
-class Probe(Struct, frozen=True):
-    asks: Asks
+class ContainerProbe(Struct, frozen=True):
+    target: ProbeTarget
     command: str
-    """In one line, as it stands in the specification; empty where there is none."""
-    delay: int = 0
+    """The probe's handler on one line, as in the pod spec, or "" if there is no probe."""
+    initial_delay: int = 0
     period: int = 10
-    failures: int = 3
-    echoed: bool = False
-    """It asks by `echo WORD | nc`, which can lose the answer."""
+    failure_threshold: int = 3
+    uses_echo: bool = False
+    """Whether the probe uses `echo WORD | nc`, which can lose the reply."""
 
     @property
-    def patience(self) -> int:
-        """Seconds from the container's start until it fails for good."""
-        return self.delay + self.period * self.failures
+    def seconds_until_failure(self) -> int:
+        """The time from the container's start until a probe that never succeeds reaches its failure threshold."""
+        return self.initial_delay + self.period * self.failure_threshold
 
 
-def probe_of(container: Document, which: str, scripts: Mapping[str, str]) -> Probe:
-    """The container's `livenessProbe`, `readinessProbe` or `startupProbe`. `scripts`: path to text, as far as known."""
-    probe = get_mapping(container, which)
+def parse_probe(container: Document, probe_field: str, scripts: Mapping[str, str]) -> ContainerProbe:
+    """Parse the container's `livenessProbe`, `readinessProbe` or `startupProbe`.
+
+    `scripts` maps the paths of the scripts that could be read to their text.
+    """
+    probe = get_mapping(container, probe_field)
     if not probe:
-        return Probe(Asks.NOTHING, "")
+        return ContainerProbe(ProbeTarget.NOTHING, "")
     delay, period, failures = (get_int(probe, k) for k in ("initialDelaySeconds", "periodSeconds", "failureThreshold"))
-    asks, command = _judged(probe, scripts)
-    return Probe(asks, command, delay or 0, period or 10, failures or 3, _echoes(command, scripts))
+    target, command = _classify_handler(probe, scripts)
+    return ContainerProbe(target, command, delay or 0, period or 10, failures or 3, _uses_echo(command, scripts))
 
 
-def script_of(container: Document, which: str) -> str:
-    """The absolute path of the program that a probe's command starts, as far as it names one."""
-    command = " ".join(get_strings(container, which, "exec", "command"))
-    found = [m["path"] for m in _PROGRAM.finditer(command) if not m["path"].startswith(("/bin/", "/dev/"))]
-    return found[0] if found else ""
+def find_script_path(container: Document, probe_field: str) -> str:
+    """Return the absolute path of the program that a probe's command runs, or "" if it names none."""
+    command = " ".join(get_strings(container, probe_field, "exec", "command"))
+    paths = [
+        m["path"] for m in _ABSOLUTE_PATH_PATTERN.finditer(command) if not m["path"].startswith(("/bin/", "/dev/"))
+    ]
+    return paths[0] if paths else ""
 
 
-def takes_serving(script: str) -> bool:
-    """It is the script of zktui's manifest, or one like it: it asks for serving where it is told to."""
-    return _WHEN_ASKED.search(script) is not None
+def accepts_serving_argument(script: str) -> bool:
+    """Return whether the script tests for serving on request, like the one in zktui's manifest."""
+    return _SERVING_ARGUMENT_PATTERN.search(script) is not None
 
 
-def _echoes(command: str, scripts: Mapping[str, str]) -> bool:
-    script = _script(command, scripts)
-    by_tutorial = _TUTORIAL.search(command) is not None and not script
-    return by_tutorial or any(_ECHOED.search(words) is not None for words in (command, script))
+def _uses_echo(command: str, scripts: Mapping[str, str]) -> bool:
+    script = _find_script(command, scripts)
+    is_tutorial_script = _TUTORIAL_PROBE_PATTERN.search(command) is not None and not script
+    return is_tutorial_script or any(_ECHO_TO_NC_PATTERN.search(source) is not None for source in (command, script))
 
 
-def _script(command: str, scripts: Mapping[str, str]) -> str:
+def _find_script(command: str, scripts: Mapping[str, str]) -> str:
     return next((scripts[path] for path in scripts if path in command.split()), "")
 
 
-def _judged(probe: Document, scripts: Mapping[str, str]) -> tuple[Asks, str]:
+def _classify_handler(probe: Document, scripts: Mapping[str, str]) -> tuple[ProbeTarget, str]:
     if command := get_strings(probe, "exec", "command"):
-        return _of_command(" ".join(command), scripts), " ".join(command)
+        return _classify_command(" ".join(command), scripts), " ".join(command)
     if get_mapping(probe, "tcpSocket"):
-        return Asks.PORT, f"tcpSocket {get_text(probe, 'tcpSocket', 'port')}"
+        return ProbeTarget.PORT, f"tcpSocket {get_text(probe, 'tcpSocket', 'port')}"
     if get_mapping(probe, "httpGet"):
         path = get_text(probe, "httpGet", "path")
-        # What AdminServer's other commands answer while it does not serve differs between versions.
-        return Asks.ALIVE if path.rstrip("/").endswith("/ruok") else Asks.UNKNOWN, f"httpGet {path}"
-    return Asks.UNKNOWN, ", ".join(sorted(probe))
+        # The responses to AdminServer's other commands on a server that is not serving differ between versions.
+        return ProbeTarget.ALIVE if path.rstrip("/").endswith("/ruok") else ProbeTarget.UNKNOWN, f"httpGet {path}"
+    return ProbeTarget.UNKNOWN, ", ".join(sorted(probe))
 
 
-def _of_command(command: str, scripts: Mapping[str, str]) -> Asks:
-    script = _script(command, scripts)
-    if takes_serving(script):
-        return Asks.SERVING if SERVING in command.split() else Asks.ALIVE
-    for words in (command, script):
-        if _STATUS_SCRIPT.search(words) or (_STATUS_WORD.search(words) and _TELLS_MODE.search(words)):
-            return Asks.SERVING
-        if _RUOK.search(words) or _STATUS_WORD.search(words):
-            return Asks.ALIVE
-        if _PORT.search(words):
-            return Asks.PORT
-    return Asks.ALIVE if _TUTORIAL.search(command) and not script else Asks.UNKNOWN
+def _classify_command(command: str, scripts: Mapping[str, str]) -> ProbeTarget:
+    script = _find_script(command, scripts)
+    if accepts_serving_argument(script):
+        return ProbeTarget.SERVING if SERVING_ARGUMENT in command.split() else ProbeTarget.ALIVE
+    for source in (command, script):
+        if _STATUS_SCRIPT_PATTERN.search(source) or (
+            _STATUS_WORD_PATTERN.search(source) and _MODE_PATTERN.search(source)
+        ):
+            return ProbeTarget.SERVING
+        if _RUOK_PATTERN.search(source) or _STATUS_WORD_PATTERN.search(source):
+            return ProbeTarget.ALIVE
+        if _PORT_TEST_PATTERN.search(source):
+            return ProbeTarget.PORT
+    return ProbeTarget.ALIVE if _TUTORIAL_PROBE_PATTERN.search(command) and not script else ProbeTarget.UNKNOWN

@@ -1,12 +1,12 @@
-"""XML that somebody's container holds, read without what makes that dangerous."""
+"""Parse untrusted XML from a container safely."""
 
 from __future__ import annotations
 
 from xml.etree import ElementTree
 
 
-def parse(text: str) -> ElementTree.Element | None:
-    """None for what is no XML, and for what declares entities of its own: those can grow without end."""
+def parse_xml(text: str) -> ElementTree.Element | None:
+    """Parse the text. Return None if it is invalid, or has a DOCTYPE or entities, which can expand without limit."""
     if "<!DOCTYPE" in text or "<!ENTITY" in text:
         return None
     try:

@@ -1,8 +1,8 @@
-"""Chapter 6: is the configuration the same everywhere, and is it the one that runs?
+"""Chapter 6: check that the configuration is the same on all members, and that it is the one in effect.
 
-Sources: Kubernetes' tutorial "Configuring the ensemble" (the start script's flags become zoo.cfg); ZooKeeper's
-Administrator's Guide (`conf`, dynamic configuration). ZooKeeper reads zoo.cfg only when it starts, so that a file and
-its server may differ.
+Sources: "Configuring the ensemble" in the Kubernetes tutorial (the start script's flags become zoo.cfg), and the
+ZooKeeper Administrator's Guide (`conf`, dynamic configuration). ZooKeeper reads zoo.cfg only at startup, so a file and
+its running server can differ.
 """
 
 from __future__ import annotations
@@ -12,16 +12,16 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 
-from zktui.operations.checks.inventory.hbase import SITE
-from zktui.operations.checks.inventory.model import Inventory, Known
-from zktui.operations.checks.model import Chapter, Check, Evidence, Result
-from zktui.operations.checks.rules.fixes import owners_of
+from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE
+from zktui.operations.checks.inventory.model import Inventory, Lookup
+from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
+from zktui.operations.checks.rules.fixes import format_owners
 
-_FLAG = re.compile(r"--(?P<key>[a-z0-9_]+)=(?P<value>\S*)")
-_LINE = re.compile(r"^\s*(?P<key>[A-Za-z0-9][\w.]*)\s*=[ \t]*(?P<value>.*?)\s*$", re.MULTILINE)
-_SERVER = re.compile(r"server\.(?P<id>\d+)$")
+_FLAG_PATTERN = re.compile(r"--(?P<key>[a-z0-9_]+)=(?P<value>\S*)")
+_SETTING_PATTERN = re.compile(r"^\s*(?P<key>[A-Za-z0-9][\w.]*)\s*=[ \t]*(?P<value>.*?)\s*$", re.MULTILINE)
+_SERVER_KEY_PATTERN = re.compile(r"server\.(?P<id>\d+)$")
 
-OWN = frozenset(
+PER_MEMBER_KEYS = frozenset(
     {
         "serverId",
         "peerType",
@@ -33,9 +33,9 @@ OWN = frozenset(
         "version",
     }
 )
-"""Keys whose value is each member's own: not drift. (The dynamic file's name ends in its version.)"""
+"""The keys that differ between members without being drift. The dynamic file's name ends in its version."""
 
-WRITTEN = {
+CONFIG_KEY_BY_FLAG = {
     "client_port": "clientPort",
     "data_dir": "dataDir",
     "data_log_dir": "dataLogDir",
@@ -46,9 +46,9 @@ WRITTEN = {
     "min_session_timeout": "minSessionTimeout",
     "max_session_timeout": "maxSessionTimeout",
 }
-"""The start script's flags and what each becomes in zoo.cfg. Purging is chapter 5's."""
+"""The zoo.cfg key for each flag of the start script. Chapter 5 checks the purge settings."""
 
-IN_EFFECT = (
+COMPARABLE_KEYS = (
     "clientPort",
     "tickTime",
     "initLimit",
@@ -57,318 +57,353 @@ IN_EFFECT = (
     "minSessionTimeout",
     "maxSessionTimeout",
 )
-"""Keys that a zoo.cfg and the word `conf` spell alike."""
+"""The keys that have the same name in zoo.cfg and in the reply to `conf`."""
 
-Settings = Mapping[str, str]
-
-
-def configuration(inventory: Inventory) -> Iterable[Check]:
-    yield _flags(inventory)
-    yield _files(inventory)
-    yield _dynamic(inventory)
-    yield _written(inventory)
-    yield _running(inventory)
-    yield _in_effect(inventory)
+ConfigValues = Mapping[str, str]
 
 
-def settings_in(text: str) -> Settings:
-    """key=value lines of a zoo.cfg, a dynamic file or a reply to `conf`; server lines in one spelling."""
-    found = {m["key"]: m["value"] for m in _LINE.finditer(text)}
-    return {key: _server(value) if _SERVER.match(key) else value for key, value in found.items()}
+def check_configuration(inventory: Inventory) -> Iterable[Check]:
+    yield _check_command(inventory)
+    yield _check_zoo_cfg(inventory)
+    yield _check_dynamic_file(inventory)
+    yield _check_flags(inventory)
+    yield _check_running_servers(inventory)
+    yield _check_in_effect(inventory)
 
 
-def _server(value: str) -> str:
-    """Without the client's part, and without the role that is meant where none is named."""
+def parse_settings(text: str) -> ConfigValues:
+    """Parse the key=value lines of a zoo.cfg, a dynamic file or a reply to `conf`, and normalize the server lines."""
+    settings = {m["key"]: m["value"] for m in _SETTING_PATTERN.finditer(text)}
+    return {
+        key: _normalize_server_line(value) if _SERVER_KEY_PATTERN.match(key) else value
+        for key, value in settings.items()
+    }
+
+
+def _normalize_server_line(value: str) -> str:
+    """Strip the client address and the default role from a server line."""
     return value.partition(";")[0].strip().removesuffix(":participant")
 
 
-def flags_in(command: Iterable[str]) -> Settings:
-    return {m["key"]: m["value"] for m in _FLAG.finditer(" ".join(command))}
+def parse_flags(command: Iterable[str]) -> ConfigValues:
+    return {m["key"]: m["value"] for m in _FLAG_PATTERN.finditer(" ".join(command))}
 
 
-def drift(found: Mapping[str, Settings]) -> dict[str, dict[str, str]]:
-    """Member to the keys in which it differs from most, each with a phrase. Where no value is most members' own, all
-    that have it differ. A server's own line may name 0.0.0.0, since it is where that server listens."""
-    differing: dict[str, dict[str, str]] = {member: {} for member in found}
-    for key in sorted({key for settings in found.values() for key in settings} - OWN):
-        values = {member: settings.get(key, "") for member, settings in found.items()}
-        if _SERVER.match(key):
+def find_drift(by_member: Mapping[str, ConfigValues]) -> dict[str, dict[str, str]]:
+    """Return, for each member, the keys in which it differs from the most common value, each with a description.
+
+    If no value is the most common, all members differ. A server's own line may contain 0.0.0.0, because that is its
+    listen address.
+    """
+    differing: dict[str, dict[str, str]] = {member: {} for member in by_member}
+    for key in sorted({key for settings in by_member.values() for key in settings} - PER_MEMBER_KEYS):
+        values = {member: settings.get(key, "") for member, settings in by_member.items()}
+        if _SERVER_KEY_PATTERN.match(key):
             values = {m: v for m, v in values.items() if not v.startswith("0.0.0.0:")}
-        counted = Counter(values.values()).most_common(2)
-        if len(counted) < 2:
+        most_common = Counter(values.values()).most_common(2)
+        if len(most_common) < 2:
             continue
-        usual = counted[0][0] if counted[0][1] > counted[1][1] else None
+        common = most_common[0][0] if most_common[0][1] > most_common[1][1] else None
         for member, value in values.items():
-            if value != usual:
-                differing[member][key] = _phrase(key, value, usual)
+            if value != common:
+                differing[member][key] = _describe_difference(key, value, common)
     return differing
 
 
-def _phrase(key: str, value: str, usual: str | None) -> str:
-    """Variables and passwords without what they hold."""
+def _describe_difference(key: str, value: str, common: str | None) -> str:
+    """Describe how a value differs, without revealing environment variables and passwords."""
     if key.startswith("$") or "password" in key.lower():
         return f"{key} is not as the others have it"
-    others = "the others disagree too" if usual is None else f"the others have {usual or 'none'}"
+    others = "the others disagree too" if common is None else f"the others have {common or 'none'}"
     return f"{key} is {value or 'not set'}, {others}"
 
 
-def _compared(inventory: Inventory, told: Mapping[str, Known[Settings]], what: str) -> Iterator[Evidence]:
-    """Drift as evidence. A rolling update changes one member after another: meanwhile it is no fault."""
-    read = {member: known.value for member, known in told.items() if known.value is not None}
-    differing = drift(read)
-    # A member alone has nobody to differ from, and says nothing of those that could not be read.
-    bad = Result.WARN if inventory.ensemble.statefulset.is_updating else Result.FAIL
-    for member, known in told.items():
-        if known.value is None:
-            yield Evidence(member, Result.UNKNOWN, known.why)
-        elif not any(settings for settings in read.values()):
-            yield Evidence(member, Result.UNKNOWN, f"no {what} in it: it was not understood")
+def _compare_members(
+    inventory: Inventory, lookups: Mapping[str, Lookup[ConfigValues]], noun: str
+) -> Iterator[CheckEvidence]:
+    """Yield evidence of drift. It is only a warning during a rolling update, which changes one member at a time."""
+    by_member = {member: lookup.value for member, lookup in lookups.items() if lookup.value is not None}
+    differing = find_drift(by_member)
+    # A single readable member has nothing to differ from, and proves nothing about the unreadable ones.
+    drift_result = CheckResult.WARN if inventory.ensemble.statefulset.is_updating else CheckResult.FAIL
+    for member, lookup in lookups.items():
+        if lookup.value is None:
+            yield CheckEvidence(member, CheckResult.UNKNOWN, lookup.reason)
+        elif not any(settings for settings in by_member.values()):
+            yield CheckEvidence(member, CheckResult.UNKNOWN, f"no {noun} in it: it was not understood")
         elif differing[member]:
-            yield Evidence(member, bad, "; ".join(differing[member].values()))
-        elif len(read) == 1 < len(told):
-            yield Evidence(member, Result.UNKNOWN, f"{len(known.value)} {what}; no other member's could be read")
-        elif len(read) < len(told):
-            yield Evidence(member, Result.PASS, f"{len(known.value)} {what}, the same as those that could be read")
+            yield CheckEvidence(member, drift_result, "; ".join(differing[member].values()))
+        elif len(by_member) == 1 < len(lookups):
+            yield CheckEvidence(
+                member, CheckResult.UNKNOWN, f"{len(lookup.value)} {noun}; no other member's could be read"
+            )
+        elif len(by_member) < len(lookups):
+            yield CheckEvidence(
+                member, CheckResult.PASS, f"{len(lookup.value)} {noun}, the same as those that could be read"
+            )
         else:
-            yield Evidence(member, Result.PASS, f"{len(known.value)} {what}, the same as the others'")
+            yield CheckEvidence(member, CheckResult.PASS, f"{len(lookup.value)} {noun}, the same as the others'")
 
 
-OWN_IDS = ("ZOO_MY_ID", "ZOO_SERVER_ID", "ZOOKEEPER_SERVER_ID", "MYID_OFFSET")
-"""Variables that tell a server which one it is: where each has an owner of its own, each has another value."""
-_EACH_SERVER = re.compile(r"server\.(?P<id>\d+)=(?P<value>\S+)")
+SERVER_ID_VARIABLES = ("ZOO_MY_ID", "ZOO_SERVER_ID", "ZOOKEEPER_SERVER_ID", "MYID_OFFSET")
+"""The variables that set a server's id. They differ between members that have separate owners."""
+_SERVER_LINE_PATTERN = re.compile(r"server\.(?P<id>\d+)=(?P<value>\S+)")
 
 
-def _variables(env: Iterable[tuple[str, str]]) -> Settings:
-    """One that lists the servers is compared line by line: a server's own may name 0.0.0.0."""
-    found: dict[str, str] = {}
+def _parse_env(env: Iterable[tuple[str, str]]) -> ConfigValues:
+    """Return the environment as settings. A server list is split into lines, because a server's own may be 0.0.0.0."""
+    settings: dict[str, str] = {}
     for name, value in env:
-        lines = {f"server.{m['id']}": _server(m["value"]) for m in _EACH_SERVER.finditer(value)}
-        if name == "ZOOKEEPER_SERVERS":  # Confluent's, in the order of their ids
+        lines = {f"server.{m['id']}": _normalize_server_line(m["value"]) for m in _SERVER_LINE_PATTERN.finditer(value)}
+        if name == "ZOOKEEPER_SERVERS":  # Confluent's list, ordered by server id
             lines = {f"server.{n}": line.strip() for n, line in enumerate(value.split(";"), 1) if line.strip()}
-        found.update(lines or ({} if name in OWN_IDS else {f"${name}": value}))
-    return found
+        settings.update(lines or ({} if name in SERVER_ID_VARIABLES else {f"${name}": value}))
+    return settings
 
 
-def _flags(inventory: Inventory) -> Check:
-    told: dict[str, Known[Settings]] = {}
+def _check_command(inventory: Inventory) -> Check:
+    lookups: dict[str, Lookup[ConfigValues]] = {}
     for pod in inventory.pods:
-        container = inventory.ensemble.get_owner_group(pod).container
-        own = next((c for c in pod.spec.containers if c.name == container), None)
-        told[pod.name] = (
-            Known(
-                {**flags_in(own.command), **_variables(own.env), "image": own.image},
+        container_name = inventory.ensemble.get_owner_group(pod).container
+        container = next((c for c in pod.spec.containers if c.name == container_name), None)
+        lookups[pod.name] = (
+            Lookup(
+                {**parse_flags(container.command), **_parse_env(container.env), "image": container.image},
                 "",
             )
-            if own is not None
-            else Known(None, f"it has no container {container}")
+            if container is not None
+            else Lookup(None, f"it has no container {container_name}")
         )
     return Check(
         "configuration.command",
         Chapter.CONFIGURATION,
         "Every member is started alike",
-        tuple(_compared(inventory, told, "flags and variables")),
+        tuple(_compare_members(inventory, lookups, "flags and variables")),
         "Members of two revisions: a rolling update that was paused, or that stopped at a member that is not ready. "
         "Its end makes them alike."
-        + f" Or {owners_of(inventory.ensemble.parts)} are set differently."
+        + f" Or {format_owners(inventory.ensemble.parts)} are set differently."
         * (len(inventory.ensemble.parts) > 1),
-        by_hand="kubectl get sts zk -o yaml",
+        manual_command="kubectl get sts zk -o yaml",
     )
 
 
-def _of_file(inventory: Inventory, name: str) -> dict[str, Known[Settings]]:
-    found: dict[str, Known[Settings]] = {}
+def _get_file_settings(inventory: Inventory, name: str) -> dict[str, Lookup[ConfigValues]]:
+    lookups: dict[str, Lookup[ConfigValues]] = {}
     for pod in inventory.pods:
-        told = inventory.in_pod(pod.name).output(name)
-        found[pod.name] = Known(None, told.why) if told.value is None else Known(settings_in(told.value), "")
-    return found
+        output = inventory.get_inspection(pod.name).get_output(name)
+        lookups[pod.name] = (
+            Lookup(None, output.reason) if output.value is None else Lookup(parse_settings(output.value), "")
+        )
+    return lookups
 
 
-def _files(inventory: Inventory) -> Check:
+def _check_zoo_cfg(inventory: Inventory) -> Check:
     return Check(
         "configuration.zoo-cfg",
         Chapter.CONFIGURATION,
         "zoo.cfg is the same everywhere",
-        tuple(_compared(inventory, _of_file(inventory, "config"), "keys")),
+        tuple(_compare_members(inventory, _get_file_settings(inventory, "config"), "keys")),
         "Members that count ticks or votes differently lose each other. The file is made when a member starts: let the "
         "rolling update finish, or delete the pod that differs, after zktui's review of its node.",
-        by_hand="for i in 0 1 2; do kubectl exec zk-$i -- cat /opt/zookeeper/conf/zoo.cfg; done",
+        manual_command="for i in 0 1 2; do kubectl exec zk-$i -- cat /opt/zookeeper/conf/zoo.cfg; done",
     )
 
 
-def _of_hbase(inventory: Inventory) -> bool:
-    return all(inventory.in_pod(pod.name).places.config_file.endswith(SITE) for pod in inventory.pods)
+def _is_managed_by_hbase(inventory: Inventory) -> bool:
+    return all(inventory.get_inspection(pod.name).paths.config_file.endswith(HBASE_SITE_FILE) for pod in inventory.pods)
 
 
-def _dynamic(inventory: Inventory) -> Check:
-    told = _of_file(inventory, "dynamic")
-    absent = [m for m, known in told.items() if known.value is None and "No such file" in known.why]
+def _check_dynamic_file(inventory: Inventory) -> Check:
+    lookups = _get_file_settings(inventory, "dynamic")
+    absent = [m for m, lookup in lookups.items() if lookup.value is None and "No such file" in lookup.reason]
 
-    def seen() -> Iterator[Evidence]:
-        if told and len(absent) == len(told):
-            yield Evidence("", Result.PASS, "no member has one: the server lines are in zoo.cfg")
+    def iter_evidence() -> Iterator[CheckEvidence]:
+        if lookups and len(absent) == len(lookups):
+            yield CheckEvidence("", CheckResult.PASS, "no member has one: the server lines are in zoo.cfg")
             return
-        there = {m: known for m, known in told.items() if m not in absent}
-        yield from _compared(inventory, there, "keys")
-        others = any(known.value is not None for known in there.values())
+        present = {m: lookup for m, lookup in lookups.items() if m not in absent}
+        yield from _compare_members(inventory, present, "keys")
+        others_have_file = any(lookup.value is not None for lookup in present.values())
         for member in absent:
-            yield Evidence(member, Result.FAIL if others else Result.PASS, f"it has none{', and others do' * others}")
+            yield CheckEvidence(
+                member,
+                CheckResult.FAIL if others_have_file else CheckResult.PASS,
+                f"it has none{', and others do' * others_have_file}",
+            )
 
     return Check(
         "configuration.dynamic",
         Chapter.CONFIGURATION,
         "The dynamic file is the same everywhere",
-        tuple(seen()),
+        tuple(iter_evidence()),
         "A member that starts with an older list of servers asks those for votes until it learns of the newer one.",
-        by_hand="kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg.dynamic",
-        inapplicable="HBase's servers have their lines from hbase-site.xml" * bool(told and _of_hbase(inventory)),
+        manual_command="kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg.dynamic",
+        inapplicable_reason="HBase's servers have their lines from hbase-site.xml"
+        * bool(lookups and _is_managed_by_hbase(inventory)),
     )
 
 
-def _written(inventory: Inventory) -> Check:
-    """What the command asks for against what its script has written."""
+def _check_flags(inventory: Inventory) -> Check:
+    """Compare the command's flags with the zoo.cfg that its script wrote."""
 
-    def seen() -> Iterator[Evidence]:
+    def iter_evidence() -> Iterator[CheckEvidence]:
         for pod in inventory.pods:
             container = inventory.ensemble.get_owner_group(pod).container
-            told = inventory.in_pod(pod.name).output("config")
+            output = inventory.get_inspection(pod.name).get_output("config")
             commands = (c.command for c in pod.spec.containers if c.name == container)
-            wanted = {k: v for k, v in flags_in(next(commands, ())).items() if k in WRITTEN}
-            if told.value is None:
-                yield Evidence(pod.name, Result.UNKNOWN, told.why)
+            flags = {k: v for k, v in parse_flags(next(commands, ())).items() if k in CONFIG_KEY_BY_FLAG}
+            if output.value is None:
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, output.reason)
                 continue
-            written = settings_in(told.value)
-            wrong = [
-                f"--{flag}={value}, but {WRITTEN[flag]}={written.get(WRITTEN[flag], '')}"
-                for flag, value in wanted.items()
-                if written.get(WRITTEN[flag], "") != value
+            written = parse_settings(output.value)
+            mismatches = [
+                f"--{flag}={value}, but {CONFIG_KEY_BY_FLAG[flag]}={written.get(CONFIG_KEY_BY_FLAG[flag], '')}"
+                for flag, value in flags.items()
+                if written.get(CONFIG_KEY_BY_FLAG[flag], "") != value
             ]
-            if wrong:
-                yield Evidence(pod.name, Result.FAIL, "; ".join(wrong))
-            elif wanted:
-                yield Evidence(pod.name, Result.PASS, f"{len(wanted)} flags are in zoo.cfg as given")
+            if mismatches:
+                yield CheckEvidence(pod.name, CheckResult.FAIL, "; ".join(mismatches))
+            elif flags:
+                yield CheckEvidence(pod.name, CheckResult.PASS, f"{len(flags)} flags are in zoo.cfg as given")
             else:
-                yield Evidence(pod.name, Result.PASS, "its command has no flags that make a zoo.cfg")
+                yield CheckEvidence(pod.name, CheckResult.PASS, "its command has no flags that make a zoo.cfg")
 
     return Check(
         "configuration.flags",
         Chapter.CONFIGURATION,
         "The flags have reached zoo.cfg",
-        tuple(seen()),
+        tuple(iter_evidence()),
         "The start script of the image does not know the flag, or spells its key as ZooKeeper does not read it.",
-        by_hand="kubectl get sts zk -o yaml; kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg",
+        manual_command="kubectl get sts zk -o yaml; kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg",
     )
 
 
-class _Shut(enum.Enum):
-    """Why a server can't be asked by the word conf at all."""
+class _ConfBlocker(enum.Enum):
+    """The reason why a server cannot be queried with `conf` at all."""
 
-    WORD = enum.auto()
-    """It keeps the word to itself, as one of ZooKeeper 3.5 and later does that was not told otherwise."""
-    TLS = enum.auto()
-    """It has no port for words."""
-
-
-class _Said(Known[Settings], frozen=True):
-    """What a server says of itself."""
-
-    shut: _Shut | None = None
+    NOT_WHITELISTED = enum.auto()
+    """The command is not whitelisted, which is the default since ZooKeeper 3.5."""
+    TLS_ONLY = enum.auto()
+    """The server has no plaintext port for four-letter words."""
 
 
-def _said(inventory: Inventory) -> dict[str, _Said]:
-    """What each server says of itself. Its folders are left out: a file's place is compared in the file."""
-    found: dict[str, _Said] = {}
+class _ConfReply(Lookup[ConfigValues], frozen=True):
+    """The settings that a server reports in its reply to `conf`."""
+
+    blocker: _ConfBlocker | None = None
+
+
+def _parse_conf_replies(inventory: Inventory) -> dict[str, _ConfReply]:
+    """Return each server's reported settings, without its directories, which are compared in zoo.cfg instead."""
+    replies: dict[str, _ConfReply] = {}
     for pod in inventory.pods:
-        told = inventory.words.get((pod.name, "conf"), Known[str]())
+        reply = inventory.word_replies.get((pod.name, "conf"), Lookup[str]())
         report = inventory.reports.get(pod.uid)
-        if told.value is None and report is not None and report.tls_only:
-            found[pod.name] = _Said(None, report.note, shut=_Shut.TLS)
-        elif told.value is None:
-            closed = "not in the whitelist" in told.why  # the server's own words
-            found[pod.name] = _Said(None, told.why, shut=_Shut.WORD if closed else None)
+        if reply.value is None and report is not None and report.tls_only:
+            replies[pod.name] = _ConfReply(None, report.note, blocker=_ConfBlocker.TLS_ONLY)
+        elif reply.value is None:
+            is_blocked = "not in the whitelist" in reply.reason  # ZooKeeper's own message
+            replies[pod.name] = _ConfReply(
+                None, reply.reason, blocker=_ConfBlocker.NOT_WHITELISTED if is_blocked else None
+            )
         else:
-            said = {k: v for k, v in settings_in(told.value).items() if k not in ("dataDir", "dataLogDir")}
-            found[pod.name] = _Said(said, "") if said else _Said(None, _no_settings(told.value))
-    return found
+            settings = {k: v for k, v in parse_settings(reply.value).items() if k not in ("dataDir", "dataLogDir")}
+            replies[pod.name] = (
+                _ConfReply(settings, "") if settings else _ConfReply(None, _describe_empty_reply(reply.value))
+            )
+    return replies
 
 
-def _no_settings(reply: str) -> str:
-    """A server that does not serve answers every word but ruok with a sentence."""
-    first = next((line.strip() for line in reply.splitlines() if line.strip()), "")
-    return f"its reply to conf has no settings: {first or 'it is empty'}"
+def _describe_empty_reply(reply: str) -> str:
+    """Describe a reply without settings. A server that is not serving replies with a sentence, except to `ruok`."""
+    first_line = next((line.strip() for line in reply.splitlines() if line.strip()), "")
+    return f"its reply to conf has no settings: {first_line or 'it is empty'}"
 
 
-_OPEN = "zktui asks with the command conf: add it to 4lw.commands.whitelist (the manifest's --commands_whitelist)."
+_WHITELIST_ADVICE = (
+    "zktui asks with the command conf: add it to 4lw.commands.whitelist (the manifest's --commands_whitelist)."
+)
 
 
-_NO_WORDS = "These servers take no words, since clients are served by TLS only: their files are compared instead."
+_TLS_ONLY_ADVICE = (
+    "These servers take no words, since clients are served by TLS only: their files are compared instead."
+)
 
 
-def _by_file(said: _Said) -> str:
-    word = "can't be asked without TLS" if said.shut is _Shut.TLS else "is closed"
-    return f"conf {word}: by its zoo.cfg, which it read when it started"
+def _describe_file_fallback(reply: _ConfReply) -> str:
+    problem = "can't be asked without TLS" if reply.blocker is _ConfBlocker.TLS_ONLY else "is closed"
+    return f"conf {problem}: by its zoo.cfg, which it read when it started"
 
 
-def _how_to_ask(said: Mapping[str, _Said]) -> str:
-    """Empty where all tell it."""
-    shut = {known.shut for known in said.values()} - {None}
-    return "" if not shut else _NO_WORDS if shut == {_Shut.TLS} else _OPEN
+def _get_blocker_advice(replies: Mapping[str, _ConfReply]) -> str:
+    """Return the advice for servers that cannot be queried with `conf`, or "" if all can."""
+    blockers = {reply.blocker for reply in replies.values()} - {None}
+    return "" if not blockers else _TLS_ONLY_ADVICE if blockers == {_ConfBlocker.TLS_ONLY} else _WHITELIST_ADVICE
 
 
-def _running(inventory: Inventory) -> Check:
-    """What the servers say; of one that does not say, its file, and never more than a warning for it."""
-    said, files = _said(inventory), _of_file(inventory, "config")
-    closed = [member for member, known in said.items() if known.shut is not None]
-    if closed and len(closed) == len(said):
-        written = _compared(inventory, files, "keys")
-        told = ((e, Result.WARN if e.result is Result.PASS else e.result) for e in written)
-        found = tuple(Evidence(e.member, result, f"{_by_file(said[e.member])}: {e.text}") for e, result in told)
+def _check_running_servers(inventory: Inventory) -> Check:
+    """Compare the servers' reported settings. If none can be queried, compare their files, for a warning at best."""
+    replies, files = _parse_conf_replies(inventory), _get_file_settings(inventory, "config")
+    blocked = [member for member, reply in replies.items() if reply.blocker is not None]
+    if blocked and len(blocked) == len(replies):
+        file_evidence = _compare_members(inventory, files, "keys")
+        downgraded = ((e, CheckResult.WARN if e.result is CheckResult.PASS else e.result) for e in file_evidence)
+        evidence = tuple(
+            CheckEvidence(e.member, result, f"{_describe_file_fallback(replies[e.member])}: {e.text}")
+            for e, result in downgraded
+        )
     else:
-        found = tuple(_compared(inventory, said, "settings"))
+        evidence = tuple(_compare_members(inventory, replies, "settings"))
     return Check(
         "configuration.running",
         Chapter.CONFIGURATION,
         "The running servers agree",
-        found,
-        _how_to_ask(said)
-        if closed
+        evidence,
+        _get_blocker_advice(replies)
+        if blocked
         else "The members that differ read their configuration at another time: restart those, one by "
         "one, the leader last.",
-        by_hand="kubectl exec zk-0 -- sh -c 'printf conf | nc 127.0.0.1 2181'",
+        manual_command="kubectl exec zk-0 -- sh -c 'printf conf | nc 127.0.0.1 2181'",
     )
 
 
-def _in_effect(inventory: Inventory) -> Check:
-    """The file against the server that was started with it."""
-    said = _said(inventory)
+def _check_in_effect(inventory: Inventory) -> Check:
+    """Compare each zoo.cfg with the settings that its running server reports."""
+    replies = _parse_conf_replies(inventory)
 
-    def seen() -> Iterator[Evidence]:
-        for member, written in _of_file(inventory, "config").items():
-            running = said[member]
-            if written.value is not None and running.shut is not None:
-                words = f"{_by_file(running)}, {len(written.value)} keys; a change since then would not be seen"
-                yield Evidence(member, Result.WARN, words)
+    def iter_evidence() -> Iterator[CheckEvidence]:
+        for member, written in _get_file_settings(inventory, "config").items():
+            running = replies[member]
+            if written.value is not None and running.blocker is not None:
+                message = f"{_describe_file_fallback(running)}, {len(written.value)} keys; a change since then would not be seen"
+                yield CheckEvidence(member, CheckResult.WARN, message)
                 continue
             if written.value is None or running.value is None:
-                yield Evidence(member, Result.UNKNOWN, written.why or running.why)
+                yield CheckEvidence(member, CheckResult.UNKNOWN, written.reason or running.reason)
                 continue
-            both = [k for k in IN_EFFECT if k in written.value and k in running.value]
-            wrong = [
+            shared_keys = [k for k in COMPARABLE_KEYS if k in written.value and k in running.value]
+            mismatches = [
                 f"{key}={written.value[key]} in the file, {running.value[key]} in the server"
-                for key in both
+                for key in shared_keys
                 if written.value[key] != running.value[key]
             ]
-            if wrong:
-                yield Evidence(member, Result.WARN, "; ".join(wrong))
-            elif not both:
-                yield Evidence(member, Result.UNKNOWN, "no setting is in both its zoo.cfg and its reply to conf")
+            if mismatches:
+                yield CheckEvidence(member, CheckResult.WARN, "; ".join(mismatches))
+            elif not shared_keys:
+                yield CheckEvidence(
+                    member, CheckResult.UNKNOWN, "no setting is in both its zoo.cfg and its reply to conf"
+                )
             else:
-                yield Evidence(member, Result.PASS, f"{len(both)} settings are in effect as they are written")
+                yield CheckEvidence(
+                    member, CheckResult.PASS, f"{len(shared_keys)} settings are in effect as they are written"
+                )
 
-    found = tuple(seen())
+    evidence = tuple(iter_evidence())
     return Check(
         "configuration.in-effect",
         Chapter.CONFIGURATION,
         "What is written is what runs",
-        found,
-        _how_to_ask(said) or "A server reads its zoo.cfg when it starts: the change waits for its next start.",
+        evidence,
+        _get_blocker_advice(replies)
+        or "A server reads its zoo.cfg when it starts: the change waits for its next start.",
     )

@@ -1,43 +1,45 @@
-"""How a container ended last, and whether that is news."""
+"""Evaluate a container's last termination, and whether it is recent enough to report."""
 
 from __future__ import annotations
 
 from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_text
-from zktui.operations.checks.model import Evidence, Result
+from zktui.operations.checks.model import CheckEvidence, CheckResult
 from zktui.util.text import format_age, format_count, parse_timestamp
 
-RECENT = 3600.0
-"""Seconds for which an exit is news."""
-DAY = 86400.0
-_SIGNALS = {130: "SIGINT", 134: "SIGABRT", 137: "SIGKILL", 139: "SIGSEGV", 143: "SIGTERM"}
+RECENT_EXIT_SECONDS = 3600.0
+"""An exit causes a warning for this long."""
+RECENT_OOM_SECONDS = 86400.0
+_SIGNAL_BY_EXIT_CODE = {130: "SIGINT", 134: "SIGABRT", 137: "SIGKILL", 139: "SIGSEGV", 143: "SIGTERM"}
 
 
-def exit_of(member: str, status: Document, wall: float) -> Evidence:
+def evaluate_last_exit(member: str, status: Document, timestamp: float) -> CheckEvidence:
     restarts = get_int(status, "restartCount") or 0
-    now_ended = get_mapping(status, "state", "terminated")
-    last = now_ended or get_mapping(status, "lastState", "terminated")
+    terminated = get_mapping(status, "state", "terminated")
+    last_exit = terminated or get_mapping(status, "lastState", "terminated")
     waiting = get_text(status, "state", "waiting", "reason")
-    if not last:
+    if not last_exit:
         if waiting not in ("", "ContainerCreating", "PodInitializing"):
-            return Evidence(member, Result.FAIL, waiting)
+            return CheckEvidence(member, CheckResult.FAIL, waiting)
         if restarts:
-            return Evidence(member, Result.PASS, f"{format_count(restarts, 'restart')}, the last one long ago")
-        return Evidence(member, Result.PASS, "it has never ended")
-    ended = parse_timestamp(get_text(last, "finishedAt"))
-    age = wall - ended if ended is not None else 0.0
-    times = f"{format_count(restarts, 'restart')}, the last end" if restarts else "it has ended"
-    when = f" {format_age(age)} ago" if ended is not None else ""
-    words = f"{times}{when}: {exit_words(last)}"
-    if now_ended or waiting == "CrashLoopBackOff":
-        return Evidence(member, Result.FAIL, f"{waiting or 'it does not run'}; {words}")
-    if get_text(last, "reason") == "OOMKilled" and age < DAY:
-        return Evidence(member, Result.FAIL, words)
-    return Evidence(member, Result.WARN if age < RECENT else Result.PASS, words)
+            return CheckEvidence(
+                member, CheckResult.PASS, f"{format_count(restarts, 'restart')}, the last one long ago"
+            )
+        return CheckEvidence(member, CheckResult.PASS, "it has never ended")
+    finished_at = parse_timestamp(get_text(last_exit, "finishedAt"))
+    age = timestamp - finished_at if finished_at is not None else 0.0
+    prefix = f"{format_count(restarts, 'restart')}, the last end" if restarts else "it has ended"
+    when = f" {format_age(age)} ago" if finished_at is not None else ""
+    message = f"{prefix}{when}: {describe_termination(last_exit)}"
+    if terminated or waiting == "CrashLoopBackOff":
+        return CheckEvidence(member, CheckResult.FAIL, f"{waiting or 'it does not run'}; {message}")
+    if get_text(last_exit, "reason") == "OOMKilled" and age < RECENT_OOM_SECONDS:
+        return CheckEvidence(member, CheckResult.FAIL, message)
+    return CheckEvidence(member, CheckResult.WARN if age < RECENT_EXIT_SECONDS else CheckResult.PASS, message)
 
 
-def exit_words(ended: Document) -> str:
-    """A ContainerStateTerminated in a few words: `Error, exit code 143 (SIGTERM)`."""
-    code = get_int(ended, "exitCode")
-    named = f" ({_SIGNALS[code]})" if code in _SIGNALS else ""
-    said = get_text(ended, "message").strip().splitlines()
-    return f"{get_text(ended, 'reason') or 'ended'}, exit code {code}{named}{': ' + said[-1] if said else ''}"
+def describe_termination(terminated: Document) -> str:
+    """Describe a ContainerStateTerminated briefly, such as `Error, exit code 143 (SIGTERM)`."""
+    code = get_int(terminated, "exitCode")
+    signal_suffix = f" ({_SIGNAL_BY_EXIT_CODE[code]})" if code in _SIGNAL_BY_EXIT_CODE else ""
+    message_lines = get_text(terminated, "message").strip().splitlines()
+    return f"{get_text(terminated, 'reason') or 'ended'}, exit code {code}{signal_suffix}{': ' + message_lines[-1] if message_lines else ''}"

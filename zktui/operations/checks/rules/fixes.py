@@ -1,7 +1,7 @@
-"""Who makes the members' pods, and so where a setting of theirs is changed: each StatefulSet, each Deployment, or the
-resource of an operator, which would undo a patch of what it makes.
+"""Build the kubectl commands and the advice that fix a failed check.
 
-The kubectl lines by which a fault of an object is repaired.
+Where a pod setting is changed depends on the pods' owner: each StatefulSet, each Deployment, or an operator's custom
+resource. An operator would revert a patch to the objects that it manages.
 """
 
 from __future__ import annotations
@@ -18,32 +18,35 @@ from zktui.core.kube.owners import BARE_POD_KIND
 from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory
-from zktui.operations.checks.model import Check, Result
+from zktui.operations.checks.model import Check, CheckResult
 from zktui.util.text import join_names
 
 
-def patch(namespace: str, kind: str, name: str, change: Document) -> str:
-    """The line that patches this object with this change."""
+def build_patch_command(namespace: str, kind: str, name: str, change: Document) -> str:
+    """Return the kubectl command that applies this patch to the object."""
     return command_hints.format_kubectl(
         "patch", kind, name, "-p", json.dumps(change, separators=(",", ":")), namespace=namespace
     )
 
 
-def patch_template(crew: Ensemble, spec: Document) -> str:
-    """The line that gives the crew's pods this specification: it replaces them."""
-    kind, _, name = crew.owner_names[0].partition("/")
-    return patch(crew.namespace, kind, name, {"spec": {"template": {"spec": spec}}})
+def build_template_patch_command(group: Ensemble, spec: Document) -> str:
+    """Return the command that patches the group's pod template with this spec, which replaces its pods."""
+    kind, _, name = group.owner_names[0].partition("/")
+    return build_patch_command(group.namespace, kind, name, {"spec": {"template": {"spec": spec}}})
 
 
-PATCHED = ("StatefulSet", "Deployment", "ReplicaSet", "DaemonSet")
-"""Kinds whose template kubectl patches. A Rollout is a custom resource: its lists would be replaced as a whole."""
-NAMES_CHANGE = ("Deployment", "ReplicaSet", "Rollout", "DaemonSet", "Job")
-"""Kinds whose pods have another name each time."""
-_MANAGED, _INSTANCE = "app.kubernetes.io/managed-by", "app.kubernetes.io/instance"
-_GROUP_KIND = re.compile(r"[a-z0-9-]+(?:\.[a-z0-9-]+)+_(?P<kind>[a-z]+)")
-"""As Stackable's operators label what they make: zookeeper.stackable.tech_zookeepercluster."""
+PATCHABLE_KINDS = ("StatefulSet", "Deployment", "ReplicaSet", "DaemonSet")
+"""The kinds whose template kubectl can patch.
 
-FIELDS = {
+A Rollout is not among them: it is a custom resource, so a patch would replace its lists whole.
+"""
+RANDOM_NAME_KINDS = ("Deployment", "ReplicaSet", "Rollout", "DaemonSet", "Job")
+"""The kinds whose pods get a new name each time they are created."""
+_MANAGED_BY_LABEL, _INSTANCE_LABEL = "app.kubernetes.io/managed-by", "app.kubernetes.io/instance"
+_GROUP_KIND_PATTERN = re.compile(r"[a-z0-9-]+(?:\.[a-z0-9-]+)+_(?P<kind>[a-z]+)")
+"""Matches the managed-by label of Stackable's operators, such as zookeeper.stackable.tech_zookeepercluster."""
+
+OPERATOR_FIELDS = {
     "kafka": {
         "budget": "spec.zookeeper.template.podDisruptionBudget",
         "config": "spec.zookeeper.config",
@@ -66,122 +69,137 @@ FIELDS = {
         "user": "spec.servers.podOverrides",
     },
 }
-"""Where Strimzi's and Stackable's resources have each subject."""
+"""The field for each subject in Strimzi's and Stackable's custom resources."""
 
 
-class Operator(NamedTuple):
-    """The resource from which an operator makes a crew's pods, or the object that makes them."""
+class OperatorResource(NamedTuple):
+    """The custom resource from which an operator creates a group's pods or their controller."""
 
     kind: str
     name: str
-    """Empty where only its operator is known, by what `kind` calls it."""
-    known: str = ""
-    """In FIELDS."""
+    """The resource's name, or "" if only the operator is known. `kind` is then the operator's name."""
+    fields_key: str = ""
+    """The key in `OPERATOR_FIELDS`, or "" for an unrecognized operator."""
 
     def __str__(self) -> str:
         return f"{self.kind} {self.name}" if self.name else self.kind
 
 
-def operator_of(inventory: Inventory, crew: Ensemble) -> Operator | None:
-    """None where people set the crew's pods themselves, by its StatefulSet, its Deployment or the pods."""
-    labels = _labels(inventory, crew)
+def find_operator(inventory: Inventory, group: Ensemble) -> OperatorResource | None:
+    """Return the operator that manages the group, or None if users manage its StatefulSet, Deployment or pods."""
+    labels = _get_pod_labels(inventory, group)
     if cluster := labels.get("strimzi.io/cluster"):
-        return Operator(labels.get("strimzi.io/kind", "Kafka"), cluster, "kafka")
-    managed, instance = labels.get(_MANAGED, ""), labels.get(_INSTANCE, "")
-    document = inventory.document_of(crew).value
-    above = next((o for o in get_objects(document, "metadata", "ownerReferences") if get_bool(o, "controller")), None)
-    if above is not None:
-        return _operator(get_text(above, "kind"), get_text(above, "name"), get_text(above, "apiVersion"))
-    if (named := _GROUP_KIND.fullmatch(managed)) is not None and instance:
-        return _operator(named["kind"], instance, managed)
-    if crew.controller is not None and crew.controller.kind not in (*PATCHED, BARE_POD_KIND):
-        return _operator(crew.controller.kind, crew.controller.name)
-    return Operator(managed, "") if managed.endswith("operator") else None
+        return OperatorResource(labels.get("strimzi.io/kind", "Kafka"), cluster, "kafka")
+    managed_by, instance = labels.get(_MANAGED_BY_LABEL, ""), labels.get(_INSTANCE_LABEL, "")
+    document = inventory.get_controller(group).value
+    controller_ref = next(
+        (o for o in get_objects(document, "metadata", "ownerReferences") if get_bool(o, "controller")), None
+    )
+    if controller_ref is not None:
+        return _build_operator(
+            get_text(controller_ref, "kind"), get_text(controller_ref, "name"), get_text(controller_ref, "apiVersion")
+        )
+    if (match := _GROUP_KIND_PATTERN.fullmatch(managed_by)) is not None and instance:
+        return _build_operator(match["kind"], instance, managed_by)
+    if group.controller is not None and group.controller.kind not in (*PATCHABLE_KINDS, BARE_POD_KIND):
+        return _build_operator(group.controller.kind, group.controller.name)
+    return OperatorResource(managed_by, "") if managed_by.endswith("operator") else None
 
 
-def _operator(kind: str, name: str, group: str = "") -> Operator:
-    return Operator(kind, name, "zookeepercluster" if "stackable" in group else "")
+def _build_operator(kind: str, name: str, api_group: str = "") -> OperatorResource:
+    return OperatorResource(kind, name, "zookeepercluster" if "stackable" in api_group else "")
 
 
-def _labels(inventory: Inventory, crew: Ensemble) -> Labels:
-    return next((pod.labels for pod in inventory.pods if crew.owns(pod)), crew.statefulset.template_labels)
+def _get_pod_labels(inventory: Inventory, group: Ensemble) -> Labels:
+    return next((pod.labels for pod in inventory.pods if group.owns(pod)), group.statefulset.template_labels)
 
 
-def operated(inventory: Inventory) -> bool:
-    """An operator makes pods of it."""
-    return any(operator_of(inventory, crew) is not None for crew in inventory.ensemble.parts)
+def is_operator_managed(inventory: Inventory) -> bool:
+    """Return whether an operator manages any of the ensemble's pods."""
+    return any(find_operator(inventory, group) is not None for group in inventory.ensemble.parts)
 
 
-def patches(inventory: Inventory, change: Callable[[Ensemble], Document]) -> tuple[str, ...]:
-    """The lines that give the members' pods this specification, one for each object that makes some of them."""
-    return tuple(patch_template(crew, change(crew)) for crew in patched(inventory))
+def build_template_patches(inventory: Inventory, build_spec: Callable[[Ensemble], Document]) -> tuple[str, ...]:
+    """Return one command for each patchable controller, which applies the pod spec from `build_spec`."""
+    return tuple(build_template_patch_command(group, build_spec(group)) for group in list_patchable_groups(inventory))
 
 
-def patched(inventory: Inventory) -> tuple[Ensemble, ...]:
-    """The crews whose object kubectl can change, and nobody changes back."""
+def list_patchable_groups(inventory: Inventory) -> tuple[Ensemble, ...]:
+    """Return the owner groups whose controller kubectl can patch and no operator would revert."""
     return tuple(
-        crew
-        for crew in inventory.ensemble.parts
-        if (crew.controller is None or crew.controller.kind in PATCHED) and operator_of(inventory, crew) is None
+        group
+        for group in inventory.ensemble.parts
+        if (group.controller is None or group.controller.kind in PATCHABLE_KINDS)
+        and find_operator(inventory, group) is None
     )
 
 
-def mending(inventory: Inventory, subject: str) -> str:
-    """What to know of changing this subject here, to go behind an advice; empty for a single StatefulSet."""
-    words: list[str] = []
-    operators = {operator_of(inventory, crew) for crew in inventory.ensemble.parts} - {None}
+def describe_how_to_change(inventory: Inventory, subject: str) -> str:
+    """Return sentences to append to advice on where `subject` is changed, or "" without operators and bare pods."""
+    sentences: list[str] = []
+    operators = {find_operator(inventory, group) for group in inventory.ensemble.parts} - {None}
     for operator in sorted((o for o in operators if o is not None), key=str):
-        fields = FIELDS.get(operator.known, {})
+        fields = OPERATOR_FIELDS.get(operator.fields_key, {})
         field = fields.get(subject, "")
         if fields and not field:
-            words.append(f"The operator of {operator} owns this setting: nothing there changes it")
+            sentences.append(f"The operator of {operator} owns this setting: nothing there changes it")
         elif operator.name:
-            what = f"set it in {operator}" + (f" ({field})" if field else "")
-            words.append(f"Its operator makes the pods and undoes a patch of them: {what}")
+            instruction = f"set it in {operator}" + (f" ({field})" if field else "")
+            sentences.append(f"Its operator makes the pods and undoes a patch of them: {instruction}")
         else:
-            words.append(f"{operator} makes the pods and owns this setting: it undoes a patch of them")
-    if any(crew.controller is not None and crew.controller.kind == BARE_POD_KIND for crew in inventory.ensemble.parts):
-        words.append("Bare pods can't be changed: recreate them with it")
-    return "".join(f" {each}." for each in words)
+            sentences.append(f"{operator} makes the pods and owns this setting: it undoes a patch of them")
+    if any(
+        group.controller is not None and group.controller.kind == BARE_POD_KIND for group in inventory.ensemble.parts
+    ):
+        sentences.append("Bare pods can't be changed: recreate them with it")
+    return "".join(f" {sentence}." for sentence in sentences)
 
 
-def still_needed(inventory: Inventory, check: Check) -> tuple[str, ...]:
-    """The check's lines without those for objects whose members all pass it. One without pods has passed nothing."""
-    results = {seen.member: seen.result for seen in check.evidence if seen.member}
-    well = [
-        crew.owner_names[0].replace("/", " ")
-        for crew in inventory.ensemble.parts
-        if {results.get(pod.name) for pod in pods_of(inventory, crew)} == {Result.PASS}
+def filter_needed_commands(inventory: Inventory, check: Check) -> tuple[str, ...]:
+    """Return the check's fix commands, except those for controllers whose members all pass.
+
+    A controller without pods does not count as passing.
+    """
+    results = {evidence.member: evidence.result for evidence in check.evidence if evidence.member}
+    passing_owners = [
+        group.owner_names[0].replace("/", " ")
+        for group in inventory.ensemble.parts
+        if {results.get(pod.name) for pod in list_group_pods(inventory, group)} == {CheckResult.PASS}
     ]
-    return tuple(line for line in check.patch if not any(f" {owner} " in line for owner in well))
+    return tuple(
+        command for command in check.fix_commands if not any(f" {owner} " in command for owner in passing_owners)
+    )
 
 
-def names_last(crew: Ensemble) -> bool:
-    """A pod of it that is recreated has the same name."""
-    return crew.controller is None or crew.controller.kind not in NAMES_CHANGE
+def has_stable_pod_names(group: Ensemble) -> bool:
+    """Return whether the group's pods keep their names when they are recreated."""
+    return group.controller is None or group.controller.kind not in RANDOM_NAME_KINDS
 
 
-def owners_of(crews: Iterable[Ensemble]) -> str:
-    """In words, for the reader."""
-    return join_names([owner for crew in crews for owner in crew.owner_names])
+def format_owners(groups: Iterable[Ensemble]) -> str:
+    return join_names([owner for group in groups for owner in group.owner_names])
 
 
-def crews_of(inventory: Inventory, *kinds: str) -> tuple[Ensemble, ...]:
-    """Those whose pods an object of one of these kinds makes."""
+def list_groups_by_kind(inventory: Inventory, *kinds: str) -> tuple[Ensemble, ...]:
+    """Return the owner groups whose controller is of one of these kinds."""
     return tuple(c for c in inventory.ensemble.parts if (c.controller.kind if c.controller else "StatefulSet") in kinds)
 
 
-def pods_of(inventory: Inventory, crew: Ensemble) -> tuple[Pod, ...]:
-    return tuple(pod for pod in inventory.pods if crew.owns(pod))
+def list_group_pods(inventory: Inventory, group: Ensemble) -> tuple[Pod, ...]:
+    return tuple(pod for pod in inventory.pods if group.owns(pod))
 
 
-def selector_of_all(inventory: Inventory) -> Selector | None:
-    """What finds the members by their labels. None where no one selector does."""
-    one = inventory.ensemble.statefulset.selector
-    if inventory.ensemble.is_statefulset or (one is not None and one.requirements):
-        return one
-    keys = sorted(set[str].intersection(*(set(crew.statefulset.template_labels) for crew in inventory.ensemble.parts)))
-    values = {key: sorted({crew.statefulset.template_labels[key] for crew in inventory.ensemble.parts}) for key in keys}
-    # Each Deployment has a value of its own there.
+def find_common_selector(inventory: Inventory) -> Selector | None:
+    """Return a label selector that matches all members, or None if there is none."""
+    selector = inventory.ensemble.statefulset.selector
+    if inventory.ensemble.is_statefulset or (selector is not None and selector.requirements):
+        return selector
+    keys = sorted(
+        set[str].intersection(*(set(group.statefulset.template_labels) for group in inventory.ensemble.parts))
+    )
+    values = {
+        key: sorted({group.statefulset.template_labels[key] for group in inventory.ensemble.parts}) for key in keys
+    }
+    # Prefer the label for which each Deployment has its own value.
     key = max(values, key=lambda key: len(values[key]), default="")
     return Selector((Requirement(key, "In", tuple(values[key])),)) if key else None

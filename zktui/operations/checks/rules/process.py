@@ -1,7 +1,8 @@
-"""Chapter 8: as whom the server runs, with how much, and how its pods are replaced.
+"""Chapter 8: check the server's user, its resources, and how its pods are replaced.
 
-Sources: Kubernetes' tutorial "Managing the ZooKeeper process" (non-root by securityContext, fsGroup, resources, rolling
-updates); apps/v1 StatefulSet (a rolling update asks no budget); the JVM (the heap is not all that a process takes).
+Sources: "Managing the ZooKeeper process" in the Kubernetes tutorial (non-root by securityContext, fsGroup, resources,
+rolling updates), apps/v1 StatefulSet (a rolling update ignores PDBs), and the JVM (a process uses more memory than its
+heap).
 """
 
 from __future__ import annotations
@@ -18,202 +19,229 @@ from zktui.core.zookeeper.jvm_heap import find_max_heap, find_max_ram_percentage
 from zktui.core.zookeeper.processes import filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory, find_server_container
-from zktui.operations.checks.inventory.run_as_user import Whom, commands_user, server_in, servers_user
-from zktui.operations.checks.model import Chapter, Check, Evidence, Result
-from zktui.operations.checks.rules.fixes import mending, operated, patched, patches
-from zktui.operations.checks.rules.update_strategy import strategy, update
+from zktui.operations.checks.inventory.run_as_user import (
+    RunAsUser,
+    find_exec_user,
+    find_server_process,
+    find_server_user,
+)
+from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
+from zktui.operations.checks.rules.fixes import (
+    build_template_patches,
+    describe_how_to_change,
+    is_operator_managed,
+    list_patchable_groups,
+)
+from zktui.operations.checks.rules.update_strategy import check_revisions, check_update_strategy
 
-BESIDE_THE_HEAP = Decimal("1.25")
-"""How much more than its heap a server takes (metaspace, threads, direct buffers): a rule of thumb, for warnings."""
+HEAP_OVERHEAD_FACTOR = Decimal("1.25")
+"""A server's memory use relative to its heap (metaspace, threads, direct buffers). A rule of thumb for warnings."""
 
-_FOLDER = re.compile(r"^(?P<mode>d\S{9})\S*\s+\d+\s+(?P<user>\S+)\s+(?P<group>\S+)\s")
-
-
-def process(inventory: Inventory) -> Iterable[Check]:
-    yield _user(inventory)
-    yield _group(inventory)
-    yield _resources(inventory)
-    yield _heap(inventory)
-    yield update(inventory)
-    yield strategy(inventory)
+_DIR_LISTING_PATTERN = re.compile(r"^(?P<mode>d\S{9})\S*\s+\d+\s+(?P<user>\S+)\s+(?P<group>\S+)\s")
 
 
-def _setting(inventory: Inventory, pod: Pod, field: str) -> object | None:
-    """Of the container's securityContext, else of the pod's."""
-    own = get_nested(find_server_container(inventory, pod), "securityContext", field)
+def check_process(inventory: Inventory) -> Iterable[Check]:
+    yield _check_user(inventory)
+    yield _check_data_dir_access(inventory)
+    yield _check_resources(inventory)
+    yield _check_heap(inventory)
+    yield check_revisions(inventory)
+    yield check_update_strategy(inventory)
+
+
+def _get_security_setting(inventory: Inventory, pod: Pod, field: str) -> object | None:
+    """Return a field of the container's securityContext, or else of the pod's."""
+    container_value = get_nested(find_server_container(inventory, pod), "securityContext", field)
     return (
-        own if own is not None else get_nested(inventory.pod_documents.get(pod.name), "spec", "securityContext", field)
+        container_value
+        if container_value is not None
+        else get_nested(inventory.pod_documents.get(pod.name), "spec", "securityContext", field)
     )
 
 
-def _user(inventory: Inventory) -> Check:
-    def seen() -> Iterator[Evidence]:
+def _check_user(inventory: Inventory) -> Check:
+    def iter_evidence() -> Iterator[CheckEvidence]:
         for pod in inventory.pods:
-            inside = inventory.in_pod(pod.name)
-            server, command = servers_user(inside), commands_user(inside)
-            if server.value is None:
-                yield Evidence(pod.name, Result.UNKNOWN, server.why)
+            inspection = inventory.get_inspection(pod.name)
+            server_user, exec_user = find_server_user(inspection), find_exec_user(inspection)
+            if server_user.value is None:
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, server_user.reason)
                 continue
-            words = str(server.value)
-            if server_in(inside) is not None and command.value is not None:
-                same = server.value == command.value
-                words += ", the server too" if same else f"; a command in its container is {command.value}"
-            forced = _setting(inventory, pod, "runAsNonRoot") is True or isinstance(
-                _setting(inventory, pod, "runAsUser"), int
+            message = str(server_user.value)
+            if find_server_process(inspection) is not None and exec_user.value is not None:
+                same = server_user.value == exec_user.value
+                message += ", the server too" if same else f"; a command in its container is {exec_user.value}"
+            is_enforced = _get_security_setting(inventory, pod, "runAsNonRoot") is True or isinstance(
+                _get_security_setting(inventory, pod, "runAsUser"), int
             )
-            if server.value.root:
-                yield Evidence(pod.name, Result.FAIL, words)
+            if server_user.value.is_root:
+                yield CheckEvidence(pod.name, CheckResult.FAIL, message)
             else:
-                chosen = "" if forced else ", by the image's own choice"
-                yield Evidence(pod.name, Result.PASS if forced else Result.WARN, f"{words}{chosen}")
+                suffix = "" if is_enforced else ", by the image's own choice"
+                yield CheckEvidence(
+                    pod.name, CheckResult.PASS if is_enforced else CheckResult.WARN, f"{message}{suffix}"
+                )
 
-    fixed = {"runAsNonRoot": True, "runAsUser": 1000, "fsGroup": 1000}
-    found = tuple(seen())
-    bad = any(e.result in (Result.FAIL, Result.WARN) for e in found)
+    security_context = {"runAsNonRoot": True, "runAsUser": 1000, "fsGroup": 1000}
+    evidence = tuple(iter_evidence())
+    needs_fix = any(e.result in (CheckResult.FAIL, CheckResult.WARN) for e in evidence)
     return Check(
         "process.user",
         Chapter.PROCESS,
         "The server does not run as root",
-        found,
+        evidence,
         "Who breaks out of a server that runs as root is root on its node. Set runAsUser, runAsNonRoot and fsGroup in "
-        "the pod's securityContext; the files on its volume must then be that user's." + mending(inventory, "user"),
-        patch=patches(inventory, lambda _: {"securityContext": fixed}) if bad else (),
-        by_hand="kubectl exec zk-0 -- ps -elf",
+        "the pod's securityContext; the files on its volume must then be that user's."
+        + describe_how_to_change(inventory, "user"),
+        fix_commands=build_template_patches(inventory, lambda _: {"securityContext": security_context})
+        if needs_fix
+        else (),
+        manual_command="kubectl exec zk-0 -- ps -elf",
     )
 
 
-def _group(inventory: Inventory) -> Check:
-    """May the server write to its data folder, by its own user or by fsGroup?"""
+def _check_data_dir_access(inventory: Inventory) -> Check:
+    """Check that the server can write to its data directory, as its owner or through fsGroup."""
 
-    def seen() -> Iterator[Evidence]:
+    def iter_evidence() -> Iterator[CheckEvidence]:
         for pod in inventory.pods:
-            inside = inventory.in_pod(pod.name)
-            who, told = servers_user(inside), inside.output("data-folder")
-            found = _FOLDER.search(told.value or "")
-            if found is None or who.value is None:
-                why = told.why if found is None else who.why
-                yield Evidence(pod.name, Result.UNKNOWN, why or "the folder's owner was not understood")
+            inspection = inventory.get_inspection(pod.name)
+            run_as, output = find_server_user(inspection), inspection.get_output("data-folder")
+            listing = _DIR_LISTING_PATTERN.search(output.value or "")
+            if listing is None or run_as.value is None:
+                reason = output.reason if listing is None else run_as.reason
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, reason or "the folder's owner was not understood")
                 continue
-            numbers = _FOLDER.search(inside.output("data-owner").value or "")
-            yield Evidence(pod.name, *_may_write(found, numbers or found, who.value))
+            numeric_listing = _DIR_LISTING_PATTERN.search(inspection.get_output("data-owner").value or "")
+            yield CheckEvidence(pod.name, *_evaluate_write_access(listing, numeric_listing or listing, run_as.value))
 
     return Check(
         "process.group",
         Chapter.PROCESS,
         "The data folder is the server's own",
-        tuple(seen()),
+        tuple(iter_evidence()),
         "A server that can't write to its data folder does not start. fsGroup in the pod's securityContext makes the "
         "volume the group's when it is mounted.",
-        by_hand="kubectl exec zk-0 -- ls -ld /var/lib/zookeeper/data",
+        manual_command="kubectl exec zk-0 -- ls -ld /var/lib/zookeeper/data",
     )
 
 
-def _may_write(folder: re.Match[str], owner: re.Match[str], who: Whom) -> tuple[Result, str]:
-    """`owner` is the folder with its user and group as numbers, where those were asked for."""
-    words = f"{folder['mode']} {folder['user']} {folder['group']}"
-    users, groups = {folder["user"], owner["user"]}, {folder["group"], owner["group"]}
-    if who.root:
-        return Result.PASS, f"{words}: root may write anywhere"
-    if users & {who.uid, who.user} and folder["mode"][2] == "w":
-        return Result.PASS, f"{words}: its own"
-    if groups & who.groups and folder["mode"][5] == "w":
-        return Result.PASS, f"{words}: its group's"
-    if folder["mode"][8] == "w":
-        return Result.WARN, f"{words}: anybody's"
-    if not who.gid:
-        return Result.UNKNOWN, f"{words}: which groups the server's user {who.user or who.uid} is in is not known"
-    return Result.FAIL, f"{words}: {who} may not write there"
+def _evaluate_write_access(
+    listing: re.Match[str], numeric_listing: re.Match[str], run_as: RunAsUser
+) -> tuple[CheckResult, str]:
+    """Evaluate the directory's mode. `numeric_listing` has its user and group as numbers, if those were read."""
+    message = f"{listing['mode']} {listing['user']} {listing['group']}"
+    users, groups = {listing["user"], numeric_listing["user"]}, {listing["group"], numeric_listing["group"]}
+    if run_as.is_root:
+        return CheckResult.PASS, f"{message}: root may write anywhere"
+    if users & {run_as.uid, run_as.user} and listing["mode"][2] == "w":
+        return CheckResult.PASS, f"{message}: its own"
+    if groups & run_as.groups and listing["mode"][5] == "w":
+        return CheckResult.PASS, f"{message}: its group's"
+    if listing["mode"][8] == "w":
+        return CheckResult.WARN, f"{message}: anybody's"
+    if not run_as.gid:
+        return (
+            CheckResult.UNKNOWN,
+            f"{message}: which groups the server's user {run_as.user or run_as.uid} is in is not known",
+        )
+    return CheckResult.FAIL, f"{message}: {run_as} may not write there"
 
 
-def _resources(inventory: Inventory) -> Check:
-    def seen() -> Iterator[Evidence]:
+def _check_resources(inventory: Inventory) -> Check:
+    def iter_evidence() -> Iterator[CheckEvidence]:
         for pod in inventory.pods:
             container = find_server_container(inventory, pod)
             if container is None:
-                yield Evidence(pod.name, Result.UNKNOWN, "its specification is not known")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "its specification is not known")
                 continue
             requests, limits = (get_mapping(container, "resources", kind) for kind in ("requests", "limits"))
             qos = get_text(inventory.pod_documents[pod.name], "status", "qosClass")
-            words = f"requests {_listed(requests)}, limits {_listed(limits)}" + (f", {qos}" if qos else "")
+            message = f"requests {_format_resources(requests)}, limits {_format_resources(limits)}" + (
+                f", {qos}" if qos else ""
+            )
             missing = [name for name in ("cpu", "memory") if not get_text(requests, name)]
-            yield Evidence(pod.name, Result.WARN if missing else Result.PASS, words)
+            yield CheckEvidence(pod.name, CheckResult.WARN if missing else CheckResult.PASS, message)
 
-    found = tuple(seen())
-    wanted = "cpu=500m,memory=1Gi"
+    evidence = tuple(iter_evidence())
+    suggested = "cpu=500m,memory=1Gi"
 
-    def at_once(crew: Ensemble) -> str:
-        kind, _, name = crew.owner_names[0].partition("/")
-        words = ("set", "resources", kind, name, "-c", crew.container, f"--requests={wanted}")
-        return command_hints.format_kubectl(*words, namespace=crew.namespace)
+    def build_command(group: Ensemble) -> str:
+        kind, _, name = group.owner_names[0].partition("/")
+        argv = ("set", "resources", kind, name, "-c", group.container, f"--requests={suggested}")
+        return command_hints.format_kubectl(*argv, namespace=group.namespace)
 
-    mend = ""
-    if inventory.ensemble.is_statefulset and not operated(inventory):
-        line = ("set-resources", inventory.ensemble.name, "--requests", wanted)
-        mend = f" To change it with quorum beside it: {command_hints.format_zktui(*line, namespace=inventory.ensemble.namespace)}"
+    fix_note = ""
+    if inventory.ensemble.is_statefulset and not is_operator_managed(inventory):
+        argv = ("set-resources", inventory.ensemble.name, "--requests", suggested)
+        fix_note = f" To change it with quorum beside it: {command_hints.format_zktui(*argv, namespace=inventory.ensemble.namespace)}"
     return Check(
         "process.resources",
         Chapter.PROCESS,
         "CPU and memory are requested",
-        found,
+        evidence,
         "Without a request nothing is set aside for a member: it is among the first to be killed when its node has no "
-        f"memory left, and a slow member loses its leader.{mend}{mending(inventory, 'resources')}",
-        patch=tuple(map(at_once, patched(inventory))) if any(e.result is Result.WARN for e in found) else (),
-        by_hand="kubectl get sts zk -o yaml",
+        f"memory left, and a slow member loses its leader.{fix_note}{describe_how_to_change(inventory, 'resources')}",
+        fix_commands=tuple(map(build_command, list_patchable_groups(inventory)))
+        if any(e.result is CheckResult.WARN for e in evidence)
+        else (),
+        manual_command="kubectl get sts zk -o yaml",
     )
 
 
-def _listed(resources: Document) -> str:
+def _format_resources(resources: Document) -> str:
     return " ".join(f"{key}={value}" for key, value in resources.items()) or "none"
 
 
-def _heap(inventory: Inventory) -> Check:
-    """Does the heap fit the memory limit; where there is none, what was requested?"""
+def _check_heap(inventory: Inventory) -> Check:
+    """Check that the heap fits the memory limit, or the request if there is no limit."""
 
-    def seen() -> Iterator[Evidence]:
+    def iter_evidence() -> Iterator[CheckEvidence]:
         for pod in inventory.pods:
             container = find_server_container(inventory, pod)
             if container is None:
-                yield Evidence(pod.name, Result.UNKNOWN, "its specification is not known")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "its specification is not known")
                 continue
-            listed = inventory.in_pod(pod.name).output("processes").value or ""
-            running = [p.command for p in filter_server_processes(parse_processes(listed))]
+            ps_output = inventory.get_inspection(pod.name).get_output("processes").value or ""
+            running = [p.command for p in filter_server_processes(parse_processes(ps_output))]
             declared = [*get_strings(container, "command"), *get_strings(container, "args")]
             env = {get_text(e, "name"): get_text(e, "value") for e in get_objects(container, "env")}
-            words, variables = running or declared, {} if running else env
+            argv, variables = running or declared, {} if running else env
             resources = get_mapping(container, "resources")
-            yield Evidence(
-                pod.name, *_fits(find_max_heap(words, variables), find_max_ram_percentage(words, variables), resources)
+            yield CheckEvidence(
+                pod.name,
+                *_evaluate_heap(find_max_heap(argv, variables), find_max_ram_percentage(argv, variables), resources),
             )
 
     return Check(
         "process.heap",
         Chapter.PROCESS,
         "The heap fits the container's memory",
-        tuple(seen()),
+        tuple(iter_evidence()),
         "A JVM takes more than its heap: over the limit the kernel kills it, and over the request it is first in line "
         "when the node runs out. Keep -Xmx at three quarters of the limit, or of the request where there is none."
-        + mending(inventory, "resources")
-        * operated(inventory),
-        by_hand="kubectl exec zk-0 -- ps -elf",
+        + describe_how_to_change(inventory, "resources")
+        * is_operator_managed(inventory),
+        manual_command="kubectl exec zk-0 -- ps -elf",
     )
 
 
-def _fits(heap: int | None, percent: Decimal | None, resources: Document) -> tuple[Result, str]:
+def _evaluate_heap(heap: int | None, percent: Decimal | None, resources: Document) -> tuple[CheckResult, str]:
     limit, request = (parse_quantity(get_text(resources, kind, "memory")) for kind in ("limits", "requests"))
-    room, what = (limit, "limit") if limit is not None else (request, "request")
+    memory, bound_kind = (limit, "limit") if limit is not None else (request, "request")
     if heap is None and percent is not None:
         if limit is None:
-            return Result.WARN, f"the JVM takes up to {percent:f}% of the node's memory: there is no limit"
+            return CheckResult.WARN, f"the JVM takes up to {percent:f}% of the node's memory: there is no limit"
         heap = int(limit * percent / 100)
     if heap is None:
         share = "a quarter of the limit" if limit is not None else "a quarter of the node's memory"
-        return Result.WARN, f"no -Xmx: the JVM takes up to {share}"
+        return CheckResult.WARN, f"no -Xmx: the JVM takes up to {share}"
     size = f"heap {heap >> 20} MiB"
-    if room is None:
-        return Result.WARN, f"{size}, and memory is neither limited nor requested"
-    told = f"{size}, {what} {get_text(resources, f'{what}s', 'memory')}"
-    if heap >= room:
-        return (Result.FAIL if limit is not None else Result.WARN), f"{told}: it does not fit"
-    if heap * BESIDE_THE_HEAP > room:
-        return Result.WARN, f"{told}: too little beside the heap"
-    return Result.PASS, told
+    if memory is None:
+        return CheckResult.WARN, f"{size}, and memory is neither limited nor requested"
+    summary = f"{size}, {bound_kind} {get_text(resources, f'{bound_kind}s', 'memory')}"
+    if heap >= memory:
+        return (CheckResult.FAIL if limit is not None else CheckResult.WARN), f"{summary}: it does not fit"
+    if heap * HEAP_OVERHEAD_FACTOR > memory:
+        return CheckResult.WARN, f"{summary}: too little beside the heap"
+    return CheckResult.PASS, summary

@@ -1,8 +1,8 @@
-"""Chapter 9: what becomes of a server that ends, and who notices one that does not answer?
+"""Chapter 9: check what happens when a server exits, and whether an unresponsive one is detected.
 
-Sources: Kubernetes' tutorial "Handling process failure", "Testing for liveness", "Testing for readiness"; core/v1
-ContainerStatus; the signals of process 1 of a PID namespace (pid_namespaces(7)); docs/maintenance.md for what a
-readiness that means serving asks of its StatefulSet.
+Sources: "Handling process failure", "Testing for liveness" and "Testing for readiness" in the Kubernetes tutorial,
+core/v1 ContainerStatus, and pid_namespaces(7) on the signals of PID 1. docs/maintenance.md lists what a StatefulSet
+needs for a readiness probe that tests for serving.
 """
 
 from __future__ import annotations
@@ -17,349 +17,424 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_nested, get_objects, get_strings, get_text
 from zktui.core.zookeeper.processes import INIT_PROGRAMS, filter_server_processes, list_ancestry, parse_processes
 from zktui.core.zookeeper.types import Ensemble
-from zktui.operations.checks.inventory.model import Inventory, Known, find_server_container
-from zktui.operations.checks.inventory.peer_dns import services_of
-from zktui.operations.checks.inventory.probes import SERVING, Asks, Probe, probe_of, script_of, takes_serving
-from zktui.operations.checks.model import Chapter, Check, Evidence, Result
-from zktui.operations.checks.rules.discovery import hiding, publish
-from zktui.operations.checks.rules.exit_status import exit_of
-from zktui.operations.checks.rules.fixes import crews_of, mending, operated, patch_template, patched, patches, pods_of
+from zktui.operations.checks.inventory.model import Inventory, Lookup, find_server_container
+from zktui.operations.checks.inventory.peer_dns import list_peer_services
+from zktui.operations.checks.inventory.probes import (
+    SERVING_ARGUMENT,
+    ContainerProbe,
+    ProbeTarget,
+    accepts_serving_argument,
+    find_script_path,
+    parse_probe,
+)
+from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
+from zktui.operations.checks.rules.discovery import build_publish_commands, list_ready_only_services
+from zktui.operations.checks.rules.exit_status import evaluate_last_exit
+from zktui.operations.checks.rules.fixes import (
+    build_template_patch_command,
+    build_template_patches,
+    describe_how_to_change,
+    is_operator_managed,
+    list_group_pods,
+    list_groups_by_kind,
+    list_patchable_groups,
+)
 from zktui.util.text import format_count
 
-PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
-SERVES = "'^Mode: (leader|follower|observer|standalone)'"
-_NOT_RUN = (126, 127)
-"""A shell's exit codes for a program that it may not run, or does not find."""
-_NO_PROGRAM = ("executable file not found", "no such file or directory", "permission denied: unknown")
-"""In the runtime's words, where no shell is between."""
+PROBE_FIELDS = ("livenessProbe", "readinessProbe", "startupProbe")
+SERVING_GREP_PATTERN = "'^Mode: (leader|follower|observer|standalone)'"
+_CANNOT_RUN_EXIT_CODES = (126, 127)
+"""A shell's exit codes for a program that is not executable or not found."""
+_CANNOT_RUN_MESSAGES = ("executable file not found", "no such file or directory", "permission denied: unknown")
+"""The container runtime's errors for the same cases, when the command runs without a shell."""
 
 
-def process_failure(inventory: Inventory) -> Iterable[Check]:
-    yield _restarts(inventory)
-    yield _liveness(inventory)
-    yield _readiness(inventory)
-    yield _startup(inventory)
-    yield _question(inventory)
-    yield _exits(inventory)
-    yield _tree(inventory)
+def check_process_failure(inventory: Inventory) -> Iterable[Check]:
+    yield _check_restart_policy(inventory)
+    yield _check_liveness(inventory)
+    yield _check_readiness(inventory)
+    yield _check_startup(inventory)
+    yield _check_echo_probes(inventory)
+    yield _check_exits(inventory)
+    yield _check_process_tree(inventory)
 
 
-def _each(inventory: Inventory, judge: Callable[[Pod, Document], Evidence]) -> tuple[Evidence, ...]:
-    """`judge` is given the pod's document."""
+def _evaluate_pods(
+    inventory: Inventory, evaluate: Callable[[Pod, Document], CheckEvidence]
+) -> tuple[CheckEvidence, ...]:
+    """Call `evaluate` with each pod and its document. A pod that could not be read is UNKNOWN."""
 
-    def seen() -> Iterator[Evidence]:
+    def iter_evidence() -> Iterator[CheckEvidence]:
         for pod in inventory.pods:
             document = inventory.pod_documents.get(pod.name)
             if document is None:
-                yield Evidence(pod.name, Result.UNKNOWN, "its pod could not be read")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "its pod could not be read")
             else:
-                yield judge(pod, document)
+                yield evaluate(pod, document)
 
-    return tuple(seen())
+    return tuple(iter_evidence())
 
 
-def _restarts(inventory: Inventory) -> Check:
-    def judge(pod: Pod, document: Document) -> Evidence:
+def _check_restart_policy(inventory: Inventory) -> Check:
+    def evaluate(pod: Pod, document: Document) -> CheckEvidence:
         policy = get_text(document, "spec", "restartPolicy") or "Always"
-        return Evidence(pod.name, Result.PASS if policy == "Always" else Result.FAIL, f"restartPolicy {policy}")
+        return CheckEvidence(
+            pod.name, CheckResult.PASS if policy == "Always" else CheckResult.FAIL, f"restartPolicy {policy}"
+        )
 
     return Check(
         "process-failure.restart-policy",
         Chapter.PROCESS_FAILURE,
         "A server that ends is started again",
-        _each(inventory, judge),
+        _evaluate_pods(inventory, evaluate),
         "Under another policy than Always a server that exits stays down until its pod is recreated.",
-        by_hand="kubectl get pod zk-0 -o yaml",
+        manual_command="kubectl get pod zk-0 -o yaml",
     )
 
 
-def _probe(inventory: Inventory, pod: Pod, which: str) -> Probe:
+def _get_probe(inventory: Inventory, pod: Pod, probe_field: str) -> ContainerProbe:
     container = find_server_container(inventory, pod) or {}
-    path = script_of(container, which)
-    script = inventory.in_pod(pod.name).output(f"probe {path}").value if path else None
-    return probe_of(container, which, {path: script} if script else {})
+    path = find_script_path(container, probe_field)
+    script = inventory.get_inspection(pod.name).get_output(f"probe {path}").value if path else None
+    return parse_probe(container, probe_field, {path: script} if script else {})
 
 
-def _words(probe: Probe) -> str:
-    if probe.asks is Asks.NOTHING:
-        return probe.asks
-    rhythm = f"every {probe.period} s, {format_count(probe.failures, 'failure')} to act on"
-    return f"{probe.command} ({rhythm}): {'it tests ' * (probe.asks is not Asks.UNKNOWN)}{probe.asks}"
+def _describe_probe(probe: ContainerProbe) -> str:
+    if probe.target is ProbeTarget.NOTHING:
+        return probe.target
+    timing = f"every {probe.period} s, {format_count(probe.failure_threshold, 'failure')} to act on"
+    return f"{probe.command} ({timing}): {'it tests ' * (probe.target is not ProbeTarget.UNKNOWN)}{probe.target}"
 
 
-def _tried(inventory: Inventory, pod: Pod, probe: Probe) -> tuple[bool, str]:
-    """Whether its command can't even be run there, and what it says now; nothing of one that can't be tried."""
-    ran = inventory.in_pod(pod.name).commands.get(f"try {probe.command}", Known[ExecResult]())
-    if ran.value is None:
-        absent = any(words in ran.why for words in _NO_PROGRAM)
-        return absent, f"; it can't be run: {ran.why.rpartition('exec: ')[2]}" if absent else ""
-    if ran.value.exit_code == 0:
+def _evaluate_trial_run(inventory: Inventory, pod: Pod, probe: ContainerProbe) -> tuple[bool, str]:
+    """Return whether the probe's command cannot be run at all, and a note if it fails.
+
+    The note is empty if the command succeeded or could not be tried.
+    """
+    result = inventory.get_inspection(pod.name).commands.get(f"try {probe.command}", Lookup[ExecResult]())
+    if result.value is None:
+        is_missing = any(message in result.reason for message in _CANNOT_RUN_MESSAGES)
+        return is_missing, f"; it can't be run: {result.reason.rpartition('exec: ')[2]}" if is_missing else ""
+    if result.value.exit_code == 0:
         return False, ""
-    said = (ran.value.stderr or ran.value.stdout).strip().splitlines()
-    why = said[-1] if said else f"exit code {ran.value.exit_code}"
-    if ran.value.exit_code in _NOT_RUN:
-        return True, f"; it can't be run: {why}"
-    return False, f"; it fails now: {why}"
+    error_lines = (result.value.stderr or result.value.stdout).strip().splitlines()
+    reason = error_lines[-1] if error_lines else f"exit code {result.value.exit_code}"
+    if result.value.exit_code in _CANNOT_RUN_EXIT_CODES:
+        return True, f"; it can't be run: {reason}"
+    return False, f"; it fails now: {reason}"
 
 
-def _liveness(inventory: Inventory) -> Check:
-    results = {Asks.NOTHING: Result.WARN, Asks.SERVING: Result.FAIL, Asks.UNKNOWN: Result.UNKNOWN}
+def _check_liveness(inventory: Inventory) -> Check:
+    results = {
+        ProbeTarget.NOTHING: CheckResult.WARN,
+        ProbeTarget.SERVING: CheckResult.FAIL,
+        ProbeTarget.UNKNOWN: CheckResult.UNKNOWN,
+    }
 
-    def judge(pod: Pod, _: Document) -> Evidence:
-        probe = _probe(inventory, pod, "livenessProbe")
-        broken, now = _tried(inventory, pod, probe)
-        result = Result.FAIL if broken else results.get(probe.asks, Result.PASS)
-        return Evidence(pod.name, result, _words(probe) + now)
+    def evaluate(pod: Pod, _: Document) -> CheckEvidence:
+        probe = _get_probe(inventory, pod, "livenessProbe")
+        is_broken, trial_note = _evaluate_trial_run(inventory, pod, probe)
+        result = CheckResult.FAIL if is_broken else results.get(probe.target, CheckResult.PASS)
+        return CheckEvidence(pod.name, result, _describe_probe(probe) + trial_note)
 
     return Check(
         "process-failure.liveness",
         Chapter.PROCESS_FAILURE,
         "A server that hangs is noticed",
-        _each(inventory, judge),
+        _evaluate_pods(inventory, evaluate),
         "Without a liveness probe a server that hangs stays as it is. One that tests for serving restarts every member "
         "that waits for a quorum, and so keeps it from coming back: let it ask ruok, or for any answer to srvr. One "
         "whose program is missing restarts a server that is well: delete the pod, and it has its image's files again."
-        + mending(inventory, "probes")
-        * operated(inventory),
-        by_hand=_breaking(inventory),
+        + describe_how_to_change(inventory, "probes")
+        * is_operator_managed(inventory),
+        manual_command=_build_liveness_manual_command(inventory),
     )
 
 
-def _asked(inventory: Inventory, which: str) -> str:
-    """The probe's own command, to be typed; the tutorial's where it has none."""
-    found = (get_strings(find_server_container(inventory, pod), which, "exec", "command") for pod in inventory.pods)
-    return next((shlex.join(command) for command in found if command), "zookeeper-ready 2181")
+def _format_probe_command(inventory: Inventory, probe_field: str) -> str:
+    """Return the probe's command quoted for a shell, or the tutorial's command if there is none."""
+    commands = (
+        get_strings(find_server_container(inventory, pod), probe_field, "exec", "command") for pod in inventory.pods
+    )
+    return next((shlex.join(command) for command in commands if command), "zookeeper-ready 2181")
 
 
-def _breaking(inventory: Inventory) -> str:
-    """The tutorial takes the script of its image away, and watches the restart; one from a ConfigMap is only run."""
-    paths = {script_of(find_server_container(inventory, pod) or {}, "livenessProbe") for pod in inventory.pods}
-    doing = _asked(inventory, "livenessProbe") if any(paths) else "rm /usr/bin/zookeeper-ready"
-    return f"kubectl exec zk-0 -- {doing}; kubectl get pod -w -l app=zk"
+def _build_liveness_manual_command(inventory: Inventory) -> str:
+    """Return the tutorial's experiment, which deletes its image's probe script and watches the restart.
+
+    A script that is named by path, as from a ConfigMap, is run instead of deleted.
+    """
+    paths = {find_script_path(find_server_container(inventory, pod) or {}, "livenessProbe") for pod in inventory.pods}
+    command = _format_probe_command(inventory, "livenessProbe") if any(paths) else "rm /usr/bin/zookeeper-ready"
+    return f"kubectl exec zk-0 -- {command}; kubectl get pod -w -l app=zk"
 
 
-def _readiness(inventory: Inventory) -> Check:
-    ordered = [crew for crew in crews_of(inventory, "StatefulSet") if _is_ordered(inventory.document_of(crew).value)]
-    untold = any(inventory.document_of(crew).value is None for crew in crews_of(inventory, "StatefulSet"))
-    hidden = hiding(inventory)
+def _check_readiness(inventory: Inventory) -> Check:
+    ordered = [
+        group
+        for group in list_groups_by_kind(inventory, "StatefulSet")
+        if _is_ordered(inventory.get_controller(group).value)
+    ]
+    is_policy_unknown = any(
+        inventory.get_controller(group).value is None for group in list_groups_by_kind(inventory, "StatefulSet")
+    )
+    ready_only_services = list_ready_only_services(inventory)
 
-    def judge(pod: Pod, _: Document) -> Evidence:
-        probe = _probe(inventory, pod, "readinessProbe")
-        broken, now = _tried(inventory, pod, probe)
-        words = _words(probe) + now
-        if broken:
-            return Evidence(pod.name, Result.FAIL, words)
-        if probe.asks is Asks.UNKNOWN:
-            return Evidence(pod.name, Result.UNKNOWN, words)
-        if probe.asks is not Asks.SERVING:
-            return Evidence(pod.name, Result.WARN, words)
+    def evaluate(pod: Pod, _: Document) -> CheckEvidence:
+        probe = _get_probe(inventory, pod, "readinessProbe")
+        is_broken, trial_note = _evaluate_trial_run(inventory, pod, probe)
+        message = _describe_probe(probe) + trial_note
+        if is_broken:
+            return CheckEvidence(pod.name, CheckResult.FAIL, message)
+        if probe.target is ProbeTarget.UNKNOWN:
+            return CheckEvidence(pod.name, CheckResult.UNKNOWN, message)
+        if probe.target is not ProbeTarget.SERVING:
+            return CheckEvidence(pod.name, CheckResult.WARN, message)
         if inventory.ensemble.get_owner_group(pod) in ordered:
-            why = "under OrderedReady the first member waits for a quorum that is never started"
-            return Evidence(pod.name, Result.FAIL, f"{words}; {why}")
-        mine = [name for name in services_of(inventory, pod) if name in hidden]
-        if mine:
-            why = f"service {mine[0]} hides it from its peers until it serves"
-            return Evidence(pod.name, Result.FAIL, f"{words}; {why}")
-        return Evidence(pod.name, Result.PASS, words)
+            reason = "under OrderedReady the first member waits for a quorum that is never started"
+            return CheckEvidence(pod.name, CheckResult.FAIL, f"{message}; {reason}")
+        hiding_services = [name for name in list_peer_services(inventory, pod) if name in ready_only_services]
+        if hiding_services:
+            reason = f"service {hiding_services[0]} hides it from its peers until it serves"
+            return CheckEvidence(pod.name, CheckResult.FAIL, f"{message}; {reason}")
+        return CheckEvidence(pod.name, CheckResult.PASS, message)
 
-    found = _each(inventory, judge)
-    weak = any(e.result is Result.WARN for e in found)
-    together = not ordered and not untold
-    ready = together and not hidden
-    shut = bool(hidden) and together and any(e.result is Result.FAIL for e in found)
-    parallel = ""
-    if ordered or untold:
-        parallel = " podManagementPolicy Parallel, which only a new StatefulSet can have"
-        parallel += ", and" if operated(inventory) else " (delete it with --cascade=orphan and apply it again), and"
+    evidence = _evaluate_pods(inventory, evaluate)
+    has_weak_probe = any(e.result is CheckResult.WARN for e in evidence)
+    is_parallel = not ordered and not is_policy_unknown
+    can_patch_probe = is_parallel and not ready_only_services
+    needs_publish = bool(ready_only_services) and is_parallel and any(e.result is CheckResult.FAIL for e in evidence)
+    parallel_note = ""
+    if ordered or is_policy_unknown:
+        parallel_note = " podManagementPolicy Parallel, which only a new StatefulSet can have"
+        parallel_note += (
+            ", and" if is_operator_managed(inventory) else " (delete it with --cascade=orphan and apply it again), and"
+        )
     return Check(
         "process-failure.readiness",
         Chapter.PROCESS_FAILURE,
         "Ready means that it serves",
-        found,
+        evidence,
         "A pod that is Ready before it serves (up to 40 s, where others hold its old address) is counted as healthy by "
         "the budget, which then lets the next one go. Ask srvr for a Mode; that takes"
-        f"{parallel} publishNotReadyAddresses.{mending(inventory, 'probes')}",
-        patch=_patches(inventory) if weak and ready else publish(inventory) if shut else (),
-        by_hand=f"kubectl get sts zk -o yaml; kubectl exec zk-0 -- {_asked(inventory, 'readinessProbe')}",
+        f"{parallel_note} publishNotReadyAddresses.{describe_how_to_change(inventory, 'probes')}",
+        fix_commands=_build_readiness_commands(inventory)
+        if has_weak_probe and can_patch_probe
+        else build_publish_commands(inventory)
+        if needs_publish
+        else (),
+        manual_command=f"kubectl get sts zk -o yaml; kubectl exec zk-0 -- {_format_probe_command(inventory, 'readinessProbe')}",
     )
 
 
-def _patches(inventory: Inventory) -> tuple[str, ...]:
-    """A readiness that asks for serving, in place of whatever handler there is; it rolls the members."""
+def _build_readiness_commands(inventory: Inventory) -> tuple[str, ...]:
+    """Return commands that replace any readiness handler with one that tests for serving. They roll the members."""
 
-    def change(crew: Ensemble) -> Document:
-        probe: Document = {"exec": {"command": _serving_command(inventory, crew)}, "tcpSocket": None, "httpGet": None}
-        return _of_server(crew, {"readinessProbe": probe})
+    def build_patch(group: Ensemble) -> Document:
+        probe: Document = {
+            "exec": {"command": _build_serving_probe(inventory, group)},
+            "tcpSocket": None,
+            "httpGet": None,
+        }
+        return _to_pod_spec_patch(group, {"readinessProbe": probe})
 
-    return patches(inventory, change)
+    return build_template_patches(inventory, build_patch)
 
 
 def _is_ordered(statefulset: Document | None) -> bool:
     return statefulset is not None and get_text(statefulset, "spec", "podManagementPolicy") != "Parallel"
 
 
-def _of_server(crew: Ensemble, change: Document) -> Document:
-    """The pod specification with this change of the server's container."""
-    return {"containers": [{"name": crew.container, **change}]}
+def _to_pod_spec_patch(group: Ensemble, change: Document) -> Document:
+    """Return a pod spec patch that applies this change to the server's container."""
+    return {"containers": [{"name": group.container, **change}]}
 
 
-def _serving_command(inventory: Inventory, crew: Ensemble) -> list[str]:
-    """By the script that the members have already, where that knows the question; else by nc."""
-    for pod in pods_of(inventory, crew):
+def _build_serving_probe(inventory: Inventory, group: Ensemble) -> list[str]:
+    """Return a probe command that tests for serving, using the members' own script if it can, or else nc."""
+    for pod in list_group_pods(inventory, group):
         container = find_server_container(inventory, pod) or {}
-        for which in ("livenessProbe", "startupProbe", "readinessProbe"):
-            path, command = script_of(container, which), get_strings(container, which, "exec", "command")
-            script = inventory.in_pod(pod.name).output(f"probe {path}").value or ""
-            if command[:1] == (path,) and takes_serving(script):
-                return [*(word for word in command if word != SERVING), SERVING]
-    return _by_nc(crew.client_port)
+        for probe_field in ("livenessProbe", "startupProbe", "readinessProbe"):
+            path, command = (
+                find_script_path(container, probe_field),
+                get_strings(container, probe_field, "exec", "command"),
+            )
+            script = inventory.get_inspection(pod.name).get_output(f"probe {path}").value or ""
+            if command[:1] == (path,) and accepts_serving_argument(script):
+                return [*(word for word in command if word != SERVING_ARGUMENT), SERVING_ARGUMENT]
+    return _build_nc_serving_probe(group.client_port)
 
 
-def _by_nc(port: int) -> list[str]:
-    return ["sh", "-c", f"printf srvr | nc -w 2 127.0.0.1 {port} | grep -qE {SERVES}"]
+def _build_nc_serving_probe(port: int) -> list[str]:
+    return ["sh", "-c", f"printf srvr | nc -w 2 127.0.0.1 {port} | grep -qE {SERVING_GREP_PATTERN}"]
 
 
-def _startup(inventory: Inventory) -> Check:
-    def judge(pod: Pod, _: Document) -> Evidence:
-        startup, liveness = (_probe(inventory, pod, which) for which in ("startupProbe", "livenessProbe"))
-        if startup.asks is not Asks.NOTHING:
-            return Evidence(pod.name, Result.PASS, f"{startup.command}: {startup.patience} s to start in")
-        if liveness.asks is Asks.NOTHING:
-            return Evidence(pod.name, Result.PASS, "no probe ends it while it starts")
-        return Evidence(pod.name, Result.WARN, f"none: liveness leaves it {liveness.patience} s to start in")
+def _check_startup(inventory: Inventory) -> Check:
+    def evaluate(pod: Pod, _: Document) -> CheckEvidence:
+        startup, liveness = (
+            _get_probe(inventory, pod, probe_field) for probe_field in ("startupProbe", "livenessProbe")
+        )
+        if startup.target is not ProbeTarget.NOTHING:
+            return CheckEvidence(
+                pod.name, CheckResult.PASS, f"{startup.command}: {startup.seconds_until_failure} s to start in"
+            )
+        if liveness.target is ProbeTarget.NOTHING:
+            return CheckEvidence(pod.name, CheckResult.PASS, "no probe ends it while it starts")
+        return CheckEvidence(
+            pod.name, CheckResult.WARN, f"none: liveness leaves it {liveness.seconds_until_failure} s to start in"
+        )
 
     return Check(
         "process-failure.startup",
         Chapter.PROCESS_FAILURE,
         "A slow start is given its time",
-        _each(inventory, judge),
+        _evaluate_pods(inventory, evaluate),
         "A server reads its whole snapshot before it answers. Where that takes longer than liveness waits, it "
         "is ended in the middle, each time anew; a startupProbe with a large failureThreshold gives it the time.",
     )
 
 
-def _question(inventory: Inventory) -> Check:
-    """See `probes._ECHOED`."""
+def _check_echo_probes(inventory: Inventory) -> Check:
+    """Check that no probe uses `echo WORD | nc`, which can lose the reply. See `probes._ECHO_TO_NC_PATTERN`."""
 
-    def judge(pod: Pod, _: Document) -> Evidence:
-        probes = {which: _probe(inventory, pod, which) for which in PROBES}
-        echoed = [which for which, probe in probes.items() if probe.echoed]
-        if echoed:
-            return Evidence(pod.name, Result.WARN, f"{', '.join(echoed)}: by echo and nc, which can lose the answer")
-        unread = [which for which, probe in probes.items() if probe.asks is Asks.UNKNOWN and probe.command]
-        if unread:
-            return Evidence(pod.name, Result.UNKNOWN, f"{', '.join(unread)}: {Asks.UNKNOWN}")
-        return Evidence(pod.name, Result.PASS, "no probe asks by echo and nc")
+    def evaluate(pod: Pod, _: Document) -> CheckEvidence:
+        probes = {probe_field: _get_probe(inventory, pod, probe_field) for probe_field in PROBE_FIELDS}
+        with_echo = [probe_field for probe_field, probe in probes.items() if probe.uses_echo]
+        if with_echo:
+            return CheckEvidence(
+                pod.name, CheckResult.WARN, f"{', '.join(with_echo)}: by echo and nc, which can lose the answer"
+            )
+        unrecognized = [
+            probe_field
+            for probe_field, probe in probes.items()
+            if probe.target is ProbeTarget.UNKNOWN and probe.command
+        ]
+        if unrecognized:
+            return CheckEvidence(pod.name, CheckResult.UNKNOWN, f"{', '.join(unrecognized)}: {ProbeTarget.UNKNOWN}")
+        return CheckEvidence(pod.name, CheckResult.PASS, "no probe asks by echo and nc")
 
     name, namespace = inventory.ensemble.name, inventory.ensemble.namespace
-    between = ""
-    if inventory.ensemble.is_statefulset and not operated(inventory):
-        pause, onward = (
+    rollout_note = ""
+    if inventory.ensemble.is_statefulset and not is_operator_managed(inventory):
+        pause, resume = (
             command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("pause", "resume")
         )
-        between = f" The patch replaces every member: give it between {pause} and {onward}"
+        rollout_note = f" The patch replaces every member: give it between {pause} and {resume}"
     return Check(
         "process-failure.question",
         Chapter.PROCESS_FAILURE,
         "Probes receive ZooKeeper's reply",
-        _each(inventory, judge),
+        _evaluate_pods(inventory, evaluate),
         "ZooKeeper reads the four letters and leaves the newline that echo sends; when it closes, that resets the "
         "connection, and nc drops an answer that it has not read by then: 27 of 400 on a loaded cluster, and none of "
         "400 with printf. So many in a row as failureThreshold says, and a server that is well is restarted, or counts "
-        f"as not Ready.{between}{mending(inventory, 'probes')}",
-        patch=_asking_anew(inventory),
-        by_hand=f"kubectl exec zk-0 -- {_shown(inventory)}",
+        f"as not Ready.{rollout_note}{describe_how_to_change(inventory, 'probes')}",
+        fix_commands=_build_printf_commands(inventory),
+        manual_command=f"kubectl exec zk-0 -- {_build_show_probe_command(inventory)}",
     )
 
 
-def _shown(inventory: Inventory) -> str:
-    """The script that asks, the tutorial's among them; a question that needs none is asked."""
-    asked = _asked(inventory, PROBES[0])
+def _build_show_probe_command(inventory: Inventory) -> str:
+    """Return a command that prints the liveness probe's script, or the probe's own command if it uses no script."""
+    command = _format_probe_command(inventory, PROBE_FIELDS[0])
     path = next(
-        (p for pod in inventory.pods if (p := script_of(find_server_container(inventory, pod) or {}, PROBES[0]))), ""
+        (
+            p
+            for pod in inventory.pods
+            if (p := find_script_path(find_server_container(inventory, pod) or {}, PROBE_FIELDS[0]))
+        ),
+        "",
     )
-    return f"cat {path or '/usr/bin/zookeeper-ready'}" if path or "zookeeper-ready" in asked else asked
+    return f"cat {path or '/usr/bin/zookeeper-ready'}" if path or "zookeeper-ready" in command else command
 
 
-def _asking_anew(inventory: Inventory) -> tuple[str, ...]:
-    """Each probe that echoes, with printf: its own command where that asks itself, in place of a script otherwise."""
-    lines: list[str] = []
-    for crew in patched(inventory):
-        for pod in pods_of(inventory, crew):
-            probes = {which: _probe(inventory, pod, which) for which in PROBES}
-            changed = {which: _printed(inventory, pod, which) for which, probe in probes.items() if probe.echoed}
+def _build_printf_commands(inventory: Inventory) -> tuple[str, ...]:
+    """Return commands that switch each probe from echo to printf, by editing its command or replacing its script."""
+    commands: list[str] = []
+    for group in list_patchable_groups(inventory):
+        for pod in list_group_pods(inventory, group):
+            probes = {probe_field: _get_probe(inventory, pod, probe_field) for probe_field in PROBE_FIELDS}
+            changed = {
+                probe_field: _build_printf_probe(inventory, pod, probe_field)
+                for probe_field, probe in probes.items()
+                if probe.uses_echo
+            }
             if changed:
-                told = {which: {"exec": {"command": command}} for which, command in changed.items()}
-                lines.append(patch_template(crew, _of_server(crew, told)))
+                probe_patch = {probe_field: {"exec": {"command": command}} for probe_field, command in changed.items()}
+                commands.append(build_template_patch_command(group, _to_pod_spec_patch(group, probe_patch)))
                 break
-    return tuple(lines)
+    return tuple(commands)
 
 
-def _printed(inventory: Inventory, pod: Pod, which: str) -> list[str]:
-    own = get_strings(find_server_container(inventory, pod), which, "exec", "command")
-    said = [re.sub(r"\becho(?=\s)", "printf", word) for word in own]
-    if said != [*own]:
-        return said
+def _build_printf_probe(inventory: Inventory, pod: Pod, probe_field: str) -> list[str]:
+    command = get_strings(find_server_container(inventory, pod), probe_field, "exec", "command")
+    rewritten = [re.sub(r"\becho(?=\s)", "printf", word) for word in command]
+    if rewritten != [*command]:
+        return rewritten
     port = inventory.ensemble.get_owner_group(pod).client_port
-    if _probe(inventory, pod, which).asks is Asks.SERVING:
-        return _by_nc(port)
+    if _get_probe(inventory, pod, probe_field).target is ProbeTarget.SERVING:
+        return _build_nc_serving_probe(port)
     return ["sh", "-c", f"printf ruok | nc -w 2 127.0.0.1 {port} | grep -q imok"]
 
 
-def _exits(inventory: Inventory) -> Check:
-    def judge(pod: Pod, document: Document) -> Evidence:
+def _check_exits(inventory: Inventory) -> Check:
+    def evaluate(pod: Pod, document: Document) -> CheckEvidence:
         statuses = get_objects(document, "status", "containerStatuses")
         name = inventory.ensemble.get_owner_group(pod).container
         status = next((s for s in statuses if get_text(s, "name") == name), None)
         if status is None:
-            return Evidence(pod.name, Result.UNKNOWN, "its container has no status yet")
-        return exit_of(pod.name, status, inventory.wall)
+            return CheckEvidence(pod.name, CheckResult.UNKNOWN, "its container has no status yet")
+        return evaluate_last_exit(pod.name, status, inventory.timestamp)
 
-    last = command_hints.format_kubectl("logs", "POD", "--previous", namespace=inventory.ensemble.namespace)
+    logs_command = command_hints.format_kubectl("logs", "POD", "--previous", namespace=inventory.ensemble.namespace)
     return Check(
         "process-failure.exits",
         Chapter.PROCESS_FAILURE,
         "No recent server exits",
-        _each(inventory, judge),
-        f"What it said last: {last}. OOMKilled: heap and what the JVM takes beside it are "
+        _evaluate_pods(inventory, evaluate),
+        f"What it said last: {logs_command}. OOMKilled: heap and what the JVM takes beside it are "
         "more than the limit. Exit code 143 and 137 come from outside: a probe, an operator, or the kubelet.",
-        by_hand="kubectl get pod -w -l app=zk",
+        manual_command="kubectl get pod -w -l app=zk",
     )
 
 
-def _tree(inventory: Inventory) -> Check:
-    def judge(pod: Pod, document: Document) -> Evidence:
-        told = inventory.in_pod(pod.name).output("processes")
-        if told.value is None:
-            return Evidence(pod.name, Result.UNKNOWN, told.why)
+def _check_process_tree(inventory: Inventory) -> Check:
+    def evaluate(pod: Pod, document: Document) -> CheckEvidence:
+        output = inventory.get_inspection(pod.name).get_output("processes")
+        if output.value is None:
+            return CheckEvidence(pod.name, CheckResult.UNKNOWN, output.reason)
         grace = get_nested(document, "spec", "terminationGracePeriodSeconds")
-        return _line(pod.name, told.value, grace)
+        return _evaluate_process_tree(pod.name, output.value, grace)
 
     return Check(
         "process-failure.tree",
         Chapter.PROCESS_FAILURE,
         "The server receives SIGTERM",
-        _each(inventory, judge),
+        _evaluate_pods(inventory, evaluate),
         "Process 1 gets the SIGTERM of a pod that is to end, and a shell there keeps it to itself: the server is "
         "killed once its grace is over, and each drain and restart takes as long. Begin the command with exec.",
-        by_hand="kubectl exec zk-0 -- ps -ef",
+        manual_command="kubectl exec zk-0 -- ps -ef",
     )
 
 
-def _line(member: str, listing: str, grace: object) -> Evidence:
+def _evaluate_process_tree(member: str, listing: str, grace: object) -> CheckEvidence:
     processes = parse_processes(listing)
     servers = filter_server_processes(processes)
     if not processes:
-        return Evidence(member, Result.UNKNOWN, "what ps prints there is not understood")
+        return CheckEvidence(member, CheckResult.UNKNOWN, "what ps prints there is not understood")
     if len(servers) != 1:
-        return Evidence(member, Result.FAIL, f"{len(servers)} ZooKeeper servers among {len(processes)} processes")
-    line = list_ancestry(processes, servers[0])
-    shown = " > ".join(f"{p.pid} {p.program}" for p in line)
-    first = line[0]
-    # What exec and probes start there hangs on nobody of the container.
-    beside = [p.program for p in processes if p not in line and list_ancestry(processes, p)[0] is line[0]]
-    words = f"{shown}, user {servers[0].user}" + (f", beside {', '.join(beside)}" if beside else "")
-    if first.is_server or first.program in INIT_PROGRAMS:
-        return Evidence(member, Result.PASS, words)
-    after = f": SIGTERM ends at {first.program}, and the kubelet kills after {grace or 30} s"
-    return Evidence(member, Result.WARN, words + after)
+        return CheckEvidence(
+            member, CheckResult.FAIL, f"{len(servers)} ZooKeeper servers among {len(processes)} processes"
+        )
+    ancestry = list_ancestry(processes, servers[0])
+    chain = " > ".join(f"{p.pid} {p.program}" for p in ancestry)
+    root = ancestry[0]
+    # Processes started by exec and by probes have no parent in the container.
+    other_programs = [
+        p.program for p in processes if p not in ancestry and list_ancestry(processes, p)[0] is ancestry[0]
+    ]
+    message = f"{chain}, user {servers[0].user}" + (f", beside {', '.join(other_programs)}" if other_programs else "")
+    if root.is_server or root.program in INIT_PROGRAMS:
+        return CheckEvidence(member, CheckResult.PASS, message)
+    consequence = f": SIGTERM ends at {root.program}, and the kubelet kills after {grace or 30} s"
+    return CheckEvidence(member, CheckResult.WARN, message + consequence)

@@ -1,7 +1,7 @@
-"""Chapter 8, continued: how the members' pods are replaced, by whatever makes them.
+"""Chapter 8, continued: check how the members' controllers replace their pods.
 
-Sources: apps/v1 StatefulSet (a rolling update asks no budget; ordinals from the highest down) and Deployment (strategy
-RollingUpdate makes the new pod before the old one has ended, Recreate after).
+Sources: apps/v1 StatefulSet (a rolling update ignores PDBs, and starts at the highest ordinal) and Deployment
+(RollingUpdate creates the new pod before the old one has terminated, and Recreate creates it afterwards).
 """
 
 from __future__ import annotations
@@ -13,162 +13,182 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_bool, get_int, get_text
 from zktui.core.zookeeper.types import Ensemble, ServerMode, parse_ordinal
 from zktui.operations.checks.inventory.model import Inventory
-from zktui.operations.checks.model import Chapter, Check, Evidence, Result
-from zktui.operations.checks.rules.fixes import crews_of, mending, operated, owners_of, patch, patched, pods_of
+from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
+from zktui.operations.checks.rules.fixes import (
+    build_patch_command,
+    describe_how_to_change,
+    format_owners,
+    is_operator_managed,
+    list_group_pods,
+    list_groups_by_kind,
+    list_patchable_groups,
+)
 
-ROLLED = ("StatefulSet", "Deployment")
+ROLLING_KINDS = ("StatefulSet", "Deployment")
 
 
-def update(inventory: Inventory) -> Check:
-    """Are all members of the newest template, and is none held back?"""
-    crews = crews_of(inventory, *ROLLED)
+def check_revisions(inventory: Inventory) -> Check:
+    """Check that all members run the newest template, and that no update is held back."""
+    groups = list_groups_by_kind(inventory, *ROLLING_KINDS)
 
-    def seen() -> Iterator[Evidence]:
-        for crew in crews:
-            found = inventory.document_of(crew)
-            if found.value is None:
-                yield Evidence("", Result.UNKNOWN, found.why)
-            elif crew.controller is None:
-                yield _held(crew, found.value, several=len(crews) > 1)
-                if crew.statefulset.replicas and not pods_of(inventory, crew):
-                    yield Evidence(
-                        "", Result.UNKNOWN, f"{crew.owner_names[0]} has no pods whose revision could be checked"
+    def iter_evidence() -> Iterator[CheckEvidence]:
+        for group in groups:
+            controller = inventory.get_controller(group)
+            if controller.value is None:
+                yield CheckEvidence("", CheckResult.UNKNOWN, controller.reason)
+            elif group.controller is None:
+                yield _evaluate_partition(group, controller.value, with_name=len(groups) > 1)
+                if group.statefulset.replicas and not list_group_pods(inventory, group):
+                    yield CheckEvidence(
+                        "", CheckResult.UNKNOWN, f"{group.owner_names[0]} has no pods whose revision could be checked"
                     )
                 yield from (
-                    _revision(pod, get_text(found.value, "status", "updateRevision"))
-                    for pod in pods_of(inventory, crew)
+                    _evaluate_revision(pod, get_text(controller.value, "status", "updateRevision"))
+                    for pod in list_group_pods(inventory, group)
                 )
             else:
-                yield _deployed(crew, found.value)
+                yield _evaluate_deployment_status(group, controller.value)
 
     name, namespace = inventory.ensemble.name, inventory.ensemble.namespace
-    how = ""
-    if inventory.ensemble.is_statefulset and not operated(inventory):
-        onward, back = (
+    fix_note = ""
+    if inventory.ensemble.is_statefulset and not is_operator_managed(inventory):
+        resume, undo = (
             command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo")
         )
-        how = f" Go on with: {onward}; or back with: {back}"
+        fix_note = f" Go on with: {resume}; or back with: {undo}"
     return Check(
         "process.update",
         Chapter.PROCESS,
         "Every member runs the newest template",
-        tuple(seen()),
+        tuple(iter_evidence()),
         "A member that is recreated, by a drain for instance, comes back with the newest template: a maintenance "
-        f"upgrades it.{how}",
-        by_hand="kubectl rollout status sts/zk; kubectl rollout history sts/zk",
-        inapplicable="" if crews else f"Kubernetes keeps no revisions of {owners_of(inventory.ensemble.parts)}",
+        f"upgrades it.{fix_note}",
+        manual_command="kubectl rollout status sts/zk; kubectl rollout history sts/zk",
+        inapplicable_reason=""
+        if groups
+        else f"Kubernetes keeps no revisions of {format_owners(inventory.ensemble.parts)}",
     )
 
 
-def _held(crew: Ensemble, statefulset: Document, *, several: bool) -> Evidence:
+def _evaluate_partition(group: Ensemble, statefulset: Document, *, with_name: bool) -> CheckEvidence:
     partition = get_int(statefulset, "spec", "updateStrategy", "rollingUpdate", "partition") or 0
-    first = get_int(statefulset, "spec", "ordinals", "start") or 0
-    which = f"{crew.owner_names[0]}: " if several else ""
-    held = f"updates are held below ordinal {first + partition}" if partition else "no update is held"
-    return Evidence("", Result.WARN if partition else Result.PASS, f"{which}{held}")
+    first_ordinal = get_int(statefulset, "spec", "ordinals", "start") or 0
+    prefix = f"{group.owner_names[0]}: " if with_name else ""
+    message = f"updates are held below ordinal {first_ordinal + partition}" if partition else "no update is held"
+    return CheckEvidence("", CheckResult.WARN if partition else CheckResult.PASS, f"{prefix}{message}")
 
 
-def _revision(pod: Pod, newest: str) -> Evidence:
+def _evaluate_revision(pod: Pod, newest: str) -> CheckEvidence:
     if not newest or not pod.revision:
-        return Evidence(pod.name, Result.UNKNOWN, "its revision is not known")
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "its revision is not known")
     if pod.revision == newest:
-        return Evidence(pod.name, Result.PASS, f"newest template ({newest})")
-    return Evidence(pod.name, Result.WARN, f"old template ({pod.revision}, newest {newest})")
+        return CheckEvidence(pod.name, CheckResult.PASS, f"newest template ({newest})")
+    return CheckEvidence(pod.name, CheckResult.WARN, f"old template ({pod.revision}, newest {newest})")
 
 
-def _deployed(crew: Ensemble, deployment: Document) -> Evidence:
-    """Its controller counts the pods that have its newest template."""
-    who, wanted = crew.owner_names[0], get_int(deployment, "spec", "replicas")
-    wanted = 1 if wanted is None else wanted
+def _evaluate_deployment_status(group: Ensemble, deployment: Document) -> CheckEvidence:
+    """Evaluate a Deployment by its controller's count of the pods with the newest template."""
+    owner, desired = group.owner_names[0], get_int(deployment, "spec", "replicas")
+    desired = 1 if desired is None else desired
     updated = get_int(deployment, "status", "updatedReplicas") or 0
-    seen = get_int(deployment, "status", "observedGeneration") or 0
+    observed_generation = get_int(deployment, "status", "observedGeneration") or 0
     if get_bool(deployment, "spec", "paused"):
-        return Evidence("", Result.WARN, f"{who} is paused: a change of it waits")
-    if seen < (get_int(deployment, "metadata", "generation") or 0):
-        return Evidence("", Result.WARN, f"{who} was changed just now")
-    return Evidence(
-        "", Result.PASS if updated >= wanted else Result.WARN, f"{who}: {updated} of {wanted} of its newest"
+        return CheckEvidence("", CheckResult.WARN, f"{owner} is paused: a change of it waits")
+    if observed_generation < (get_int(deployment, "metadata", "generation") or 0):
+        return CheckEvidence("", CheckResult.WARN, f"{owner} was changed just now")
+    return CheckEvidence(
+        "",
+        CheckResult.PASS if updated >= desired else CheckResult.WARN,
+        f"{owner}: {updated} of {desired} of its newest",
     )
 
 
-def strategy(inventory: Inventory) -> Check:
-    """What an update would do to the leader and to quorum."""
-    crews = crews_of(inventory, *ROLLED)
-    beside = [crew for crew in crews if _starts_beside(crew, inventory.document_of(crew).value)]
+def check_update_strategy(inventory: Inventory) -> Check:
+    """Check what an update would do to the leader and the quorum."""
+    groups = list_groups_by_kind(inventory, *ROLLING_KINDS)
+    surging = [group for group in groups if _allows_surge(group, inventory.get_controller(group).value)]
 
-    def seen() -> Iterator[Evidence]:
-        for crew in crews:
-            found = inventory.document_of(crew)
-            if found.value is None:
-                yield Evidence("", Result.UNKNOWN, found.why)
-            elif crew.controller is not None:
-                yield _by_deployment(crew, found.value)
+    def iter_evidence() -> Iterator[CheckEvidence]:
+        for group in groups:
+            controller = inventory.get_controller(group)
+            if controller.value is None:
+                yield CheckEvidence("", CheckResult.UNKNOWN, controller.reason)
+            elif group.controller is not None:
+                yield _evaluate_deployment_strategy(group, controller.value)
             else:
-                yield from _by_set(inventory, crew, found.value)
-        if len(crews) > 1 and not operated(inventory):
-            words = "know nothing of each other: changed together, each stops a member"
-            yield Evidence("", Result.WARN, f"{owners_of(crews)} {words}")
+                yield from _evaluate_statefulset_strategy(inventory, group, controller.value)
+        if len(groups) > 1 and not is_operator_managed(inventory):
+            message = "know nothing of each other: changed together, each stops a member"
+            yield CheckEvidence("", CheckResult.WARN, f"{format_owners(groups)} {message}")
 
     recreate = {"spec": {"strategy": {"type": "Recreate", "rollingUpdate": None}}}
-    by_zktui = " Leave maxUnavailable at 1; an update by zktui lets each member go only while the others are a quorum."
+    zktui_note = (
+        " Leave maxUnavailable at 1; an update by zktui lets each member go only while the others are a quorum."
+    )
     return Check(
         "process.strategy",
         Chapter.PROCESS,
         "An update stops one member at a time",
-        tuple(seen()),
+        tuple(iter_evidence()),
         "A rolling update asks no budget and knows no quorum."
-        + by_zktui * inventory.ensemble.is_statefulset
-        + " Change one of them, wait until its members serve, then the next." * (len(crews) > 1)
-        + mending(inventory, "update") * operated(inventory),
-        patch=tuple(
-            patch(crew.namespace, "deployment", crew.owner_names[0].partition("/")[2], recreate)
-            for crew in beside
-            if crew in patched(inventory)
+        + zktui_note * inventory.ensemble.is_statefulset
+        + " Change one of them, wait until its members serve, then the next." * (len(groups) > 1)
+        + describe_how_to_change(inventory, "update") * is_operator_managed(inventory),
+        fix_commands=tuple(
+            build_patch_command(group.namespace, "deployment", group.owner_names[0].partition("/")[2], recreate)
+            for group in surging
+            if group in list_patchable_groups(inventory)
         ),
-        by_hand="kubectl get sts zk -o yaml",
-        inapplicable=""
-        if crews
-        else f"whatever made {owners_of(inventory.ensemble.parts)} decides who is replaced when",
+        manual_command="kubectl get sts zk -o yaml",
+        inapplicable_reason=""
+        if groups
+        else f"whatever made {format_owners(inventory.ensemble.parts)} decides who is replaced when",
     )
 
 
-def _starts_beside(crew: Ensemble, deployment: Document | None) -> bool:
-    if crew.controller is None or deployment is None or get_text(deployment, "spec", "strategy", "type") == "Recreate":
+def _allows_surge(group: Ensemble, deployment: Document | None) -> bool:
+    if group.controller is None or deployment is None or get_text(deployment, "spec", "strategy", "type") == "Recreate":
         return False
     return get_text(deployment, "spec", "strategy", "rollingUpdate", "maxSurge") not in ("0", "0%")
 
 
-def _by_deployment(crew: Ensemble, deployment: Document) -> Evidence:
-    who = crew.owner_names[0]
-    if _starts_beside(crew, deployment):
-        words = f"{who} starts a new server before the old one has ended (RollingUpdate): two of one id meanwhile"
-        return Evidence("", Result.WARN, words)
-    return Evidence("", Result.PASS, f"{who} ends the old server before it starts the new one")
+def _evaluate_deployment_strategy(group: Ensemble, deployment: Document) -> CheckEvidence:
+    owner = group.owner_names[0]
+    if _allows_surge(group, deployment):
+        message = f"{owner} starts a new server before the old one has ended (RollingUpdate): two of one id meanwhile"
+        return CheckEvidence("", CheckResult.WARN, message)
+    return CheckEvidence("", CheckResult.PASS, f"{owner} ends the old server before it starts the new one")
 
 
-def _by_set(inventory: Inventory, crew: Ensemble, statefulset: Document) -> Iterator[Evidence]:
-    which = f"{crew.owner_names[0]}: " if inventory.ensemble.owner_groups else ""
+def _evaluate_statefulset_strategy(
+    inventory: Inventory, group: Ensemble, statefulset: Document
+) -> Iterator[CheckEvidence]:
+    prefix = f"{group.owner_names[0]}: " if inventory.ensemble.owner_groups else ""
     kind = get_text(statefulset, "spec", "updateStrategy", "type") or "RollingUpdate"
     if kind == "OnDelete":
-        by_zktui = "; zktui's update takes the leader last" * inventory.ensemble.is_statefulset
-        yield Evidence("", Result.PASS, f"{which}OnDelete: nothing goes by itself{by_zktui}")
+        zktui_note = "; zktui's update takes the leader last" * inventory.ensemble.is_statefulset
+        yield CheckEvidence("", CheckResult.PASS, f"{prefix}OnDelete: nothing goes by itself{zktui_note}")
         return
-    away = get_text(statefulset, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable")
-    if away not in ("", "1"):
-        words = f"{which}RollingUpdate with maxUnavailable {away}: several members go at once"
-        yield Evidence("", Result.FAIL, words)
+    max_unavailable = get_text(statefulset, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable")
+    if max_unavailable not in ("", "1"):
+        message = f"{prefix}RollingUpdate with maxUnavailable {max_unavailable}: several members go at once"
+        yield CheckEvidence("", CheckResult.FAIL, message)
     if get_text(statefulset, "spec", "podManagementPolicy") == "Parallel":
-        words = f"{which}RollingUpdate under Parallel: every old pod that is not Ready goes at once"
-        by_zktui = ", unless it is held: zktui lets them go one by one" * inventory.ensemble.is_statefulset
-        yield Evidence("", Result.PASS, f"{words}{by_zktui}")
-    mine = [m for m in inventory.members if crew.owns(m.pod)]
-    leader = next((m for m in mine if m.report.mode is ServerMode.LEADER), None)
-    alone = next((m for m in mine if m.report.mode is ServerMode.STANDALONE), None)
-    if leader is None and alone is not None:
-        yield Evidence(alone.pod.name, Result.WARN, "it runs standalone: an update is an outage until it is back")
+        message = f"{prefix}RollingUpdate under Parallel: every old pod that is not Ready goes at once"
+        zktui_note = ", unless it is held: zktui lets them go one by one" * inventory.ensemble.is_statefulset
+        yield CheckEvidence("", CheckResult.PASS, f"{message}{zktui_note}")
+    members = [m for m in inventory.members if group.owns(m.pod)]
+    leader = next((m for m in members if m.report.mode is ServerMode.LEADER), None)
+    standalone = next((m for m in members if m.report.mode is ServerMode.STANDALONE), None)
+    if leader is None and standalone is not None:
+        yield CheckEvidence(
+            standalone.pod.name, CheckResult.WARN, "it runs standalone: an update is an outage until it is back"
+        )
     elif leader is None and not any(m.report.mode is ServerMode.LEADER for m in inventory.members):
-        yield Evidence("", Result.UNKNOWN, "no member leads")
+        yield CheckEvidence("", CheckResult.UNKNOWN, "no member leads")
     elif leader is not None:
-        last = parse_ordinal(leader.pod.name) == min(parse_ordinal(m.pod.name) for m in mine)
-        words = "goes last" if last else "does not go last: an election more for each later leader"
-        yield Evidence(leader.pod.name, Result.PASS, f"leads now; from the highest ordinal down, it {words}")
+        goes_last = parse_ordinal(leader.pod.name) == min(parse_ordinal(m.pod.name) for m in members)
+        message = "goes last" if goes_last else "does not go last: an election more for each later leader"
+        yield CheckEvidence(
+            leader.pod.name, CheckResult.PASS, f"leads now; from the highest ordinal down, it {message}"
+        )

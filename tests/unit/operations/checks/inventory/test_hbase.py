@@ -6,10 +6,10 @@ import pytest
 
 from tests.unit.operations.checks.inventories import ensemble
 from zktui.core.kube.objects import Container, PodSpec
-from zktui.operations.checks.inventory.hbase import zoo_cfg
-from zktui.operations.checks.inventory.log_config import is_log4j2, log4j2
-from zktui.operations.checks.inventory.member_paths import places
-from zktui.operations.checks.inventory.safe_xml import parse
+from zktui.operations.checks.inventory.hbase import to_zoo_cfg
+from zktui.operations.checks.inventory.log_config import is_log4j2, parse_log4j2
+from zktui.operations.checks.inventory.member_paths import find_member_paths
+from zktui.operations.checks.inventory.safe_xml import parse_xml
 
 SITE = """<?xml version="1.0"?>
 <configuration>
@@ -22,7 +22,7 @@ SITE = """<?xml version="1.0"?>
 
 
 def test_the_zoo_cfg_that_a_site_stands_for() -> None:
-    assert zoo_cfg(SITE).splitlines() == [
+    assert to_zoo_cfg(SITE).splitlines() == [
         "clientPort=2182",
         "dataDir=/hbase/tmp/zk",
         "server.0=hz-0.hz:2889:3888",
@@ -32,8 +32,8 @@ def test_the_zoo_cfg_that_a_site_stands_for() -> None:
 
 @pytest.mark.parametrize("text", ["", "dataDir=/data", "<a>", '<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>'])
 def test_what_is_not_read_as_xml(text: str) -> None:
-    assert parse(text) is None
-    assert zoo_cfg(text) == ""
+    assert parse_xml(text) is None
+    assert to_zoo_cfg(text) == ""
 
 
 @pytest.mark.parametrize(
@@ -48,8 +48,10 @@ def test_where_it_is(env: tuple[tuple[str, str], ...], command: str, file: str) 
     container = Container("zookeeper", "hbase", tuple(command.split()), env=env)
     process = "java -Dhbase.home.dir=/opt/hbase org.apache.hadoop.hbase.zookeeper.HQuorumPeer start"
     line = f"hbase 7 1 1 20:00 ? 00:00:09 {process}\n"
-    found = places(ensemble(template=PodSpec(containers=(container,))), processes=line, config_file=zoo_cfg(SITE))
-    assert (found.config_file, found.data, found.dynamic) == (file, "/hbase/tmp/zk", "")
+    found = find_member_paths(
+        ensemble(template=PodSpec(containers=(container,))), processes=line, config_text=to_zoo_cfg(SITE)
+    )
+    assert (found.config_file, found.data_dir, found.dynamic_config_file) == (file, "/hbase/tmp/zk", "")
 
 
 XML = """<Configuration status="warn">
@@ -91,10 +93,10 @@ LONG = "rootLogger.level = ${level}\nrootLogger.appenderRef.a.ref = out\nrootLog
 )
 def test_log4j_2_in_all_its_spellings(text: str, thresholds: tuple[str, str]) -> None:
     assert is_log4j2(text)
-    found = log4j2(text, {})
+    found = parse_log4j2(text, {})
     assert (found.level, found.appenders) == ("INFO", ("ConsoleAppender", "RollingFileAppender"))
     assert found.loggers == {"org.apache.zookeeper": "DEBUG"}
-    assert found.kept == ("", "/logs/zk.log, size 10 MB, max 4")
+    assert found.file_outputs == ("", "/logs/zk.log, size 10 MB, max 4")
     assert found.thresholds == thresholds
 
 

@@ -5,7 +5,7 @@ import pytest
 from tests.unit.operations.checks.inventories import COMMAND, PS, ZOO_CFG, ensemble
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.core.zookeeper.types import Ensemble
-from zktui.operations.checks.inventory.member_paths import Places, places
+from zktui.operations.checks.inventory.member_paths import MemberPaths, find_member_paths
 
 DATA = "/var/lib/zookeeper/data"
 CFG = "/opt/zookeeper/conf/zoo.cfg"
@@ -19,24 +19,26 @@ def plain(*env: tuple[str, str]) -> Ensemble:
 
 
 def test_the_files_own_words_come_first() -> None:
-    found = places(ensemble(), "dataDir=/elsewhere/version-2\n", PS, ZOO_CFG)
+    found = find_member_paths(ensemble(), "dataDir=/elsewhere/version-2\n", PS, ZOO_CFG)
     security, classes = "/opt/scripts/dns.security", ("/opt/zookeeper/conf",)
-    assert found == Places(CFG, DATA, f"{DATA}/log", security=security, dynamic=DYNAMIC, classes=classes)
-    assert found.config_folder == "/opt/zookeeper/conf"
+    assert found == MemberPaths(
+        CFG, DATA, f"{DATA}/log", security_file=security, dynamic_config_file=DYNAMIC, class_path_dirs=classes
+    )
+    assert found.config_dir == "/opt/zookeeper/conf"
 
 
 def test_then_the_commands_flags() -> None:
     assert COMMAND[0] == "sh"
-    assert places(ensemble()) == Places(CFG, DATA, f"{DATA}/log", dynamic=DYNAMIC)
+    assert find_member_paths(ensemble()) == MemberPaths(CFG, DATA, f"{DATA}/log", dynamic_config_file=DYNAMIC)
 
 
 def test_then_what_the_server_says() -> None:
-    assert places(plain(), OFFICIAL_CONF) == Places("", "/data", "/datalog")
+    assert find_member_paths(plain(), OFFICIAL_CONF) == MemberPaths("", "/data", "/datalog")
 
 
 @pytest.mark.parametrize("name", ["ZOOCFGDIR", "ZOO_CONF_DIR"])
 def test_the_environment_names_the_folder(name: str) -> None:
-    assert places(plain((name, "/conf"))).config_file == "/conf/zoo.cfg"
+    assert find_member_paths(plain((name, "/conf"))).config_file == "/conf/zoo.cfg"
 
 
 def listed(command: str) -> str:
@@ -49,32 +51,36 @@ def test_the_process_names_its_file() -> None:
         "java -Dlogback.configurationFile=/etc/zk/logback.xml -cp x "
         "org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zk/server.cfg"
     )
-    found = places(plain(("ZOOCFGDIR", "/conf")), processes=listed(process))
-    assert (found.config_file, found.logging) == ("/etc/zk/server.cfg", "/etc/zk/logback.xml")
+    found = find_member_paths(plain(("ZOOCFGDIR", "/conf")), processes=listed(process))
+    assert (found.config_file, found.log_config_file) == ("/etc/zk/server.cfg", "/etc/zk/logback.xml")
 
 
 def test_log4j_by_its_address() -> None:
     process = "java -Dlog4j.configuration=file:/conf/log4j.properties a.QuorumPeerMain /conf/zoo.cfg"
-    assert places(plain(), processes=listed(process)).logging == "/conf/log4j.properties"
+    assert find_member_paths(plain(), processes=listed(process)).log_config_file == "/conf/log4j.properties"
 
 
 def test_another_process_file_is_not_the_servers() -> None:
     processes = listed("sh -c start --file=/tmp/a.cfg") + listed("vi /conf/other.cfg")
-    assert places(plain(), processes=processes) == Places()
+    assert find_member_paths(plain(), processes=processes) == MemberPaths()
 
 
 def test_one_folder_for_both_where_none_is_named() -> None:
-    found = places(plain(), "dataDir=/real/data/version-2\ndataLogDir=/real/data/version-2\n", "", "dataDir=/data/\n")
-    assert (found.data, found.log) == ("/data", "/data")
+    found = find_member_paths(
+        plain(), "dataDir=/real/data/version-2\ndataLogDir=/real/data/version-2\n", "", "dataDir=/data/\n"
+    )
+    assert (found.data_dir, found.data_log_dir) == ("/data", "/data")
 
 
 def test_the_dynamic_file_that_zoo_cfg_names() -> None:
-    found = places(ensemble(), config_file="dataDir=/data\ndynamicConfigFile=/conf/zoo.cfg.dynamic.100000000\n")
-    assert found.dynamic == "/conf/zoo.cfg.dynamic.100000000"
+    found = find_member_paths(
+        ensemble(), config_text="dataDir=/data\ndynamicConfigFile=/conf/zoo.cfg.dynamic.100000000\n"
+    )
+    assert found.dynamic_config_file == "/conf/zoo.cfg.dynamic.100000000"
 
 
 def test_nobody_tells() -> None:
-    assert places(plain()) == Places()
+    assert find_member_paths(plain()) == MemberPaths()
 
 
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
@@ -94,9 +100,11 @@ MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
     ],
 )
 def test_the_file_wherever_images_keep_it(command: str, file: str) -> None:
-    assert places(plain(), processes=listed(command)).config_file == file
+    assert find_member_paths(plain(), processes=listed(command)).config_file == file
 
 
 def test_folders_of_the_class_path() -> None:
-    found = places(plain(), processes=listed(f"java -cp /a/lib/*:/conf/:/b.jar:classes:/more {MAIN} /x/zoo.cfg"))
-    assert found.classes == ("/conf", "/more")
+    found = find_member_paths(
+        plain(), processes=listed(f"java -cp /a/lib/*:/conf/:/b.jar:classes:/more {MAIN} /x/zoo.cfg")
+    )
+    assert found.class_path_dirs == ("/conf", "/more")

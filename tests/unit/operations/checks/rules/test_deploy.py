@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from tests.unit.core.builders import config, report
 from tests.unit.operations.checks.inventories import check_of, ensemble, healthy, results
 from zktui.core.zookeeper.types import EnsembleConfig, Member, Server, ServerMode
-from zktui.operations.checks.inventory.model import Inventory, Known
-from zktui.operations.checks.model import Check, Result
-from zktui.operations.checks.rules.deploy import deployed
+from zktui.operations.checks.inventory.model import Inventory, Lookup
+from zktui.operations.checks.model import Check, CheckResult
+from zktui.operations.checks.rules.deploy import check_deployment
 
 APP = {"app": "zk"}
 
@@ -37,42 +37,42 @@ def well(**changes: Any) -> Inventory:
     modes = (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.FOLLOWER)
     fields: dict[str, Any] = {
         "members": tuple(Member(p, report(p.key, m)) for p, m in zip(inventory.pods, modes, strict=True)),
-        "services": Known((HEADLESS, CLIENT), ""),
-        "budgets": Known((budget(),), ""),
-        "statefulset": Known({"spec": {"podManagementPolicy": "Parallel"}}, ""),
+        "services": Lookup((HEADLESS, CLIENT), ""),
+        "budgets": Lookup((budget(),), ""),
+        "statefulset": Lookup({"spec": {"podManagementPolicy": "Parallel"}}, ""),
         **changes,
     }
     return replace(inventory, **fields)
 
 
 def of(inventory: Inventory, name: str) -> Check:
-    return check_of(deployed, inventory, f"deploy.{name}")
+    return check_of(check_deployment, inventory, f"deploy.{name}")
 
 
 def test_a_healthy_ensemble_passes() -> None:
-    assert {c.code: c.result for c in deployed(well())} == {
-        f"deploy.{name}": Result.PASS for name in ("members", "services", "budget", "management")
+    assert {c.code: c.result for c in check_deployment(well())} == {
+        f"deploy.{name}": CheckResult.PASS for name in ("members", "services", "budget", "management")
     }
 
 
 def test_nothing_is_known_of_what_was_not_read() -> None:
-    nothing = Known[Any](None, "not permitted")
-    found = list(deployed(well(services=nothing, budgets=nothing, statefulset=nothing, config=nothing)))
-    assert {c.result for c in found} == {Result.UNKNOWN}
+    nothing = Lookup[Any](None, "not permitted")
+    found = list(check_deployment(well(services=nothing, budgets=nothing, statefulset=nothing, config=nothing)))
+    assert {c.result for c in found} == {CheckResult.UNKNOWN}
 
 
 def test_a_missing_member_fails() -> None:
     inventory = well()
     found = of(replace(inventory, pods=inventory.pods[:2], members=inventory.members[:2]), "members")
     assert found.evidence[0].text == "2 of 3 pods exist"
-    assert found.evidence[0].result is Result.FAIL
+    assert found.evidence[0].result is CheckResult.FAIL
 
 
 def test_a_member_that_does_not_serve_fails() -> None:
     inventory = well()
     silent = Member(inventory.pods[1], replace(report(inventory.pods[1].key, ServerMode.UNREACHABLE), error="refused"))
     found = of(replace(inventory, members=(inventory.members[0], silent, inventory.members[2])), "members")
-    assert results(found)["zk-1"] is Result.FAIL
+    assert results(found)["zk-1"] is CheckResult.FAIL
     assert "silent: refused" in found.evidence[3].text
 
 
@@ -81,7 +81,7 @@ def test_a_member_that_there_is_no_way_to_is_not_known() -> None:
     inventory = well()
     shut = Member(inventory.pods[1], replace(report(inventory.pods[1].key, ServerMode.UNKNOWN), error="not permitted"))
     found = of(replace(inventory, members=(inventory.members[0], shut, inventory.members[2])), "members")
-    assert results(found)["zk-1"] is Result.UNKNOWN
+    assert results(found)["zk-1"] is CheckResult.UNKNOWN
     assert found.evidence[3].text == "Running, Ready, unknown: not permitted"
 
 
@@ -97,85 +97,85 @@ def test_a_voter_without_a_pod_is_told() -> None:
     )
     found = of(two, "members")
     assert [(e.result, e.text) for e in found.evidence[:3]] == [
-        (Result.PASS, "2 of 2 pods exist"),
-        (Result.PASS, "3 voters, 2 are a quorum"),
-        (Result.FAIL, "voter 3 (zk-2) has no pod: the quorum is counted with it all the same"),
+        (CheckResult.PASS, "2 of 2 pods exist"),
+        (CheckResult.PASS, "3 voters, 2 are a quorum"),
+        (CheckResult.FAIL, "voter 3 (zk-2) has no pod: the quorum is counted with it all the same"),
     ]
     assert of(two, "budget").evidence[0].text.endswith("1 of 2 may be away, and the rest is no quorum")
     elsewhere = EnsembleConfig((*config(3).servers, Server(4, "zk.elsewhere")))
-    assert of(well(config=Known(elsewhere, "")), "members").result is Result.UNKNOWN
+    assert of(well(config=Lookup(elsewhere, "")), "members").result is CheckResult.UNKNOWN
 
 
 def test_a_budget_is_held_against_the_voters() -> None:
     """Scaled up by its replicas alone: two more pods, and no more votes."""
-    inventory = well(budgets=Known((budget(maxUnavailable=2),), ""))
+    inventory = well(budgets=Lookup((budget(maxUnavailable=2),), ""))
     found = of(replace(inventory, ensemble=ensemble(replicas=5)), "budget")
-    assert found.result is Result.FAIL
+    assert found.result is CheckResult.FAIL
     assert found.evidence[0].text.endswith("2 of 3 may be away, and the rest is no quorum")
 
 
 def test_an_even_number_of_voters_is_warned_of() -> None:
-    found = of(well(config=Known(config(4), "")), "members")
+    found = of(well(config=Lookup(config(4), "")), "members")
     assert found.evidence[1].text == "4 voters, 3 are a quorum, as with one fewer"
-    assert found.evidence[1].result is Result.WARN
+    assert found.evidence[1].result is CheckResult.WARN
 
 
 @pytest.mark.parametrize(
     ("services", "result"),
     [
-        ((HEADLESS, CLIENT), Result.PASS),
-        ((HEADLESS,), Result.WARN),
-        ((CLIENT,), Result.FAIL),
-        ((service("zk-hs", "10.96.0.11", 2888), CLIENT), Result.FAIL),
-        ((service("zk-hs", "None", 2888, {"app": "other"}), CLIENT), Result.FAIL),
+        ((HEADLESS, CLIENT), CheckResult.PASS),
+        ((HEADLESS,), CheckResult.WARN),
+        ((CLIENT,), CheckResult.FAIL),
+        ((service("zk-hs", "10.96.0.11", 2888), CLIENT), CheckResult.FAIL),
+        ((service("zk-hs", "None", 2888, {"app": "other"}), CLIENT), CheckResult.FAIL),
     ],
 )
-def test_services(services: tuple[Any, ...], result: Result) -> None:
-    assert of(well(services=Known(services, "")), "services").result is result
+def test_services(services: tuple[Any, ...], result: CheckResult) -> None:
+    assert of(well(services=Lookup(services, "")), "services").result is result
 
 
 @pytest.mark.parametrize(
     ("budgets", "result", "words"),
     [
-        ((budget(),), Result.PASS, "maxUnavailable 1"),
-        ((budget(minAvailable=2),), Result.PASS, "minAvailable 2"),
-        ((budget(minAvailable="60%"),), Result.PASS, "minAvailable 60%"),
-        ((budget(maxUnavailable=2),), Result.FAIL, "no quorum"),
-        ((budget(minAvailable=1),), Result.FAIL, "no quorum"),
-        ((budget(maxUnavailable=0),), Result.WARN, "no member may ever go"),
-        ((budget(minAvailable=3),), Result.WARN, "no member may ever go"),
-        ((), Result.FAIL, "no budget covers them"),
-        ((budget("a"), budget("b")), Result.FAIL, "the server refuses every eviction"),
-        ((budget(selector={"matchLabels": {"app": "other"}}),), Result.FAIL, "no budget"),
+        ((budget(),), CheckResult.PASS, "maxUnavailable 1"),
+        ((budget(minAvailable=2),), CheckResult.PASS, "minAvailable 2"),
+        ((budget(minAvailable="60%"),), CheckResult.PASS, "minAvailable 60%"),
+        ((budget(maxUnavailable=2),), CheckResult.FAIL, "no quorum"),
+        ((budget(minAvailable=1),), CheckResult.FAIL, "no quorum"),
+        ((budget(maxUnavailable=0),), CheckResult.WARN, "no member may ever go"),
+        ((budget(minAvailable=3),), CheckResult.WARN, "no member may ever go"),
+        ((), CheckResult.FAIL, "no budget covers them"),
+        ((budget("a"), budget("b")), CheckResult.FAIL, "the server refuses every eviction"),
+        ((budget(selector={"matchLabels": {"app": "other"}}),), CheckResult.FAIL, "no budget"),
         (
             (budget(selector={"matchExpressions": [{"key": "app", "operator": "In", "values": ["zk"]}]}),),
-            Result.PASS,
+            CheckResult.PASS,
             "zk-pdb",
         ),
     ],
 )
-def test_budgets(budgets: tuple[Any, ...], result: Result, words: str) -> None:
-    found = of(well(budgets=Known(budgets, "")), "budget")
+def test_budgets(budgets: tuple[Any, ...], result: CheckResult, words: str) -> None:
+    found = of(well(budgets=Lookup(budgets, "")), "budget")
     assert found.result is result
     assert words in found.evidence[0].text
 
 
 def test_a_missing_budget_is_made_by_this_line() -> None:
-    found = of(well(budgets=Known((), "")), "budget")
-    assert found.patch == ("kubectl -n default create pdb zk-pdb --max-unavailable=1 --selector=app=zk",)
+    found = of(well(budgets=Lookup((), "")), "budget")
+    assert found.fix_commands == ("kubectl -n default create pdb zk-pdb --max-unavailable=1 --selector=app=zk",)
 
 
 def test_ordered_start_is_warned_of() -> None:
-    assert of(well(statefulset=Known({"spec": {}}, "")), "management").result is Result.WARN
+    assert of(well(statefulset=Lookup({"spec": {}}, "")), "management").result is CheckResult.WARN
 
 
 def test_voters_of_unlike_weight() -> None:
     weighted = EnsembleConfig(tuple(replace(s, group=1, weight=10 if s.myid == 1 else 1) for s in config().servers))
-    found = well(config=Known(weighted, ""))
+    found = well(config=Lookup(weighted, ""))
     assert (of(found, "members").evidence[1].result, of(found, "members").evidence[1].text) == (
-        Result.WARN,
+        CheckResult.WARN,
         "3 voters by groups and weights (1 (weight 10), 2, 3): there is one that can't be spared",
     )
     assert of(found, "budget").evidence[0].text.endswith("1 of 3 may be away, and the rest may be no quorum")
     equal = EnsembleConfig(tuple(replace(s, group=1) for s in config().servers))
-    assert of(well(config=Known(equal, "")), "members").result is Result.PASS
+    assert of(well(config=Lookup(equal, "")), "members").result is CheckResult.PASS

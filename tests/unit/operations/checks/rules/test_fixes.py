@@ -12,8 +12,8 @@ import pytest
 from tests.scenarios import shapes
 from tests.scenarios.shapes import PEERS, Object
 from tests.unit.operations.checks.manifests import inventory_of
-from zktui.operations.checks.model import Check, Report, Result, next_step
-from zktui.operations.checks.registry import judge
+from zktui.operations.checks.model import Check, CheckReport, CheckResult, take_next_commands
+from zktui.operations.checks.registry import run_checks
 from zktui.tui.checks.text import skipped_rows
 
 SPACE = "space"
@@ -85,13 +85,13 @@ FAILING: Mapping[str, Mapping[str, str]] = {"scratch": DATA_LOST | NO_BUDGET, "c
 """What is wrong with those that are not well."""
 
 
-def looked(name: str) -> tuple[Sequence[Object], Report]:
+def looked(name: str) -> tuple[Sequence[Object], CheckReport]:
     space = {"strimzi": "strimzi", "stackable": "stackable", "confluent": "confluent"}.get(name, SPACE)
     objects = SHAPES[name]()
-    return objects, judge(inventory_of(objects, space))
+    return objects, run_checks(inventory_of(objects, space))
 
 
-def check(report: Report, code: str) -> Check:
+def check(report: CheckReport, code: str) -> Check:
     return next(each for each in report.checks if each.code == code)
 
 
@@ -102,7 +102,7 @@ ELSEWHERE = ("maintenance", "logging", "sanity")
 def test_nothing_fails_that_is_well(name: str) -> None:
     _, report = looked(name)
     judged = [each for each in report.checks if not each.code.startswith(ELSEWHERE)]
-    bad = {each.code: each.result.value for each in judged if each.result in (Result.FAIL, Result.UNKNOWN)}
+    bad = {each.code: each.result.value for each in judged if each.result in (CheckResult.FAIL, CheckResult.UNKNOWN)}
     assert bad == FAILING.get(name, {})
 
 
@@ -111,7 +111,7 @@ def test_every_line_mends_what_is_there(name: str) -> None:
     """An object that makes pods, by a container that it has; a Service; or something new."""
     objects, report = looked(name)
     there = {(one["kind"].lower(), one["metadata"]["name"]): one for one in objects}
-    lines = [shlex.split(line) for each in report.checks for line in each.patch]
+    lines = [shlex.split(line) for each in report.checks for line in each.fix_commands]
     assert lines or name == "strimzi"
     for words in lines:
         begin = next(n for n, word in enumerate(words) if word in ("patch", "set", "create"))
@@ -134,14 +134,14 @@ def test_what_does_not_apply_is_left_out_with_its_reason() -> None:
         "strimzi": {"deploy.management", "process.update", "process.strategy"},
         "stackable": set[str](),
     }.items():
-        left = {item.code: item.why for item in looked(name)[1].skipped if not item.code.startswith("sanity")}
+        left = {item.code: item.reason for item in looked(name)[1].skipped if not item.code.startswith("sanity")}
         assert left.keys() == codes
         assert all(why.startswith("does not apply: ") for why in left.values())
 
 
 def test_an_operator_s_pods_are_mended_by_its_own_resource() -> None:
     resources = check(looked("strimzi")[1], "process.resources")
-    assert resources.patch == ()
+    assert resources.fix_commands == ()
     assert resources.advice.endswith("set it in Kafka my-cluster (spec.zookeeper.resources).")
     assert "owns this setting" in check(looked("strimzi")[1], "process-failure.readiness").advice
 
@@ -155,8 +155,8 @@ def test_a_statefulset_that_an_operator_owns() -> None:
         "controller": True,
     }
     objects[2]["metadata"]["ownerReferences"] = [{**owner, "uid": "u"}]
-    found = check(judge(inventory_of(objects, SPACE)), "process.resources")
-    assert found.patch == ()
+    found = check(run_checks(inventory_of(objects, SPACE)), "process.resources")
+    assert found.fix_commands == ()
     assert found.advice.endswith("undoes a patch of them: set it in ZookeeperCluster main.")
 
 
@@ -169,12 +169,12 @@ def test_a_statefulset_that_an_operator_owns() -> None:
 )
 def test_data_that_goes_with_its_pod_is_told_of_each_member(name: str, words: str) -> None:
     found = check(looked(name)[1], "storage.claims").evidence
-    assert [(each.result, each.text) for each in found] == [(Result.FAIL, words)] * 3
+    assert [(each.result, each.text) for each in found] == [(CheckResult.FAIL, words)] * 3
     assert len({each.member for each in found}) == 3
 
 
 def test_a_budget_for_deployments_without_a_label_in_common() -> None:
-    (line,) = check(looked("composed")[1], "deploy.budget").patch
+    (line,) = check(looked("composed")[1], "deploy.budget").fix_commands
     assert shlex.split(line)[-1] == "--selector=io.kompose.service in (zoo1,zoo2,zoo3)"
 
 
@@ -182,14 +182,14 @@ def test_a_service_that_leads_to_another_member() -> None:
     objects = each_service()
     for service in objects[3:]:
         service["spec"]["selector"] = {"statefulset.kubernetes.io/pod-name": "zk-0"}
-    report = judge(inventory_of(objects, SPACE))
+    report = run_checks(inventory_of(objects, SPACE))
     for code in ("deploy.services", "identity.fqdn", "discovery.server-lines", "discovery.resolves"):
-        assert check(report, code).result is Result.FAIL, code
+        assert check(report, code).result is CheckResult.FAIL, code
 
 
 def test_lines_by_hand_name_the_pods_that_there_are() -> None:
     _, report = looked("deployments")
-    typed = [each.by_hand for each in report.checks]
+    typed = [each.manual_command for each in report.checks]
     assert not any("zoo-" in line or "zk-" in line or "statefulset" in line for line in typed)
     assert any("exec zoo1-5d9-x7k2p" in line for line in typed)
 
@@ -197,11 +197,11 @@ def test_lines_by_hand_name_the_pods_that_there_are() -> None:
 def test_addresses_of_ipv6_in_their_long_form() -> None:
     """As a server tells them of itself, whatever its file says."""
     objects = one_set({n: f"[fd00:0:0:0:0:0:0:{n}]:{PEERS};2181" for n in (1, 2, 3)})
-    report = judge(inventory_of(objects, SPACE, "fd00::{}"))
-    assert check(report, "discovery.server-lines").result is Result.PASS
-    assert check(report, "discovery.endpoints").result is Result.PASS
+    report = run_checks(inventory_of(objects, SPACE, "fd00::{}"))
+    assert check(report, "discovery.server-lines").result is CheckResult.PASS
+    assert check(report, "discovery.endpoints").result is CheckResult.PASS
     told = check(report, "discovery.resolves").evidence[0]
-    assert (told.result, told.text.partition(" (")[0]) == (Result.WARN, "the servers are named by address")
+    assert (told.result, told.text.partition(" (")[0]) == (CheckResult.WARN, "the servers are named by address")
 
 
 def test_members_are_replaced_one_step_at_a_time() -> None:
@@ -211,12 +211,12 @@ def test_members_are_replaced_one_step_at_a_time() -> None:
     next(one for one in objects if one["kind"] == "Deployment")["spec"]["template"]["spec"]["containers"][0][
         "resources"
     ] = resources
-    found = check(judge(inventory_of(objects, SPACE)), "process.resources")
-    assert [line.split()[5:7] for line in found.patch] == [["deployment", "zoo2"], ["deployment", "zoo3"]]
+    found = check(run_checks(inventory_of(objects, SPACE)), "process.resources")
+    assert [line.split()[5:7] for line in found.fix_commands] == [["deployment", "zoo2"], ["deployment", "zoo3"]]
     assert found.advice.endswith("give the next when those serve again.")
-    assert next_step(found.patch) == found.patch[:1]
-    caches = check(looked("own-any")[1], "discovery.dns-cache").patch
-    assert next_step(caches) == caches and len(caches) == 2
+    assert take_next_commands(found.fix_commands) == found.fix_commands[:1]
+    caches = check(looked("own-any")[1], "discovery.dns-cache").fix_commands
+    assert take_next_commands(caches) == caches and len(caches) == 2
 
 
 def test_the_pane_offers_no_run_of_what_does_not_apply() -> None:

@@ -6,18 +6,18 @@ from msgspec.structs import replace
 from tests.unit.core.builders import config
 from tests.unit.operations.checks.inventories import DENIED, check_of, ensemble, healthy, ran, results, with_command
 from zktui.core.zookeeper.types import EnsembleConfig
-from zktui.operations.checks.inventory.model import Known
-from zktui.operations.checks.model import Result
-from zktui.operations.checks.rules.identity import identity
+from zktui.operations.checks.inventory.model import Lookup
+from zktui.operations.checks.model import CheckResult
+from zktui.operations.checks.rules.identity import check_identity
 
 CODES = ["identity.hostname", "identity.fqdn", "identity.myid", "identity.distinct"]
 
 
 def test_a_healthy_ensemble_passes() -> None:
-    checks = list(identity(healthy()))
+    checks = list(check_identity(healthy()))
     assert [c.code for c in checks] == CODES
-    assert {c.result for c in checks} == {Result.PASS}
-    assert all(c.by_hand for c in checks[:3])
+    assert {c.result for c in checks} == {CheckResult.PASS}
+    assert all(c.manual_command for c in checks[:3])
 
 
 @pytest.mark.parametrize("code", CODES)
@@ -25,15 +25,15 @@ def test_what_cannot_be_read_is_unknown_with_its_reason(code: str) -> None:
     inventory = healthy()
     for name in ("hostname", "fqdn", "myid"):
         inventory = with_command(inventory, name, DENIED, ("zk-1",))
-    found = check_of(identity, inventory, code)
-    assert found.result is Result.UNKNOWN
+    found = check_of(check_identity, inventory, code)
+    assert found.result is CheckResult.UNKNOWN
     if code != "identity.distinct":
-        assert [e.text for e in found.evidence if e.result is Result.UNKNOWN] == [DENIED.why]
+        assert [e.text for e in found.evidence if e.result is CheckResult.UNKNOWN] == [DENIED.reason]
 
 
 def test_nothing_was_asked() -> None:
-    assert {c.result for c in identity(replace(healthy(), inside={}))} == {Result.UNKNOWN}
-    assert {c.result for c in identity(replace(healthy(), pods=(), inside={}))} == {Result.UNKNOWN}
+    assert {c.result for c in check_identity(replace(healthy(), inspections={}))} == {CheckResult.UNKNOWN}
+    assert {c.result for c in check_identity(replace(healthy(), pods=(), inspections={}))} == {CheckResult.UNKNOWN}
 
 
 @pytest.mark.parametrize(
@@ -49,46 +49,46 @@ def test_nothing_was_asked() -> None:
     ],
 )
 def test_another_name_or_number_fails_for_that_member_alone(name: str, code: str, said: str) -> None:
-    found = check_of(identity, with_command(healthy(), name, ran(said), ("zk-1",)), code)
-    assert results(found) == {"zk-0": Result.PASS, "zk-1": Result.FAIL, "zk-2": Result.PASS}
+    found = check_of(check_identity, with_command(healthy(), name, ran(said), ("zk-1",)), code)
+    assert results(found) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
     assert found.advice
 
 
 def test_a_missing_myid_fails_where_zoo_cfg_names_its_folder() -> None:
     missing = ran(code=1, err="cat: /var/lib/zookeeper/data/myid: No such file or directory\n")
     inventory = with_command(healthy(), "myid", missing, ("zk-1",))
-    assert check_of(identity, inventory, "identity.myid").result is Result.FAIL
+    assert check_of(check_identity, inventory, "identity.myid").result is CheckResult.FAIL
     guessed = with_command(inventory, "config", DENIED, ("zk-1",))
-    assert check_of(identity, guessed, "identity.myid").result is Result.UNKNOWN
+    assert check_of(check_identity, guessed, "identity.myid").result is CheckResult.UNKNOWN
 
 
 def test_another_cluster_domain_is_fine() -> None:
     inventory = with_command(healthy(), "fqdn", ran("zk-1.zk-hs.default.svc.corp.example\n"), ("zk-1",))
-    assert check_of(identity, inventory, "identity.fqdn").result is Result.PASS
+    assert check_of(check_identity, inventory, "identity.fqdn").result is CheckResult.PASS
 
 
 def test_no_service_no_name() -> None:
     inventory = replace(healthy(), ensemble=ensemble(service=""))
-    assert check_of(identity, inventory, "identity.fqdn").result is Result.FAIL
+    assert check_of(check_identity, inventory, "identity.fqdn").result is CheckResult.FAIL
 
 
 def test_the_configuration_says_which_myid_is_right() -> None:
     shifted = tuple(replace(s, myid=s.myid + 10) for s in config().servers)
-    inventory = replace(healthy(), config=Known(EnsembleConfig(shifted), ""))
-    assert check_of(identity, inventory, "identity.myid").result is Result.FAIL
+    inventory = replace(healthy(), config=Lookup(EnsembleConfig(shifted), ""))
+    assert check_of(check_identity, inventory, "identity.myid").result is CheckResult.FAIL
     for n in range(3):
         inventory = with_command(inventory, "myid", ran(f"{n + 11}\n"), (f"zk-{n}",))
-    assert check_of(identity, inventory, "identity.myid").result is Result.PASS
+    assert check_of(check_identity, inventory, "identity.myid").result is CheckResult.PASS
 
 
 def test_without_a_configuration_it_is_the_ordinal_and_one() -> None:
-    inventory = replace(healthy(), config=Known(None, "not permitted"))
-    found = check_of(identity, inventory, "identity.myid")
-    assert found.result is Result.PASS
+    inventory = replace(healthy(), config=Lookup(None, "not permitted"))
+    found = check_of(check_identity, inventory, "identity.myid")
+    assert found.result is CheckResult.PASS
     assert found.evidence[0].text == "myid 1, its ordinal and one"
 
 
 def test_two_of_one_number() -> None:
-    found = check_of(identity, with_command(healthy(), "myid", ran("1\n"), ("zk-2",)), "identity.distinct")
-    assert found.result is Result.FAIL
+    found = check_of(check_identity, with_command(healthy(), "myid", ran("1\n"), ("zk-2",)), "identity.distinct")
+    assert found.result is CheckResult.FAIL
     assert found.evidence[0].text == "the same myid twice (1: zk-0, zk-2)"

@@ -6,9 +6,9 @@ from msgspec.structs import replace
 from tests.unit.core.builders import report
 from tests.unit.operations.checks.inventories import DENIED, LOGBACK, PS, check_of, healthy, ran, results, with_command
 from zktui.core.zookeeper.types import ServerMode
-from zktui.operations.checks.inventory.model import Inventory, Known
-from zktui.operations.checks.model import Check, Result
-from zktui.operations.checks.rules.logging import Setup, log4j, logback, logging
+from zktui.operations.checks.inventory.model import Inventory, Lookup
+from zktui.operations.checks.model import Check, CheckResult
+from zktui.operations.checks.rules.logging import LogConfig, check_logging, parse_log4j, parse_logback
 
 RELEASE_39 = """<configuration>
   <!-- Uncomment this if you would like to expose Logback JMX beans -->
@@ -35,11 +35,11 @@ log4j.appender.CONSOLE.Threshold=${zookeeper.console.threshold}
 log4j.appender.CONSOLE.layout=org.apache.log4j.PatternLayout
 """
 RELEASE_34 = TUTORIAL.replace("zookeeper.root.logger=CONSOLE", "zookeeper.root.logger=INFO, CONSOLE")
-ONE_WARNS = {"zk-0": Result.PASS, "zk-1": Result.WARN, "zk-2": Result.PASS}
+ONE_WARNS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.WARN, "zk-2": CheckResult.PASS}
 
 
 def of(inventory: Inventory, name: str) -> Check:
-    return check_of(logging, inventory, f"logging.{name}")
+    return check_of(check_logging, inventory, f"logging.{name}")
 
 
 def spoiled(text: str) -> Inventory:
@@ -52,28 +52,28 @@ def with_version(inventory: Inventory, version: str) -> Inventory:
 
 
 def test_a_healthy_ensemble_passes() -> None:
-    checks = list(logging(healthy()))
+    checks = list(check_logging(healthy()))
     assert [c.code for c in checks] == ["logging.level", "logging.destination"]
-    assert {c.result for c in checks} == {Result.PASS}
+    assert {c.result for c in checks} == {CheckResult.PASS}
     assert checks[0].evidence[0].text == "logback: root INFO"
 
 
 def test_nothing_was_asked() -> None:
-    assert {c.result for c in logging(replace(healthy(), inside={}))} == {Result.UNKNOWN}
+    assert {c.result for c in check_logging(replace(healthy(), inspections={}))} == {CheckResult.UNKNOWN}
 
 
 def test_a_releases_own_logback() -> None:
-    found = logback(RELEASE_39, {})
-    assert found == Setup(
+    found = parse_logback(RELEASE_39, {})
+    assert found == LogConfig(
         "logback", "INFO", ("ConsoleAppender",), {"org.apache.zookeeper.audit": "INFO"}, ("",), ("INFO",)
     )
-    assert logback(RELEASE_39, {"zookeeper.level": "debug"}).level == "DEBUG"
+    assert parse_logback(RELEASE_39, {"zookeeper.level": "debug"}).level == "DEBUG"
 
 
 def test_a_releases_own_log4j() -> None:
-    assert log4j(RELEASE_34, {}) == Setup("log4j", "INFO", ("ConsoleAppender",), {}, ("",), ("INFO",))
+    assert parse_log4j(RELEASE_34, {}) == LogConfig("log4j", "INFO", ("ConsoleAppender",), {}, ("",), ("INFO",))
     more = f"{RELEASE_34}log4j.logger.org.apache.zookeeper.server=TRACE, CONSOLE\n"
-    assert log4j(more, {}).loggers == {"org.apache.zookeeper.server": "TRACE"}
+    assert parse_log4j(more, {}).loggers == {"org.apache.zookeeper.server": "TRACE"}
 
 
 def test_the_process_overrides_its_file() -> None:
@@ -119,8 +119,10 @@ ASYNC = """<configuration>
 """
 
 
-@pytest.mark.parametrize(("least", "result"), [("ERROR", Result.WARN), ("WARN", Result.PASS), ("DEBUG", Result.PASS)])
-def test_what_an_appender_drops_is_not_logged(least: str, result: Result) -> None:
+@pytest.mark.parametrize(
+    ("least", "result"), [("ERROR", CheckResult.WARN), ("WARN", CheckResult.PASS), ("DEBUG", CheckResult.PASS)]
+)
+def test_what_an_appender_drops_is_not_logged(least: str, result: CheckResult) -> None:
     """An election leaves no trace where the root logger lets INFO through and its appender does not."""
     open_, shut = 'ConsoleAppender"/>', f'ConsoleAppender">{CUT}</appender>'
     text = f'<property name="least" value="{least}"/>{LOGBACK.replace(open_, shut)}'
@@ -132,21 +134,21 @@ def test_what_an_appender_drops_is_not_logged(least: str, result: Result) -> Non
 
 @pytest.mark.parametrize("line", ["log4j.appender.CONSOLE.Threshold=ERROR", "log4j.threshold=ERROR"])
 def test_what_log4j_drops_is_not_logged(line: str) -> None:
-    found = log4j(
+    found = parse_log4j(
         f"log4j.rootLogger=INFO, CONSOLE\nlog4j.appender.CONSOLE=org.apache.log4j.ConsoleAppender\n{line}\n", {}
     )
-    assert (found.level, found.printed) == ("INFO", "ERROR")
+    assert (found.level, found.effective_level) == ("INFO", "ERROR")
 
 
 def test_an_appender_that_only_hands_on() -> None:
-    assert logback(ASYNC, {}).appenders == ("ConsoleAppender",)
-    assert of(spoiled(ASYNC), "destination").result is Result.PASS
+    assert parse_logback(ASYNC, {}).appenders == ("ConsoleAppender",)
+    assert of(spoiled(ASYNC), "destination").result is CheckResult.PASS
 
 
 def test_the_line_by_hand_names_the_file_that_is_read() -> None:
-    assert of(healthy(), "level").by_hand == "kubectl exec zk-0 -- cat /opt/zookeeper/conf/logback.xml"
+    assert of(healthy(), "level").manual_command == "kubectl exec zk-0 -- cat /opt/zookeeper/conf/logback.xml"
     old = with_version(with_command(healthy(), "log4j.properties", ran(RELEASE_34)), "3.4.14")
-    assert of(old, "level").by_hand == "kubectl exec zk-0 -- cat /usr/etc/zookeeper/log4j.properties"
+    assert of(old, "level").manual_command == "kubectl exec zk-0 -- cat /usr/etc/zookeeper/log4j.properties"
 
 
 ROLLING = """<configuration><property name="dir" value="/logs"/>
@@ -169,37 +171,37 @@ log4j.appender.ROLLINGFILE.MaxBackupIndex=5
 
 
 def test_what_a_file_is_bounded_by() -> None:
-    assert logback(ROLLING, {}).kept == ("/logs/zookeeper.log, maxFileSize 256MB, maxIndex 10",)
+    assert parse_logback(ROLLING, {}).file_outputs == ("/logs/zookeeper.log, maxFileSize 256MB, maxIndex 10",)
     found = of(spoiled(ROLLING), "destination")
     assert found.evidence[1].text.startswith(
         "RollingFileAppender (/logs/zookeeper.log, maxFileSize 256MB, maxIndex 10)"
     )
-    assert log4j(ROLLING_34, {"zookeeper.log.dir": "/var/log"}).kept == (
+    assert parse_log4j(ROLLING_34, {"zookeeper.log.dir": "/var/log"}).file_outputs == (
         "",
         "/var/log/zookeeper.log, MaxFileSize 10MB, MaxBackupIndex 5",
     )
 
 
 def test_a_variable_that_names_itself_ends() -> None:
-    assert log4j("a=${a}\nlog4j.rootLogger=${a}\n", {}).level == "${A}"
+    assert parse_log4j("a=${a}\nlog4j.rootLogger=${a}\n", {}).level == "${A}"
 
 
 @pytest.mark.parametrize("version", ["3.8.0", "3.9.4-7246445ec", "3.10.1"])
 def test_newer_servers_read_logback(version: str) -> None:
     inventory = with_command(healthy(), "log4j.properties", ran(RELEASE_34.replace("INFO", "DEBUG")))
-    assert of(with_version(inventory, version), "level").result is Result.PASS
+    assert of(with_version(inventory, version), "level").result is CheckResult.PASS
 
 
 @pytest.mark.parametrize("version", ["3.4.14", "3.7.2"])
 def test_older_servers_read_log4j(version: str) -> None:
     inventory = with_command(healthy(), "log4j.properties", ran(RELEASE_34.replace("INFO", "DEBUG")))
-    assert of(with_version(inventory, version), "level").result is Result.WARN
+    assert of(with_version(inventory, version), "level").result is CheckResult.WARN
 
 
 def test_the_wrong_file_is_no_evidence() -> None:
     inventory = with_command(with_version(healthy(), "3.9.4"), "logback.xml", DENIED, ("zk-1",))
     inventory = with_command(inventory, "log4j.properties", ran(RELEASE_34))
-    assert results(of(inventory, "level")) == {**ONE_WARNS, "zk-1": Result.UNKNOWN}
+    assert results(of(inventory, "level")) == {**ONE_WARNS, "zk-1": CheckResult.UNKNOWN}
 
 
 @pytest.mark.parametrize(
@@ -233,27 +235,27 @@ def test_where_logs_go(text: str, words: str) -> None:
 
 def test_the_tutorials_logger() -> None:
     """Its image sets the variable to a level and an appender by the script's flag; without it there is no level."""
-    assert log4j(TUTORIAL, {"zookeeper.root.logger": "INFO, CONSOLE"}).level == "INFO"
+    assert parse_log4j(TUTORIAL, {"zookeeper.root.logger": "INFO, CONSOLE"}).level == "INFO"
 
 
 def printing(*lines: str) -> Inventory:
     inventory = healthy()
     for name in ("logback.xml", "log4j.properties"):
         inventory = with_command(inventory, name, ran(code=1, err="No such file or directory"))
-    inside = {name: replace(each, printed=Known(lines, "")) for name, each in inventory.inside.items()}
-    return replace(inventory, inside=inside)
+    inside = {name: replace(each, log_tail=Lookup(lines, "")) for name, each in inventory.inspections.items()}
+    return replace(inventory, inspections=inside)
 
 
 @pytest.mark.parametrize(
     ("lines", "result"),
     [
-        (("a - INFO  [main:X@1] - began", "a - WARN  [main:X@1] - DEBUGGING"), Result.PASS),
-        (("a - INFO  [main:X@1] - began", "a - DEBUG [main:X@1] - more"), Result.WARN),
-        (("no level",), Result.UNKNOWN),
-        ((), Result.UNKNOWN),
+        (("a - INFO  [main:X@1] - began", "a - WARN  [main:X@1] - DEBUGGING"), CheckResult.PASS),
+        (("a - INFO  [main:X@1] - began", "a - DEBUG [main:X@1] - more"), CheckResult.WARN),
+        (("no level",), CheckResult.UNKNOWN),
+        ((), CheckResult.UNKNOWN),
     ],
 )
-def test_without_a_file_its_log_tells(lines: tuple[str, ...], result: Result) -> None:
+def test_without_a_file_its_log_tells(lines: tuple[str, ...], result: CheckResult) -> None:
     assert set(results(of(printing(*lines), "level")).values()) == {result}
 
 
@@ -261,7 +263,7 @@ def test_what_the_process_names_wins_over_its_version() -> None:
     """Kafka's images run ZooKeeper 3.8 with log4j."""
     inventory = with_command(with_version(healthy(), "3.8.4"), "log4j.properties", ran(RELEASE_34))
     inside = {
-        name: replace(each, places=replace(each.places, logging="/etc/kafka/log4j.properties"))
-        for name, each in inventory.inside.items()
+        name: replace(each, paths=replace(each.paths, log_config_file="/etc/kafka/log4j.properties"))
+        for name, each in inventory.inspections.items()
     }
-    assert of(replace(inventory, inside=inside), "level").evidence[0].text == "log4j: root INFO"
+    assert of(replace(inventory, inspections=inside), "level").evidence[0].text == "log4j: root INFO"

@@ -9,13 +9,13 @@ from msgspec.structs import replace
 from tests.unit.core.builders import report
 from tests.unit.operations.checks.inventories import DENIED, NAMES, PS, check_of, healthy, ran, results, with_command
 from zktui.core.zookeeper.types import Member, ServerMode
-from zktui.operations.checks.inventory.model import Inventory, Known
-from zktui.operations.checks.model import Check, Result
-from zktui.operations.checks.rules.process import process
+from zktui.operations.checks.inventory.model import Inventory, Lookup
+from zktui.operations.checks.model import Check, CheckResult
+from zktui.operations.checks.rules.process import check_process
 
 OWN = "drwxrwsr-x 4 zookeeper zookeeper 4096 Nov 23 20:00 /var/lib/zookeeper/data\n"
 RESOURCES = {"requests": {"cpu": "500m", "memory": "1Gi"}}
-ALL = dict.fromkeys(NAMES, Result.PASS)
+ALL = dict.fromkeys(NAMES, CheckResult.PASS)
 
 
 def pod_document(resources: Mapping[str, Any] | None = None, **security: Any) -> dict[str, Any]:
@@ -40,14 +40,14 @@ def well(leader: str = "zk-2", **changes: Any) -> Inventory:
         "pods": pods,
         "members": tuple(Member(p, report(p.key, modes[p.name])) for p in pods),
         "pod_documents": {name: pod_document() for name in NAMES},
-        "statefulset": Known(statefulset(), ""),
+        "statefulset": Lookup(statefulset(), ""),
         **changes,
     }
     return replace(inventory, **fields)
 
 
 def of(inventory: Inventory, name: str) -> Check:
-    return check_of(process, inventory, f"process.{name}")
+    return check_of(check_process, inventory, f"process.{name}")
 
 
 def with_pods(document: Mapping[str, Any]) -> Inventory:
@@ -55,16 +55,16 @@ def with_pods(document: Mapping[str, Any]) -> Inventory:
 
 
 def test_a_healthy_ensemble_passes() -> None:
-    assert {c.code: c.result for c in process(well())} == {
-        f"process.{name}": Result.PASS for name in ("user", "group", "resources", "heap", "update", "strategy")
+    assert {c.code: c.result for c in check_process(well())} == {
+        f"process.{name}": CheckResult.PASS for name in ("user", "group", "resources", "heap", "update", "strategy")
     }
 
 
 def test_nothing_is_known_of_what_was_not_read() -> None:
-    inventory = replace(healthy(), statefulset=Known(None, "not permitted"), pod_documents={})
+    inventory = replace(healthy(), statefulset=Lookup(None, "not permitted"), pod_documents={})
     for name in ("id", "processes", "data-folder"):
         inventory = with_command(inventory, name, DENIED)
-    assert {c.result for c in process(inventory)} == {Result.UNKNOWN}
+    assert {c.result for c in check_process(inventory)} == {CheckResult.UNKNOWN}
 
 
 @pytest.mark.parametrize(
@@ -87,8 +87,8 @@ STATUS = "Name:\tjava\nUid:\t1000\t1000\t1000\t1000\nGid:\t1000\t1000\t1000\t100
 def test_root_fails() -> None:
     as_root = ran(PS.replace("zookeep+", "root    "))
     found = of(with_command(with_command(well(), "id", ROOT, ("zk-1",)), "processes", as_root, ("zk-1",)), "user")
-    assert results(found) == {**ALL, "zk-1": Result.FAIL}
-    assert "runAsNonRoot" in found.patch[0]
+    assert results(found) == {**ALL, "zk-1": CheckResult.FAIL}
+    assert "runAsNonRoot" in found.fix_commands[0]
 
 
 def test_an_image_that_starts_as_root_and_gives_its_server_to_a_user() -> None:
@@ -97,42 +97,42 @@ def test_an_image_that_starts_as_root_and_gives_its_server_to_a_user() -> None:
     told = of(inventory, "user").evidence[0].text
     assert told == "user 1000, group 1000; a command in its container is user 0 (root), group 0 (root)"
     # The names of the folder's owners are not the numbers that the kernel tells of the process.
-    for numbers, result in (("1000 1000", Result.PASS), ("0 2000", Result.PASS), ("0 0", Result.FAIL)):
+    for numbers, result in (("1000 1000", CheckResult.PASS), ("0 2000", CheckResult.PASS), ("0 0", CheckResult.FAIL)):
         owned = ran(f"drwxrwsr-x 4 {numbers} 4096 Nov 23 20:00 /data")
         assert set(results(of(with_command(inventory, "data-owner", owned), "group")).values()) == {result}
 
 
 def test_a_server_that_runs_as_root_beside_another_user_fails() -> None:
     as_root = PS.replace("zookeep+       1", "root           1")
-    assert results(of(with_command(well(), "processes", ran(as_root), ("zk-0",)), "user"))["zk-0"] is Result.FAIL
+    assert results(of(with_command(well(), "processes", ran(as_root), ("zk-0",)), "user"))["zk-0"] is CheckResult.FAIL
 
 
 def test_a_user_of_the_image_s_own_choice_is_warned_of() -> None:
     found = of(with_pods(pod_document(fsGroup=1000)), "user")
-    assert set(results(found).values()) == {Result.WARN}
+    assert set(results(found).values()) == {CheckResult.WARN}
     assert "by the image's own choice" in found.evidence[0].text
 
 
 @pytest.mark.parametrize(
     ("folder", "result"),
     [
-        (OWN, Result.PASS),
-        ("drwxrwsr-x 4 root zookeeper 4096 Nov 23 20:00 /data", Result.PASS),
-        ("drwxrwsr-x. 4 root 1000 4096 Nov 23 20:00 /data", Result.PASS),
-        ("drwxr-xr-x 4 root root 4096 Nov 23 20:00 /data", Result.FAIL),
-        ("drwxr-sr-x 4 root zookeeper 4096 Nov 23 20:00 /data", Result.FAIL),
-        ("drwxrwxrwx 4 root root 4096 Nov 23 20:00 /data", Result.WARN),
-        ("ls: cannot understand", Result.UNKNOWN),
+        (OWN, CheckResult.PASS),
+        ("drwxrwsr-x 4 root zookeeper 4096 Nov 23 20:00 /data", CheckResult.PASS),
+        ("drwxrwsr-x. 4 root 1000 4096 Nov 23 20:00 /data", CheckResult.PASS),
+        ("drwxr-xr-x 4 root root 4096 Nov 23 20:00 /data", CheckResult.FAIL),
+        ("drwxr-sr-x 4 root zookeeper 4096 Nov 23 20:00 /data", CheckResult.FAIL),
+        ("drwxrwxrwx 4 root root 4096 Nov 23 20:00 /data", CheckResult.WARN),
+        ("ls: cannot understand", CheckResult.UNKNOWN),
     ],
 )
-def test_who_may_write_to_the_data_folder(folder: str, result: Result) -> None:
+def test_who_may_write_to_the_data_folder(folder: str, result: CheckResult) -> None:
     assert results(of(with_command(well(), "data-folder", ran(folder), ("zk-0",)), "group"))["zk-0"] is result
 
 
 def test_no_requests_are_warned_of_with_the_lines_that_mend_it() -> None:
     found = of(with_pods(pod_document(resources={})), "resources")
-    assert set(results(found).values()) == {Result.WARN}
-    assert found.patch == (
+    assert set(results(found).values()) == {CheckResult.WARN}
+    assert found.fix_commands == (
         "kubectl -n default set resources statefulset zk -c zookeeper --requests=cpu=500m,memory=1Gi",
     )
     assert "requests none, limits none, Burstable" in found.evidence[0].text
@@ -141,16 +141,16 @@ def test_no_requests_are_warned_of_with_the_lines_that_mend_it() -> None:
 @pytest.mark.parametrize(
     ("memory", "xmx", "result"),
     [
-        ({"requests": {"memory": "1Gi"}}, "-Xmx512m", Result.PASS),
-        ({"requests": {"memory": "1Gi"}, "limits": {"memory": "2Gi"}}, "-Xmx1g", Result.PASS),
-        ({"limits": {"memory": "1Gi"}}, "-Xmx1g", Result.FAIL),
-        ({"limits": {"memory": "1Gi"}}, "-Xmx900m", Result.WARN),
-        ({"requests": {"memory": "512Mi"}}, "-Xmx1g", Result.WARN),
-        ({}, "-Xmx512m", Result.WARN),
-        ({"limits": {"memory": "1Gi"}}, "", Result.WARN),
+        ({"requests": {"memory": "1Gi"}}, "-Xmx512m", CheckResult.PASS),
+        ({"requests": {"memory": "1Gi"}, "limits": {"memory": "2Gi"}}, "-Xmx1g", CheckResult.PASS),
+        ({"limits": {"memory": "1Gi"}}, "-Xmx1g", CheckResult.FAIL),
+        ({"limits": {"memory": "1Gi"}}, "-Xmx900m", CheckResult.WARN),
+        ({"requests": {"memory": "512Mi"}}, "-Xmx1g", CheckResult.WARN),
+        ({}, "-Xmx512m", CheckResult.WARN),
+        ({"limits": {"memory": "1Gi"}}, "", CheckResult.WARN),
     ],
 )
-def test_whether_the_heap_fits(memory: dict[str, Any], xmx: str, result: Result) -> None:
+def test_whether_the_heap_fits(memory: dict[str, Any], xmx: str, result: CheckResult) -> None:
     listed = PS.replace("-Xmx512m", xmx)
     found = of(with_command(with_pods(pod_document(memory)), "processes", ran(listed)), "heap")
     assert set(results(found).values()) == {result}
@@ -160,35 +160,35 @@ def test_a_process_that_can_t_be_seen_is_judged_by_its_command() -> None:
     document = pod_document({"limits": {"memory": "512Mi"}})
     document["spec"]["containers"][0]["command"] = ["sh", "-c", "exec start-zookeeper --heap=512M"]
     found = of(with_command(with_pods(document), "processes", DENIED), "heap")
-    assert set(results(found).values()) == {Result.FAIL}
+    assert set(results(found).values()) == {CheckResult.FAIL}
 
 
 def test_a_member_on_an_old_template_is_warned_of() -> None:
     inventory = well()
     old = replace(inventory.pods[1], labels={"controller-revision-hash": "zk-old"})
     found = of(replace(inventory, pods=(inventory.pods[0], old, inventory.pods[2])), "update")
-    assert results(found) == {"": Result.PASS, **ALL, "zk-1": Result.WARN}
+    assert results(found) == {"": CheckResult.PASS, **ALL, "zk-1": CheckResult.WARN}
 
 
 def test_a_partition_is_warned_of() -> None:
-    found = of(well(statefulset=Known(statefulset(partition=2), "")), "update")
-    assert results(found)[""] is Result.WARN
+    found = of(well(statefulset=Lookup(statefulset(partition=2), "")), "update")
+    assert results(found)[""] is CheckResult.WARN
     assert "held below ordinal 2" in found.evidence[0].text
 
 
 @pytest.mark.parametrize(
     ("document", "leader", "result", "words"),
     [
-        (statefulset(), "zk-0", Result.PASS, "goes last"),
-        (statefulset(), "zk-2", Result.PASS, "does not go last"),
-        (statefulset("OnDelete"), "zk-2", Result.PASS, "takes the leader last"),
-        (statefulset(maxUnavailable=2), "zk-0", Result.FAIL, "several members go at once"),
-        (statefulset(policy="OrderedReady"), "zk-0", Result.PASS, "goes last"),
-        (statefulset(), "none", Result.UNKNOWN, "no member leads"),
+        (statefulset(), "zk-0", CheckResult.PASS, "goes last"),
+        (statefulset(), "zk-2", CheckResult.PASS, "does not go last"),
+        (statefulset("OnDelete"), "zk-2", CheckResult.PASS, "takes the leader last"),
+        (statefulset(maxUnavailable=2), "zk-0", CheckResult.FAIL, "several members go at once"),
+        (statefulset(policy="OrderedReady"), "zk-0", CheckResult.PASS, "goes last"),
+        (statefulset(), "none", CheckResult.UNKNOWN, "no member leads"),
     ],
 )
-def test_what_an_update_does_to_the_leader(document: Any, leader: str, result: Result, words: str) -> None:
-    found = of(well(leader, statefulset=Known(document, "")), "strategy")
+def test_what_an_update_does_to_the_leader(document: Any, leader: str, result: CheckResult, words: str) -> None:
+    found = of(well(leader, statefulset=Lookup(document, "")), "strategy")
     assert found.result is result
     assert any(words in e.text for e in found.evidence)
 
@@ -196,12 +196,12 @@ def test_what_an_update_does_to_the_leader(document: Any, leader: str, result: R
 @pytest.mark.parametrize(
     ("memory", "result", "words"),
     [
-        ({"limits": {"memory": "1Gi"}}, Result.PASS, "heap 716 MiB, limit 1Gi"),
-        ({"limits": {"memory": "1Gi"}, "requests": {"memory": "1Gi"}}, Result.PASS, "heap 716 MiB, limit 1Gi"),
-        (RESOURCES, Result.WARN, "the JVM takes up to 70% of the node's memory: there is no limit"),
+        ({"limits": {"memory": "1Gi"}}, CheckResult.PASS, "heap 716 MiB, limit 1Gi"),
+        ({"limits": {"memory": "1Gi"}, "requests": {"memory": "1Gi"}}, CheckResult.PASS, "heap 716 MiB, limit 1Gi"),
+        (RESOURCES, CheckResult.WARN, "the JVM takes up to 70% of the node's memory: there is no limit"),
     ],
 )
-def test_a_heap_that_is_a_share_of_the_memory(memory: dict[str, Any], result: Result, words: str) -> None:
+def test_a_heap_that_is_a_share_of_the_memory(memory: dict[str, Any], result: CheckResult, words: str) -> None:
     share = PS.replace("-Xmx512m", "-XX:MaxRAMPercentage=70")
     found = of(with_command(with_pods(pod_document(memory)), "processes", ran(share)), "heap")
     assert (found.evidence[1].result, found.evidence[1].text) == (result, words)

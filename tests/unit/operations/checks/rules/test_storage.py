@@ -20,20 +20,20 @@ from tests.unit.operations.checks.inventories import (
 )
 from zktui.core.discovery.data_volumes import find_claim
 from zktui.core.kube.objects import Container
-from zktui.operations.checks.inventory.model import Inventory, Known
-from zktui.operations.checks.model import Check, Result
-from zktui.operations.checks.rules.storage import storage
+from zktui.operations.checks.inventory.model import Inventory, Lookup
+from zktui.operations.checks.model import Check, CheckResult
+from zktui.operations.checks.rules.storage import check_storage
 
-UNREAD = Known[Any](None, "not permitted")
-ONE_FAILS = {"zk-0": Result.PASS, "zk-1": Result.FAIL, "zk-2": Result.PASS}
+UNREAD = Lookup[Any](None, "not permitted")
+ONE_FAILS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
 
 
-def one(result: Result) -> dict[str, Result]:
+def one(result: CheckResult) -> dict[str, CheckResult]:
     return {**ONE_FAILS, "zk-1": result}
 
 
 def of(inventory: Inventory, name: str) -> Check:
-    return check_of(storage, inventory, f"storage.{name}")
+    return check_of(check_storage, inventory, f"storage.{name}")
 
 
 def with_spec(**spec: Any) -> Inventory:
@@ -43,15 +43,15 @@ def with_spec(**spec: Any) -> Inventory:
 
 
 def test_a_healthy_ensemble_passes() -> None:
-    checks = list(storage(healthy()))
+    checks = list(check_storage(healthy()))
     assert [c.code.partition(".")[2] for c in checks] == ["claims", "kept", "movable", "room", "autopurge", "files"]
-    assert {c.result for c in checks} == {Result.PASS}
+    assert {c.result for c in checks} == {CheckResult.PASS}
     assert checks[0].evidence[0].text == "datadir-zk-0: Bound 10Gi ReadWriteOnce standard pv-zk-0"
 
 
 def test_nothing_was_read() -> None:
-    blind = replace(healthy(), inside={}, statefulset=UNREAD, claims=UNREAD, volumes=UNREAD)
-    assert {c.result for c in storage(blind)} == {Result.UNKNOWN}
+    blind = replace(healthy(), inspections={}, statefulset=UNREAD, claims=UNREAD, volumes=UNREAD)
+    assert {c.result for c in check_storage(blind)} == {CheckResult.UNKNOWN}
 
 
 @pytest.mark.parametrize(
@@ -95,50 +95,50 @@ def test_a_mount_at_the_root() -> None:
 @pytest.mark.parametrize(
     ("claims", "result"),
     [
-        ((claim("zk-0"), claim("zk-1", "Pending"), claim("zk-2")), Result.FAIL),
-        ((claim("zk-0"), claim("zk-1", "Lost"), claim("zk-2")), Result.FAIL),
-        ((claim("zk-0"), claim("zk-2")), Result.FAIL),
+        ((claim("zk-0"), claim("zk-1", "Pending"), claim("zk-2")), CheckResult.FAIL),
+        ((claim("zk-0"), claim("zk-1", "Lost"), claim("zk-2")), CheckResult.FAIL),
+        ((claim("zk-0"), claim("zk-2")), CheckResult.FAIL),
     ],
 )
-def test_a_claim_that_is_not_there(claims: Any, result: Result) -> None:
-    assert results(of(replace(healthy(), claims=Known(claims, "")), "claims")) == one(result)
+def test_a_claim_that_is_not_there(claims: Any, result: CheckResult) -> None:
+    assert results(of(replace(healthy(), claims=Lookup(claims, "")), "claims")) == one(result)
 
 
 @pytest.mark.parametrize("when", ["whenDeleted", "whenScaled"])
 def test_claims_that_go_with_the_statefulset(when: str) -> None:
     document = {"spec": {"persistentVolumeClaimRetentionPolicy": {when: "Delete"}}}
-    found = of(replace(healthy(), statefulset=Known(document, "")), "kept")
-    assert found.result is Result.WARN
-    assert found.patch[0].startswith("kubectl -n default patch statefulset zk -p '{")
+    found = of(replace(healthy(), statefulset=Lookup(document, "")), "kept")
+    assert found.result is CheckResult.WARN
+    assert found.fix_commands[0].startswith("kubectl -n default patch statefulset zk -p '{")
 
 
 def test_what_becomes_of_a_volume() -> None:
     volumes = (volume("zk-0"), volume("zk-1", reclaim="Retain"))
-    found = of(replace(healthy(), volumes=Known(volumes, "")), "kept")
+    found = of(replace(healthy(), volumes=Lookup(volumes, "")), "kept")
     assert [e.text for e in found.evidence[1:3]] == [
         "pv-zk-0 is deleted with its claim",
         "pv-zk-1 outlives its claim (Retain)",
     ]
-    assert found.evidence[3].result is Result.UNKNOWN
+    assert found.evidence[3].result is CheckResult.UNKNOWN
 
 
 @pytest.mark.parametrize(
     ("volumes", "result"),
     [
-        ((volume("zk-0"), volume("zk-1", "node-2"), volume("zk-2")), Result.WARN),
-        ((volume("zk-0"), volume("zk-1", "node-2", "node-3"), volume("zk-2")), Result.PASS),
-        ((volume("zk-0"), volume("zk-2")), Result.UNKNOWN),
+        ((volume("zk-0"), volume("zk-1", "node-2"), volume("zk-2")), CheckResult.WARN),
+        ((volume("zk-0"), volume("zk-1", "node-2", "node-3"), volume("zk-2")), CheckResult.PASS),
+        ((volume("zk-0"), volume("zk-2")), CheckResult.UNKNOWN),
     ],
 )
-def test_a_local_volume_stays_where_it_is(volumes: Any, result: Result) -> None:
-    assert results(of(replace(healthy(), volumes=Known(volumes, "")), "movable")) == one(result)
+def test_a_local_volume_stays_where_it_is(volumes: Any, result: CheckResult) -> None:
+    assert results(of(replace(healthy(), volumes=Lookup(volumes, "")), "movable")) == one(result)
 
 
 def test_what_a_volume_is_tied_to() -> None:
     zone = {"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["a"]}
     tied = {"required": {"nodeSelectorTerms": [{"matchExpressions": [zone]}]}}
     one_ = {**volume("zk-1"), "spec": {**volume("zk-1")["spec"], "nodeAffinity": tied}}
-    found = of(replace(healthy(), volumes=Known((volume("zk-0"), one_, volume("zk-2")), "")), "movable")
+    found = of(replace(healthy(), volumes=Lookup((volume("zk-0"), one_, volume("zk-2")), "")), "movable")
     assert [e.text for e in found.evidence] == [
         "its volume is tied to no node",
         "its volume is for nodes with topology.kubernetes.io/zone in a",
@@ -150,28 +150,28 @@ def test_what_a_volume_is_tied_to() -> None:
 def test_data_on_no_claim_is_not_kept(name: str) -> None:
     """The StatefulSet's policy for claims is of no use to it."""
     found = of(with_spec(mounts=()), name)
-    assert results(found)["zk-1"] is Result.FAIL
+    assert results(found)["zk-1"] is CheckResult.FAIL
     assert next(e for e in found.evidence if e.member == "zk-1").text == (
         "/var/lib/zookeeper/data is on no volume: "
         "lost with its container, at each restart and whenever its pod is moved"
     )
     unread = of(replace(healthy(), claims=UNREAD), name)
-    assert {e.result for e in unread.evidence if e.member} == {Result.UNKNOWN}
+    assert {e.result for e in unread.evidence if e.member} == {CheckResult.UNKNOWN}
 
 
 @pytest.mark.parametrize(
     ("said", "result"),
     [
-        (ran(DF.replace("46%", "79%")), Result.PASS),
-        (ran(DF.replace("46%", "80%")), Result.WARN),
-        (ran(DF.replace("46%", "90%")), Result.FAIL),
-        (ran(DF.replace("46%", "100%")), Result.FAIL),
-        (ran("nonsense\n"), Result.UNKNOWN),
-        (ran(""), Result.UNKNOWN),
-        (DENIED, Result.UNKNOWN),
+        (ran(DF.replace("46%", "79%")), CheckResult.PASS),
+        (ran(DF.replace("46%", "80%")), CheckResult.WARN),
+        (ran(DF.replace("46%", "90%")), CheckResult.FAIL),
+        (ran(DF.replace("46%", "100%")), CheckResult.FAIL),
+        (ran("nonsense\n"), CheckResult.UNKNOWN),
+        (ran(""), CheckResult.UNKNOWN),
+        (DENIED, CheckResult.UNKNOWN),
     ],
 )
-def test_room(said: Any, result: Result) -> None:
+def test_room(said: Any, result: CheckResult) -> None:
     found = of(with_command(healthy(), "log-room", said, ("zk-1",)), "room")
     assert results(found) == one(result)
 
@@ -188,17 +188,17 @@ def test_the_tutorials_own_spelling_purges_nothing() -> None:
 def test_nothing_purges(line: str) -> None:
     spoiled = ZOO_CFG.replace("autopurge.purgeInterval=12\n", line)
     found = of(with_command(healthy(), "config", ran(spoiled), ("zk-1",)), "autopurge")
-    assert results(found) == one(Result.WARN)
+    assert results(found) == one(CheckResult.WARN)
 
 
 def test_files() -> None:
     found = of(healthy(), "files")
     assert found.evidence[0].text == "1 snapshot (1 KiB), 1 log (64 MiB)"
     nothing = with_command(healthy(), "transactions", ran("total 0\n"), ("zk-1",))
-    assert results(of(nothing, "files")) == one(Result.WARN)
+    assert results(of(nothing, "files")) == one(CheckResult.WARN)
     unread = with_command(healthy(), "snapshots", DENIED, ("zk-1",))
-    assert results(of(unread, "files")) == one(Result.UNKNOWN)
+    assert results(of(unread, "files")) == one(CheckResult.UNKNOWN)
 
 
 def test_every_member_is_looked_at() -> None:
-    assert all(set(results(c)) - {""} == set(NAMES) for c in storage(healthy()))
+    assert all(set(results(c)) - {""} == set(NAMES) for c in check_storage(healthy()))
